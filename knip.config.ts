@@ -1,15 +1,17 @@
 import type { KnipConfig } from 'knip'
-import { doors } from './scripts/doors.ts'
+import { doors } from './scripts/build/doors.ts'
 
 /** Dead code. Types are left out: a contract names its parts whether or not somebody imports them by name. */
 const config: KnipConfig = {
   entry: [
     ...doors().map(({ source }) => source),
     // Started as processes of their own.
-    'src/cli/demo/*-child.ts',
-    'src/drill/process/child.ts',
+    'src/tools/cli/demo/*-child.ts',
+    'src/tools/drill/process/child.ts',
     'test/drill/handlers/*.ts',
-    'scripts/*.ts',
+    'scripts/*/main.ts',
+    'scripts/check/*.ts',
+    'scripts/docs/{check,write,freeze}-*.ts',
     // Read by Vitest in the copies that npm run mutants makes; bundled by npm run soak.
     'scripts/mutants/{vitest.config,server}.ts',
     'scripts/soak/child.ts',
@@ -26,10 +28,10 @@ const config: KnipConfig = {
     'test/**/*.ts',
     'test/shop/*.mjs',
     '!test/released/**',
-    '!scripts/module-systems/**',
+    '!scripts/check/module-systems/**',
     'bench/**/*.ts',
   ],
-  // Called by name in scripts/check.ts.
+  // Called by name in scripts/check/main.ts.
   ignoreDependencies: [
     '@arethetypeswrong/cli',
     'dependency-cruiser',
@@ -40,7 +42,7 @@ const config: KnipConfig = {
     'express4',
     // Used in examples/existing.
     '@nestjs/typeorm',
-    // Fetched by scripts/check-module-systems.ts.
+    // Fetched by scripts/check/module-systems.ts.
     '@jest/globals',
   ],
   ignoreExportsUsedInFile: true,

@@ -1,6 +1,10 @@
 import { defineConfig, type TestProjectConfiguration, type ViteUserConfig } from 'vitest/config'
+import { writeSqlModules } from './scripts/build/sql-modules.ts'
 import { PLAIN_WASM } from './test/plain-wasm.ts'
 import { postgres15 } from './test/services/postgres-15.ts'
+
+// A single test file, run without a build, must see the last edit of a `.sql` file.
+writeSqlModules()
 
 /** Tests that need an installed program or take long. */
 const HEAVY = 'test/**/*.heavy.test.ts'

@@ -6,8 +6,8 @@
 
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
+import type { TransactionOptions } from '../src/domain/operation/transaction.ts'
 import type { Once } from '../src/once.ts'
-import type { TransactionOptions } from '../src/operation/transaction.ts'
 import { type BenchDatabase, bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { paired } from './paired.ts'
 import { type RatioGoal, type Result, ratioResult } from './report.ts'

@@ -9,8 +9,8 @@
  * @module
  */
 
-import type * as FetchDoor from '../src/frameworks/fetch/index.ts'
-import type * as Testing from '../src/testing/index.ts'
+import type * as FetchDoor from '../src/adapters/frameworks/fetch/index.ts'
+import type * as Testing from '../src/tools/testing/index.ts'
 import { median } from './paired.ts'
 import { type Result, type Say, valueResult } from './report.ts'
 import { welch } from './statistics.ts'

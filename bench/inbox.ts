@@ -6,8 +6,8 @@
 
 import amqp from 'amqplib'
 import type pg from 'pg'
-import type { ConsumerEvent } from '../src/inbox/events.ts'
-import type { ConsumerOptions } from '../src/inbox/options.ts'
+import type { ConsumerEvent } from '../src/domain/inbox/events.ts'
+import type { ConsumerOptions } from '../src/domain/inbox/options.ts'
 import type { Once } from '../src/once.ts'
 import { type BenchBroker, type Prepared, prepareMessages, publishAll, startBroker } from './broker.ts'
 import { startChild } from './children.ts'

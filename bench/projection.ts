@@ -5,7 +5,7 @@
  */
 
 import type pg from 'pg'
-import type { BatchContext, HandlerContext } from '../src/inbox/options.ts'
+import type { BatchContext, HandlerContext } from '../src/domain/inbox/options.ts'
 
 interface OrderCreated {
   readonly orderId: number

@@ -8,9 +8,9 @@
  */
 
 import { existsSync } from 'node:fs'
-import type * as Brokers from '../src/brokers/rabbitmq/index.ts'
+import type * as Brokers from '../src/adapters/brokers/rabbitmq/index.ts'
+import type * as Stores from '../src/adapters/stores/postgres/index.ts'
 import type * as Core from '../src/index.ts'
-import type * as Stores from '../src/stores/postgres/index.ts'
 
 /** Where the built package lies. */
 export const DIST: URL = new URL('../dist/', import.meta.url)

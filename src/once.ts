@@ -4,36 +4,42 @@
  * @module
  */
 
-import type { RefusedEffect } from './effect/failure.ts'
-import type { Reconciled } from './effect/options.ts'
-import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
-import { createConsumer } from './inbox/create-consumer.ts'
-import type { Consumer, ConsumerOptions } from './inbox/options.ts'
-import { createWorker } from './job/create-worker.ts'
-import { defineKind, type Kind, type KindOptions } from './job/kind.ts'
-import type { Op } from './job/op.ts'
-import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './job/resolve.ts'
-import { runLeased } from './job/run.ts'
-import type { RunOptions } from './job/settings.ts'
-import { stopRuns } from './job/stop.ts'
-import type { Worker, WorkerOptions } from './job/worker.ts'
-import type { Listener, Listeners, ListenOptions } from './listener/options.ts'
-import type { WorkContext } from './operation/attempt.ts'
-import { type Engine, lendEngine } from './operation/engine.ts'
-import { InFlight } from './operation/in-flight.ts'
-import { type InTransaction, inTransaction } from './operation/inner.ts'
-import type { Operation, Outcome, RejectionOf } from './operation/operation.ts'
-import { OUTCOME_BYTES_MAX } from './operation/outcome.ts'
-import type { Rejected } from './operation/rejected.ts'
-import type { RouteCounts } from './operation/route-counts.ts'
-import { Runs } from './operation/runs.ts'
-import { runStatement, type StatementOptions } from './operation/statement.ts'
-import type { Storable } from './operation/storable.ts'
-import { runTransaction, type TransactionOptions } from './operation/transaction.ts'
-import { createRelay } from './outbox/create-relay.ts'
-import { type OutboxOptions, outboxLimits } from './outbox/message.ts'
-import type { Relay } from './outbox/relay.ts'
-import type { RelayOptions } from './outbox/relay-options.ts'
+import type { Act } from './contracts/store/act.ts'
+import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
+import type { LibraryTransaction } from './contracts/store/library-transaction.ts'
+import type { MigrateOptions, MigrationReport } from './contracts/store/migration.ts'
+import type { UserStatement } from './contracts/store/operation.ts'
+import type { Store } from './contracts/store/store.ts'
+import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
+import type { RefusedEffect } from './domain/effect/failure.ts'
+import type { Reconciled } from './domain/effect/options.ts'
+import { createConsumer } from './domain/inbox/create-consumer.ts'
+import type { Consumer, ConsumerOptions } from './domain/inbox/options.ts'
+import { createWorker } from './domain/job/create-worker.ts'
+import { defineKind, type Kind, type KindOptions } from './domain/job/kind.ts'
+import type { Op } from './domain/job/op.ts'
+import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
+import { runLeased } from './domain/job/run.ts'
+import type { RunOptions } from './domain/job/settings.ts'
+import { stopRuns } from './domain/job/stop.ts'
+import type { Worker, WorkerOptions } from './domain/job/worker.ts'
+import type { Listener, Listeners, ListenOptions } from './domain/listener/options.ts'
+import type { WorkContext } from './domain/operation/attempt.ts'
+import { type Engine, lendEngine } from './domain/operation/engine.ts'
+import { InFlight } from './domain/operation/in-flight.ts'
+import { type InTransaction, inTransaction } from './domain/operation/inner.ts'
+import type { Operation, Outcome, RejectionOf } from './domain/operation/operation.ts'
+import { OUTCOME_BYTES_MAX } from './domain/operation/outcome.ts'
+import type { Rejected } from './domain/operation/rejected.ts'
+import type { RouteCounts } from './domain/operation/route-counts.ts'
+import { Runs } from './domain/operation/runs.ts'
+import { runStatement, type StatementOptions } from './domain/operation/statement.ts'
+import type { Storable } from './domain/operation/storable.ts'
+import { runTransaction, type TransactionOptions } from './domain/operation/transaction.ts'
+import { createRelay } from './domain/outbox/create-relay.ts'
+import { type OutboxOptions, outboxLimits } from './domain/outbox/message.ts'
+import type { Relay } from './domain/outbox/relay.ts'
+import type { RelayOptions } from './domain/outbox/relay-options.ts'
 import {
   type Checkpoint,
   type Chunk,
@@ -42,7 +48,7 @@ import {
   readCheckpoint,
   runChunk,
   type StreamReference,
-} from './progress/chunk.ts'
+} from './domain/progress/chunk.ts'
 import type {
   DiscardedMessage,
   DiscardReference,
@@ -50,20 +56,14 @@ import type {
   QuarantineFilter,
   QuarantineReference,
   RedrivenMessage,
-} from './repair/quarantine.ts'
-import type { PurgeOptions, PurgeReport } from './retention/purge.ts'
-import { createScheduler, type Scheduler, type SchedulerOptions } from './schedule/index.ts'
+} from './domain/repair/quarantine.ts'
+import type { PurgeOptions, PurgeReport } from './domain/retention/purge.ts'
+import { createScheduler, type Scheduler, type SchedulerOptions } from './domain/schedule/index.ts'
+import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { booleanOption, describe, integerOption, refuseUnknownOptions } from './shared/options.ts'
 import { Reporter, type Warning } from './shared/reporter.ts'
 import type { Wake } from './shared/wake.ts'
-import type { Act } from './store/act.ts'
-import type { JobEvent, JobSummary, ResolveAnswer } from './store/job.ts'
-import type { LibraryTransaction } from './store/library-transaction.ts'
-import type { MigrateOptions, MigrationReport } from './store/migration.ts'
-import type { UserStatement } from './store/operation.ts'
-import type { Store } from './store/store.ts'
-import type { UnaccountedEffect } from './store/unaccounted.ts'
 
 export interface OnceOptions<Tx> {
   /** The database, for example `postgres(pool)`. */
@@ -283,7 +283,7 @@ export interface Once<Tx> {
 }
 
 const upkeep = new FirstUse(() => import('./upkeep.ts'))
-const listening = new FirstUse(() => import('./listener/listen.ts'))
+const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
 
 /**
  * Creates the object that an application uses for everything else. Create one for each process.
@@ -360,7 +360,7 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     in: (tx) => inTransaction(engine, tx),
     relay: (relayOptions) =>
       createRelay({ ...relayOptions, store: store.outbox }, async () =>
-        (await import('./listener/routing.ts')).relayRouting(engine),
+        (await import('./domain/listener/routing.ts')).relayRouting(engine),
       ),
     listen: async (...given) => await (await listening.get()).listen(engine, wakes, ...given),
     consumer: (consumerOptions) =>

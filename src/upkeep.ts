@@ -4,6 +4,6 @@
  * @module
  */
 
-export { accountFor, history, redrive, resolve, unaccounted, unfinished } from './job/resolve.ts'
-export { discardMessages, quarantined, redriveMessages } from './repair/quarantine.ts'
-export { purge } from './retention/purge.ts'
+export { accountFor, history, redrive, resolve, unaccounted, unfinished } from './domain/job/resolve.ts'
+export { discardMessages, quarantined, redriveMessages } from './domain/repair/quarantine.ts'
+export { purge } from './domain/retention/purge.ts'

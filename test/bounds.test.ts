@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { memoryBroker } from '../src/brokers/memory/index.ts'
+import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
+import { memory } from '../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../src/index.ts'
-import { memory } from '../src/stores/memory/index.ts'
 
 /** Whatever starts, drains or stops takes a signal as its bound, or says that it takes none: it is never ignored. */
 const once = createOnce({ store: memory() })

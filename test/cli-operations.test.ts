@@ -5,9 +5,9 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { run } from '../src/cli/run.ts'
+import { postgres } from '../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../src/index.ts'
-import { postgres } from '../src/stores/postgres/index.ts'
+import { run } from '../src/tools/cli/run.ts'
 import { migratedDatabase } from './database.ts'
 
 let database: { readonly url: string; drop(): Promise<void> }
@@ -24,7 +24,7 @@ beforeAll(async () => {
     join(folder, 'effectively-once.config.mjs'),
     `import { createRequire } from 'node:module'
 import { createOnce } from '${pathToFileURL(resolve('src/once.ts')).href}'
-import { postgres } from '${pathToFileURL(resolve('src/stores/postgres/index.ts')).href}'
+import { postgres } from '${pathToFileURL(resolve('src/adapters/stores/postgres/index.ts')).href}'
 const pg = createRequire('${resolve('package.json')}')('pg')
 export const once = createOnce({ store: postgres(new pg.Pool({ connectionString: '${database.url}', max: 1, allowExitOnIdle: true, idleTimeoutMillis: 100 })) })
 `,

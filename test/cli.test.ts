@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { shippedMigrations } from '../src/stores/postgres/schema.ts'
+import { shippedMigrations } from '../src/adapters/stores/postgres/schema/schema.ts'
 import { command, install } from './built.ts'
 import { createDatabase } from './database.ts'
 

@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { inject } from 'vitest'
-import { parted } from '../src/testing/services/parting.ts'
+import { parted } from '../src/tools/testing/services/parting.ts'
 
 export interface Database {
   /** Its connection string. */

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { errorsDoc } from '../scripts/errors-doc.ts'
-import { exampleFiles, examplesOf } from '../scripts/examples.ts'
-import { withExtracts } from '../scripts/extracts.ts'
-import { anchorsOf, fencesOf, linksOf } from '../scripts/markdown.ts'
+import { errorsDoc } from '../scripts/docs/errors-doc.ts'
+import { exampleFiles, examplesOf } from '../scripts/docs/examples.ts'
+import { withExtracts } from '../scripts/docs/extracts.ts'
+import { anchorsOf, fencesOf, linksOf } from '../scripts/docs/markdown.ts'
 import { ERRORS } from '../src/shared/errors.ts'
 
 describe('documents', () => {

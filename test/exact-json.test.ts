@@ -1,9 +1,9 @@
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
-import { readJson } from '../src/inbox/body.ts'
+import { postgres } from '../src/adapters/stores/postgres/index.ts'
+import { readJson } from '../src/domain/inbox/body.ts'
 import { createOnce } from '../src/index.ts'
 import { losesDigits, parseExactly } from '../src/shared/exact-json.ts'
-import { postgres } from '../src/stores/postgres/index.ts'
 import { createDatabase } from './database.ts'
 import { seededRandom } from './seeded-random.ts'
 

@@ -1,8 +1,8 @@
 /** The programs in examples/, as processes of their own on empty servers. */
 import { readdirSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { freePort } from '../src/testing/services/postgres.ts'
-import { type RedisService, startRedis } from '../src/testing/services/redis.ts'
+import { freePort } from '../src/tools/testing/services/postgres.ts'
+import { type RedisService, startRedis } from '../src/tools/testing/services/redis.ts'
 import { createDatabase } from './database.ts'
 import { needsBroker, programs, runExample } from './example.ts'
 import { amqpUrl } from './rabbitmq.ts'

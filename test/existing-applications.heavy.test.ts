@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
-import { freePort } from '../src/testing/services/postgres.ts'
+import { freePort } from '../src/tools/testing/services/postgres.ts'
 import { migratedDatabase } from './database.ts'
 
 const FOLDER = 'examples/existing'

@@ -3,13 +3,13 @@
  * would come too late; where it says `OFTEN_MS`, a pause that grows beyond the poll would.
  */
 import { afterEach, expect, test, vi } from 'vitest'
-import { memoryBroker } from '../src/brokers/memory/index.ts'
-import { Due, type DueHost } from '../src/inbox/due.ts'
+import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
+import { memory } from '../src/adapters/stores/memory/index.ts'
+import { deliveryOf, markOf, waitingOf } from '../src/contracts/store/conformance/inbox-setup.ts'
+import { Due, type DueHost } from '../src/domain/inbox/due.ts'
 import { createOnce, type RelayEvent, type SchedulerEvent, type WorkerEvent } from '../src/index.ts'
 import { OnceError } from '../src/shared/errors.ts'
 import { lookAgainMs } from '../src/shared/waiting.ts'
-import { deliveryOf, markOf, waitingOf } from '../src/store/conformance/inbox-setup.ts'
-import { memory } from '../src/stores/memory/index.ts'
 import { eventually } from './eventually.ts'
 
 const NEVER_MS = 60_000

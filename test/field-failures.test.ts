@@ -1,9 +1,9 @@
 /** Classes of failures from the field that cross several parts: what waits while something else goes on. */
 import type pg from 'pg'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
-import { memoryBroker } from '../src/brokers/memory/index.ts'
+import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
+import { postgres } from '../src/adapters/stores/postgres/index.ts'
 import type { Once } from '../src/index.ts'
-import { postgres } from '../src/stores/postgres/index.ts'
 import { type Guard, openGuard, until } from './operation/guard.ts'
 
 let guard: Guard

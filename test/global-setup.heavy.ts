@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import type { TestProject } from 'vitest/node'
-import { obtainRabbit } from '../src/testing/services/rabbitmq.ts'
+import { obtainRabbit } from '../src/tools/testing/services/rabbitmq.ts'
 import { installed } from './services/installed.ts'
 import { postgres15 } from './services/postgres-15.ts'
 

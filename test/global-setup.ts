@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestProject } from 'vitest/node'
-import { startPostgres } from '../src/testing/services/postgres.ts'
+import { startPostgres } from '../src/tools/testing/services/postgres.ts'
 import { makeTemplate } from './template.ts'
 
 declare module 'vitest' {

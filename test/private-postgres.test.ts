@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { expect, test } from 'vitest'
-import { EMBEDDED_POSTGRES, startPostgres } from '../src/testing/services/postgres.ts'
-import { tcpProxy } from '../src/testing/services/tcp-proxy.ts'
+import { EMBEDDED_POSTGRES, startPostgres } from '../src/tools/testing/services/postgres.ts'
+import { tcpProxy } from '../src/tools/testing/services/tcp-proxy.ts'
 
 const TERMINATE = 'X'.charCodeAt(0)
 

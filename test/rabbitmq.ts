@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import amqp from 'amqplib'
 import { inject } from 'vitest'
 import { pause } from '../src/shared/waiting.ts'
-import { findRabbit } from '../src/testing/services/rabbitmq-search.ts'
+import { findRabbit } from '../src/tools/testing/services/rabbitmq-search.ts'
 import { installedForHeavy } from './services/heavy.ts'
 
 /** AMQP URL of the run's broker, or null: use with `describe.skipIf(amqpUrl === null)`. */

@@ -1,5 +1,5 @@
 /** Redis for heavy tests. */
-import { findRedis } from '../src/testing/services/redis.ts'
+import { findRedis } from '../src/tools/testing/services/redis.ts'
 import { installedForHeavy } from './services/heavy.ts'
 
 /** Use with `describe.skipIf(!canStartRedis)`. Never false in CI. */

@@ -1,11 +1,11 @@
 /**
  * Programs that earlier versions documented, word for word: `test/released/COMMIT` holds those of one commit, written by
- * scripts/freeze-examples.ts. They are never edited. A failure here is a break for users, unless a vendor's package
+ * scripts/docs/freeze-examples.ts. They are never edited. A failure here is a break for users, unless a vendor's package
  * changed. `npm run check -- build released` compiles all of them.
  */
 import { readdirSync } from 'node:fs'
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest'
-import { type RedisService, startRedis } from '../src/testing/services/redis.ts'
+import { type RedisService, startRedis } from '../src/tools/testing/services/redis.ts'
 import { createDatabase } from './database.ts'
 import { runExample } from './example.ts'
 import { placesOneOrder } from './http/order-example.ts'

@@ -1,12 +1,12 @@
 /** A standby: everything that writes, and everything whose answer could be old, is refused there. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { createLedger, transfer } from '../src/adapters/ledger/index.ts'
+import { postgres } from '../src/adapters/stores/postgres/index.ts'
+import { migrate } from '../src/adapters/stores/postgres/schema/migrate.ts'
+import { checkSchema } from '../src/adapters/stores/postgres/schema/schema.ts'
 import { createOnce } from '../src/index.ts'
-import { createLedger, transfer } from '../src/ledger/index.ts'
-import { postgres } from '../src/stores/postgres/index.ts'
-import { migrate } from '../src/stores/postgres/migrate.ts'
-import { checkSchema } from '../src/stores/postgres/schema.ts'
-import { type PostgresService, startPostgres } from '../src/testing/services/postgres.ts'
+import { type PostgresService, startPostgres } from '../src/tools/testing/services/postgres.ts'
 import { type Standby, startStandby } from './services/standby.ts'
 
 const REFUSED = { code: 'REPLICA_REFUSED' }

@@ -3,9 +3,9 @@
  * starts waits for a store that is away.
  */
 import { describe, expect, test, vi } from 'vitest'
-import { memoryBroker } from '../src/brokers/memory/index.ts'
+import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
+import { memory } from '../src/adapters/stores/memory/index.ts'
 import { createOnce, OnceError } from '../src/index.ts'
-import { memory } from '../src/stores/memory/index.ts'
 
 function open() {
   const store = memory()

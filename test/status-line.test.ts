@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { statusLine } from '../src/cli/status-line.ts'
+import { statusLine } from '../src/tools/cli/status-line.ts'
 
 test('status line: on a terminal each text takes the place of the one before, and is cut to the width', () => {
   const written: string[] = []

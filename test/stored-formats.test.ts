@@ -10,12 +10,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { idempotency } from '../src/frameworks/fetch/index.ts'
+import { idempotency } from '../src/adapters/frameworks/fetch/index.ts'
+import { postgres } from '../src/adapters/stores/postgres/index.ts'
+import { OUTCOME_VERSION } from '../src/domain/operation/outcome.ts'
 import { META_VERSION } from '../src/http/outcome.ts'
 import { RESPONSE_VERSION } from '../src/http/stored.ts'
 import { createOnce, type FingerprintSecrets, type Once, type Rejected, rejected } from '../src/index.ts'
-import { OUTCOME_VERSION } from '../src/operation/outcome.ts'
-import { postgres } from '../src/stores/postgres/index.ts'
 import { createDatabase } from './database.ts'
 
 const COLUMNS = [

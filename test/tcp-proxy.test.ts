@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { type TcpProxy, tcpProxy } from '../src/testing/services/tcp-proxy.ts'
+import { type TcpProxy, tcpProxy } from '../src/tools/testing/services/tcp-proxy.ts'
 import { createDatabase } from './database.ts'
 
 const database = await createDatabase()

@@ -1,7 +1,7 @@
 /** The migrated database that test files copy: copying takes a fraction of the time that migrating takes. */
 import { randomBytes } from 'node:crypto'
 import pg from 'pg'
-import { migrate } from '../src/stores/postgres/migrate.ts'
+import { migrate } from '../src/adapters/stores/postgres/schema/migrate.ts'
 
 /** Makes it on a private server, and returns its name. */
 export async function makeTemplate(server: string): Promise<string> {

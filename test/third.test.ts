@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { withThird } from '../scripts/third.ts'
+import { withThird } from '../scripts/ci/third.ts'
 
 test('a third without a number is the one of the day, and three days in a row have all of them', () => {
   const at = (day: number): readonly string[] => withThird(['--third', '--workers', '1'], new Date(2026, 5, day, 12))

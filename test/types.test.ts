@@ -4,7 +4,7 @@ import { compile } from './compile.ts'
 const using = (statement: string): string => `
 import pg from 'pg'
 import { createOnce, rejected } from '../src/index.ts'
-import { postgres } from '../src/stores/postgres/index.ts'
+import { postgres } from '../src/adapters/stores/postgres/index.ts'
 const once = createOnce({ store: postgres(new pg.Pool({ max: 2 })) })
 export const result = ${statement}
 `

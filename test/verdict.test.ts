@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { verdict } from '../scripts/verdict.ts'
+import { verdict } from '../scripts/ci/verdict.ts'
 
 const of = (...statuses: string[]) => ({
   testResults: [

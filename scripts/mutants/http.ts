@@ -15,7 +15,7 @@ export const httpMutants: readonly Mutant[] = [
       'R09: the answer stays in the process until the COMMIT was answered',
     ],
   }),
-  ...inFile('src/frameworks/nestjs/controller-check.ts', {
+  ...inFile('src/adapters/frameworks/nestjs/controller-check.ts', {
     'decorator-without-a-guard-is-silent': [
       'next.handle().pipe(tap({ complete }))',
       'next.handle()',
@@ -23,7 +23,7 @@ export const httpMutants: readonly Mutant[] = [
       'only a class without it is reported',
     ],
   }),
-  ...inFile('src/frameworks/nestjs/marks.ts', {
+  ...inFile('src/adapters/frameworks/nestjs/marks.ts', {
     'traced-handler-runs-unguarded': [
       'isSameRoute(method, handler)',
       'method === handler',
@@ -31,7 +31,7 @@ export const httpMutants: readonly Mutant[] = [
       'keeps its guard after tracing',
     ],
   }),
-  ...inFile('src/frameworks/fastify/plugin.ts', {
+  ...inFile('src/adapters/frameworks/fastify/plugin.ts', {
     'route-before-the-plugin-runs-unguarded': [
       "app.addHook('onRequest', refuseMissedRoute)",
       '',
@@ -61,7 +61,7 @@ export const httpMutants: readonly Mutant[] = [
       'routes on memory koa SC19, B03: a caller that hangs up (end) in the moment of the answer',
     ],
   }),
-  ...inFile('src/job/late-save.ts', {
+  ...inFile('src/domain/job/late-save.ts', {
     'told-answers-held-without-bound': [
       'if (heldBytes + bytes > HELD_BYTES_MAX) return undefined',
       '',

@@ -6,7 +6,7 @@ const STALE = 'SC3, SC5, SC47, B23: after takeover nothing that the former owner
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
 export const leasedMutants: readonly Mutant[] = [
-  ...inFile('src/stores/postgres/job-sql.ts', {
+  ...inFile('src/adapters/stores/postgres/job/sql.ts', {
     'fence-not-compared': [
       'and o.fence = ${fence} and',
       'and ${fence} is not null and',
@@ -26,7 +26,7 @@ export const leasedMutants: readonly Mutant[] = [
       on('SC7, I5: an owner whose lease is over is refused even while it has no successor'),
     ],
   }),
-  ...inFile('src/stores/postgres/job-statements.ts', {
+  ...inFile('src/adapters/stores/postgres/job/statements.ts', {
     'complete-without-fence': [
       'from ${valueRow(completionTypes)} where ${OWNED_BY_ROW} returning u.n',
       'from ${valueRow(completionTypes)} where o.id = u.id returning u.n',
@@ -76,7 +76,7 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11, I12: what is given back as unknown after a proof came during the ownership is due at once'),
     ],
   }),
-  ...inFile('src/stores/postgres/job-step-statements.ts', {
+  ...inFile('src/adapters/stores/postgres/job/step-statements.ts', {
     'step-without-fence': [
       'on ${OWNED_BY_ROW} for share of o), ',
       'on o.id = u.id for share of o), ',
@@ -178,7 +178,7 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11: an effect keeps its first answer; who comes later is told, and nothing is audited'),
     ],
   }),
-  ...inFile('src/effect/decide.ts', {
+  ...inFile('src/domain/effect/decide.ts', {
     'doubt-ignored': [
       "return hasReconcile ? 'reconcile' : 'unknown'",
       "return 'call'",
@@ -210,7 +210,7 @@ export const leasedMutants: readonly Mutant[] = [
       'not while the last attempt may still be under way',
     ],
   }),
-  ...inFile('src/effect/perform.ts', {
+  ...inFile('src/domain/effect/perform.ts', {
     'late-answer-dropped': [
       'if (!isStored) await this.#tellAnswer(known, value)',
       '',
@@ -230,7 +230,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11: an effect that the provider calls applied is not repeated because a look does not find it',
     ],
   }),
-  ...inFile('src/effect/result.ts', {
+  ...inFile('src/domain/effect/result.ts', {
     'large-result-fails-the-effect': [
       'const { stored, told } = encodeDone(plain, bytesMax)',
       'const stored = { outcome: encodeOutcome(plain, bytesMax), outcomeVersion: 1 }; const told = stored',
@@ -238,7 +238,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11, at-most-once: a result that is too large to be kept is no failure: the operation goes on with it',
     ],
   }),
-  ...inFile('src/effect/fetched.ts', {
+  ...inFile('src/domain/effect/fetched.ts', {
     'declined-fetch-taken-for-a-result': [
       'if (!isFetched(result) || result.ok) return result',
       'if (!isFetched(result) || result.status > 0) return result',
@@ -246,7 +246,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11: an answer of fetch that is no success is judged, and not taken for a result',
     ],
   }),
-  ...inFile('src/effect/call.ts', {
+  ...inFile('src/domain/effect/call.ts', {
     'request-shared-between-attempts': [
       'return JSON.parse(request) as Request',
       'return (((frozen as unknown as Record<string, unknown>)[request] ??= JSON.parse(request)) as Request)',
@@ -254,7 +254,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I10: what an attempt does to its request, the next attempt does not send',
     ],
   }),
-  ...inFile('src/job/attempt.ts', {
+  ...inFile('src/domain/job/attempt.ts', {
     'steps-left-running-forgotten': [
       'if (!run.isIdle) await',
       'if (false) await',
@@ -262,7 +262,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11: an operation does not succeed while a charge that its handler has not waited for may have happened',
     ],
   }),
-  ...inFile('src/job/op.ts', {
+  ...inFile('src/domain/job/op.ts', {
     'step-of-a-stopped-owner-ends-the-process': [
       'if (this.#held.stopped !== undefined) void handled(answer)',
       '',
@@ -276,7 +276,7 @@ export const leasedMutants: readonly Mutant[] = [
       'changed code does not run over the stored history of another one',
     ],
   }),
-  ...inFile('src/job/history.ts', {
+  ...inFile('src/domain/job/history.ts', {
     'order-of-steps-not-compared': [
       'if (this.#ordered && there !== undefined && there.name !== name) {',
       'if (false) {',
@@ -290,7 +290,7 @@ export const leasedMutants: readonly Mutant[] = [
       'ending without a stored step is STEP_CHANGED',
     ],
   }),
-  ...inFile('src/runner/deliver.ts', {
+  ...inFile('src/adapters/runners/delivery/deliver.ts', {
     'outage-counted-as-lost-at-work': [
       ' || !wasAtWork(error)) return',
       ') return',
@@ -320,7 +320,7 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11, SC20: the answer to a call says nothing about another request, nor about a later life of its key'),
     ],
   }),
-  ...inFile('src/job/run.ts', {
+  ...inFile('src/domain/job/run.ts', {
     'handler-begins-behind-stop': [
       'if (engine.runs.isStopping) throw new Stopping()',
       '',
@@ -328,7 +328,7 @@ export const leasedMutants: readonly Mutant[] = [
       'a run that is claiming when the process stops gives its lease back: its handler does not start',
     ],
   }),
-  ...inFile('src/job/lease.ts', {
+  ...inFile('src/domain/job/lease.ts', {
     'own-deadline-ignored': [
       'if (late >= 0) this.lose(',
       'if (late >= 1e9) this.lose(',

@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const LISTEN = 'test/listener/listen.test.ts'
 
 export const listenerMutants: readonly Mutant[] = [
-  ...inFile('src/listener/fan-out.ts', {
+  ...inFile('src/domain/listener/fan-out.ts', {
     'listener-parked-message-overtaken': [
       'stoppedKeys.has(queued.message.orderingKey)',
       'false',
@@ -18,7 +18,7 @@ export const listenerMutants: readonly Mutant[] = [
       'delivery a message that cannot be stored for its listener stays in the outbox',
     ],
   }),
-  ...inFile('src/stores/postgres/inbox.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/store.ts', {
     'listener-uncompared-message-dropped': [
       'this.wait(gone)',
       'this.wait([])',
@@ -26,7 +26,7 @@ export const listenerMutants: readonly Mutant[] = [
       'delivery a message with a repeated id is kept if the earlier one leaves while the two are compared',
     ],
   }),
-  ...inFile('src/listener/subscriptions.ts', {
+  ...inFile('src/domain/listener/subscriptions.ts', {
     'listener-topics-replaced': [
       '[...(byName.get(name) ?? []), ...topics]',
       'topics',
@@ -34,7 +34,7 @@ export const listenerMutants: readonly Mutant[] = [
       'deployments an old process that restarts keeps the messages of a new listener and a new topic',
     ],
   }),
-  ...inFile('src/operation/current-outbox.ts', {
+  ...inFile('src/domain/operation/current-outbox.ts', {
     'listener-message-survives-rollback': [
       '(work.added ?? 0) + 1',
       '0',

@@ -10,7 +10,7 @@ const outbox = (name: string): string => `postgres, pipelined pool ${name}`
 const inbox = (name: string): string => `postgres, pipelined pool ${name}`
 
 export const messageMutants: readonly Mutant[] = [
-  ...inFile('src/stores/postgres/outbox-statements.ts', {
+  ...inFile('src/adapters/stores/postgres/outbox/statements.ts', {
     'relay-fence-dropped': [
       'and fence = $3::bigint and lease_until > ${NOW} `',
       'and $3::bigint is not null and lease_until > ${NOW} `',
@@ -84,7 +84,7 @@ export const messageMutants: readonly Mutant[] = [
       outbox('rows of another database cluster are refused until somebody adopts them'),
     ],
   }),
-  ...inFile('src/outbox/window.ts', {
+  ...inFile('src/domain/outbox/window.ts', {
     'relay-reads-on-from-the-last-seq': [
       '    for (const row of rows) {\n      this.#ahead.push(row)',
       "    for (const row of rows) {\n      if (row.seq <= Number(Reflect.get(this, 'last') ?? 0)) continue\n      Reflect.set(this, 'last', row.seq)\n      this.#ahead.push(row)",
@@ -110,7 +110,7 @@ export const messageMutants: readonly Mutant[] = [
       'I8: what a lost connection swallowed is sent again before anything that was read ahead',
     ],
   }),
-  ...inFile('src/outbox/sender.ts', {
+  ...inFile('src/domain/outbox/sender.ts', {
     'marked-before-the-confirm': [
       '    this.#host.publisher.publish(message,',
       "    this.#answered(this.#host.window.answer(flight, { kind: 'confirmed' }, this.#choice), 'invalid')\n    this.#host.publisher.publish(message,",
@@ -118,7 +118,7 @@ export const messageMutants: readonly Mutant[] = [
       'R24, B51, SC32: an unroutable message stays pending',
     ],
   }),
-  ...inFile('src/outbox/own-lease.ts', {
+  ...inFile('src/domain/outbox/own-lease.ts', {
     'relay-goes-on-after-its-lane-is-lost': [
       '      this.#lost = true\n      return false\n    }\n    this.#deadline',
       '    }\n    this.#deadline',
@@ -126,7 +126,7 @@ export const messageMutants: readonly Mutant[] = [
       'R25, I5: a relay whose lane was taken over publishes no more of it, and its late answers change nothing',
     ],
   }),
-  ...inFile('src/inbox/flow.ts', {
+  ...inFile('src/domain/inbox/flow.ts', {
     'acknowledged-before-the-commit': [
       '    const disposition = await this.#runner.one(',
       '    if (item.delivery !== undefined) this.#acks.add([item.delivery])\n    const disposition = await this.#runner.one(',
@@ -140,7 +140,7 @@ export const messageMutants: readonly Mutant[] = [
       'I15: redelivered messages run alone, each written down before it runs',
     ],
   }),
-  ...inFile('src/inbox/hand.ts', {
+  ...inFile('src/domain/inbox/hand.ts', {
     'message-that-is-let-go-holds-up-its-next-delivery': [
       '      this.letGo([item])\n    }\n    return undefined',
       '    }\n    return undefined',
@@ -148,7 +148,7 @@ export const messageMutants: readonly Mutant[] = [
       'R31: a message whose channel is lost while it waits for another try holds up no later delivery of it',
     ],
   }),
-  ...inFile('src/inbox/key-queue.ts', {
+  ...inFile('src/domain/inbox/key-queue.ts', {
     'claimed-messages-in-batches': [
       'const alone = this.#isAlone(item)',
       'const alone = false && this.#isAlone(item)',
@@ -156,7 +156,7 @@ export const messageMutants: readonly Mutant[] = [
       'I8: two takers never hold one key, and each key comes out in the order of arrival',
     ],
   }),
-  ...inFile('src/stores/postgres/inbox-operator.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/operator.ts', {
     'delivery-discarded-without-audit': [
       "'messageId', q.message_id)::text from q)",
       "'messageId', q.message_id)::text from q where false)",
@@ -164,7 +164,7 @@ export const messageMutants: readonly Mutant[] = [
       inbox('I16: a discarded delivery is gone with an audit row'),
     ],
   }),
-  ...inFile('src/inbox/run.ts', {
+  ...inFile('src/domain/inbox/run.ts', {
     'acknowledged-although-the-claim-is-lost': [
       'return item.delivery === undefined ? DONE :',
       'return item.delivery !== null ? DONE :',
@@ -186,7 +186,7 @@ export const messageMutants: readonly Mutant[] = [
       inbox('R45, I16: a redriven message waits under its own id, due now, with an audit entry'),
     ],
   }),
-  ...inFile('src/stores/postgres/inbox-statements.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/statements.ts', {
     'waiting-claims-not-counted': [
       'claimed as (update ${schema}.inbox_waiting w set attempts = w.attempts + 1,',
       'claimed as (update ${schema}.inbox_waiting w set attempts = w.attempts,',
@@ -218,7 +218,7 @@ export const messageMutants: readonly Mutant[] = [
       inbox('I5: a claim that was taken over changes nothing'),
     ],
   }),
-  ...inFile('src/inbox/identity.ts', {
+  ...inFile('src/domain/inbox/identity.ts', {
     'consumer-left-out-of-the-mark': [
       'const text = parts + lengthPrefixed(consumer) + lengthPrefixed(source)',
       'const text = parts + lengthPrefixed(source)',
@@ -226,7 +226,7 @@ export const messageMutants: readonly Mutant[] = [
       'SC41: another consumer, another namespace or another id is another mark',
     ],
   }),
-  ...inFile('src/outbox/lane.ts', {
+  ...inFile('src/domain/outbox/lane.ts', {
     'bad-message-taken-for-a-bad-connection': [
       'return this.#disconnects > FLAPS_MAX',
       'return false',
@@ -234,7 +234,7 @@ export const messageMutants: readonly Mutant[] = [
       'B45, I12: a message that ends every connection is set aside, and those behind it leave',
     ],
   }),
-  ...inFile('src/inbox/decide.ts', {
+  ...inFile('src/domain/inbox/decide.ts', {
     'worked-on-elsewhere-and-kept': [
       'if (busy > BUSY_MAX)',
       'if (busy > 1e9)',
@@ -242,7 +242,7 @@ export const messageMutants: readonly Mutant[] = [
       'on memory B79, R34: messages that a frozen consumer works on do not take the place of others',
     ],
   }),
-  ...inFile('src/stores/postgres/lock-limit.ts', {
+  ...inFile('src/adapters/stores/postgres/connection/lock-limit.ts', {
     'acts-wait-for-locks': [
       `'lock_timeout', '2s'`,
       `'lock_timeout', '0'`,
@@ -250,7 +250,7 @@ export const messageMutants: readonly Mutant[] = [
       'I16: an act on messages that cannot be done now is told as busy, and is not done later either',
     ],
   }),
-  ...inFile('src/outbox/relay.ts', {
+  ...inFile('src/domain/outbox/relay.ts', {
     'failed-look-waits-for-the-next-poll': [
       'sleepMs = lookAgainMs(failures, this.#settings.pollMs)',
       'sleepMs = this.#settings.pollMs',

@@ -11,7 +11,7 @@ const LIBRARIES = 'test/libraries/libraries.heavy.test.ts'
 const pool = (name: string): string => `a guarded pool with { max: 1 } ${name}`
 
 export const operationMutants: readonly Mutant[] = [
-  ...inFile('src/stores/postgres/libraries/prisma.ts', {
+  ...inFile('src/adapters/stores/postgres/libraries/prisma.ts', {
     'library-prisma-mixes-requests': [
       'if (work === undefined) return request',
       'if (work !== null) return request',
@@ -19,7 +19,7 @@ export const operationMutants: readonly Mutant[] = [
       'a Prisma client of a subclass keeps the calls of one tick in the transactions of their callers',
     ],
   }),
-  ...inFile('src/stores/postgres/libraries/transaction.ts', {
+  ...inFile('src/adapters/stores/postgres/libraries/transaction.ts', {
     'library-ended-transaction-is-used': [
       "'isCompleted') === false",
       "'isCompleted') !== undefined",
@@ -27,7 +27,7 @@ export const operationMutants: readonly Mutant[] = [
       'Knex the main object and an ended transaction are refused, also while its connection serves another one',
     ],
   }),
-  ...inFile('src/stores/postgres/guarded/shared-transaction.ts', {
+  ...inFile('src/adapters/stores/postgres/guarded/shared-transaction.ts', {
     'library-conflict-becomes-final': [
       'this.#transaction.keepConflict()',
       '',
@@ -47,7 +47,7 @@ export const operationMutants: readonly Mutant[] = [
       pool('deferred constraints are checked at the COMMIT of the application, and stay deferred'),
     ],
   }),
-  ...inFile('src/stores/postgres/guarded/late.ts', {
+  ...inFile('src/adapters/stores/postgres/guarded/late.ts', {
     'late-write-of-a-failed-work-commits': [
       'if (transaction.isCommitted) return',
       'if (work !== null) return',
@@ -69,7 +69,7 @@ export const operationMutants: readonly Mutant[] = [
       'the answer 500 rolls back the branches that wait only for the database',
     ],
   }),
-  ...inFile('src/stores/postgres/guarded/adapted.ts', {
+  ...inFile('src/adapters/stores/postgres/guarded/adapted.ts', {
     'advisory-lock-given-back-early': [
       '`pg_${attempt}advisory_xact_lock${shared}`',
       '`pg_${attempt}advisory_lock${shared}`',
@@ -77,7 +77,7 @@ export const operationMutants: readonly Mutant[] = [
       pool('an advisory lock is kept until the work is committed, and text that names one is left alone'),
     ],
   }),
-  ...inFile('src/operation/running.ts', {
+  ...inFile('src/domain/operation/running.ts', {
     'library-query-starts-outside-the-work': [
       'running.run(own, started<T>, work)',
       'Promise.resolve(running.run(own, work))',
@@ -97,7 +97,7 @@ export const operationMutants: readonly Mutant[] = [
       'a connection that was opened during a work does not bring the callbacks of others into its transaction',
     ],
   }),
-  ...inFile('src/stores/postgres/led-query.ts', {
+  ...inFile('src/adapters/stores/postgres/connection/wire/led-query.ts', {
     'forgotten-statement-ends-the-process': [
       'void handled(answer)',
       '',
@@ -105,7 +105,7 @@ export const operationMutants: readonly Mutant[] = [
       'pipelined pool I4: a statement that is waited for later that nobody waits for ends no process in a repeat',
     ],
   }),
-  ...inFile('src/operation/context.ts', {
+  ...inFile('src/domain/operation/context.ts', {
     'forgotten-time-ends-the-process': [
       'handled(opened.now())',
       'opened.now()',
@@ -113,7 +113,7 @@ export const operationMutants: readonly Mutant[] = [
       'pipelined pool I4: the time that nobody waits for ends no process in a repeat',
     ],
   }),
-  ...inFile('src/inbox/attempt.ts', {
+  ...inFile('src/domain/inbox/attempt.ts', {
     'forgotten-version-ends-the-consumer': [
       'handled(ifNewer(entity, version))',
       'ifNewer(entity, version)',
@@ -165,7 +165,7 @@ export const operationMutants: readonly Mutant[] = [
       'B105, I1: the gate ends the session when BEGIN failed in front of a statement that is on its way alone',
     ],
   }),
-  ...inFile('src/stores/postgres/statements.ts', {
+  ...inFile('src/adapters/stores/postgres/operation/statements.ts', {
     'record-without-transaction-id': [
       'where pg_catalog.pg_current_xact_id_if_assigned() = $11::xid8',
       'where $11::xid8 is not null',
@@ -185,7 +185,7 @@ export const operationMutants: readonly Mutant[] = [
       on('R41: a response is found with its record, then gone while the record stays'),
     ],
   }),
-  ...inFile('src/stores/postgres/gated-transaction.ts', {
+  ...inFile('src/adapters/stores/postgres/transaction/gated-transaction.ts', {
     'tag-of-commit-not-looked-at': [
       "answer.value.at(-1)?.command === 'COMMIT'",
       'answer.value.length > 0',
@@ -193,7 +193,7 @@ export const operationMutants: readonly Mutant[] = [
       'I1: a COMMIT that is answered with ROLLBACK is no commit',
     ],
   }),
-  ...inFile('src/stores/postgres/verify-commit.ts', {
+  ...inFile('src/adapters/stores/postgres/operation/verify-commit.ts', {
     'unknown-commit-read-without-lock': [
       'await client.query(sql.lockBoth(attempt))',
       '',
@@ -207,7 +207,7 @@ export const operationMutants: readonly Mutant[] = [
       on('verifyCommit says committed to its own token, other to a foreign one'),
     ],
   }),
-  ...inFile('src/stores/postgres/outbox-insert.ts', {
+  ...inFile('src/adapters/stores/postgres/outbox/insert.ts', {
     'messages-without-transaction-id': [
       'select ${ONE} where ${SAME_TRANSACTION}',
       'select ${ONE} where $9::text is not null',
@@ -221,7 +221,7 @@ export const operationMutants: readonly Mutant[] = [
       'no transaction of the application notifies',
     ],
   }),
-  ...inFile('src/operation/attempt.ts', {
+  ...inFile('src/domain/operation/attempt.ts', {
     'swallowed-conflict-is-final': [
       "if (opened.conflict !== undefined) return { kind: 'again', cause: opened.conflict }\n    const ending",
       'const ending',
@@ -235,7 +235,7 @@ export const operationMutants: readonly Mutant[] = [
       'R13: a rejection is stored, replayed, and its writes and messages are gone',
     ],
   }),
-  ...inFile('src/operation/operation.ts', {
+  ...inFile('src/domain/operation/operation.ts', {
     'other-payload-gets-the-outcome': [
       '  refuseOther(record, asked, secrets)\n  if (!isFinished(record))',
       '  if (!isFinished(record))',
@@ -243,7 +243,7 @@ export const operationMutants: readonly Mutant[] = [
       'R03, I4: the same key with another payload is refused and runs nothing',
     ],
   }),
-  ...inFile('src/operation/identity.ts', {
+  ...inFile('src/domain/operation/identity.ts', {
     'length-prefix-dropped': [
       'text += `${Buffer.byteLength(part)}:${part}`',
       'text += part',
@@ -257,7 +257,7 @@ export const operationMutants: readonly Mutant[] = [
       'once.transaction: each has its own outcome, and nobody sees the other',
     ],
   }),
-  ...inFile('src/stores/postgres/retention.ts', {
+  ...inFile('src/adapters/stores/postgres/retention/batch.ts', {
     'purge-of-live-records': [
       'o.expires_at <= ${BEFORE} as over',
       'true as over',

@@ -15,6 +15,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { writeSqlModules } from '../build/sql-modules.ts'
 import type { Mutant } from './mutant.ts'
 
 const PARTS = ['src', 'sql', 'test', 'scripts', 'examples', 'package.json', 'tsconfig.json']
@@ -27,6 +28,7 @@ export class Tree {
     this.#from = from
     for (const part of PARTS) this.#link(part)
     symlinkSync(join(from, 'node_modules'), join(this.root, 'node_modules'))
+    writeSqlModules(this.root)
   }
 
   /** Breaks one file. @throws when the mutant's text is not there exactly once. */
@@ -39,11 +41,13 @@ export class Tree {
       join(this.root, file),
       text.replace(find, () => replace),
     )
+    writeSqlModules(this.root)
   }
 
   restore({ file }: Mutant): void {
     this.#replace(file)
     linkOrCopy(join(this.#from, file), join(this.root, file))
+    writeSqlModules(this.root)
   }
 
   remove(): void {

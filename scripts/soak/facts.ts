@@ -1,7 +1,7 @@
 /** Facts: what is in the database, at the provider and off the broker when nothing is left to be done. */
 import type pg from 'pg'
-import { identify } from '../../src/operation/identity.ts'
-import type { FakeProvider } from '../../src/testing/provider/index.ts'
+import { identify } from '../../src/domain/operation/identity.ts'
+import type { FakeProvider } from '../../src/tools/testing/provider/index.ts'
 import type { Facts } from './check.ts'
 import type { KeptEffect, KeptFacts } from './check-kept.ts'
 import type { Entry } from './history.ts'

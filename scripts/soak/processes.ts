@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pause } from '../../src/shared/waiting.ts'
-import type { PostgresService } from '../../src/testing/services/postgres.ts'
+import type { PostgresService } from '../../src/tools/testing/services/postgres.ts'
 
 /** Longer than any lease of the soak. */
 const STOPPED_MS = 2_500

@@ -9,7 +9,7 @@
  * that finds nothing moves no window. What only few runs do, or more often than others (a
  * renewal on a slow machine), belongs to the time that a run took and not to the path: it begins and ends no window.
  */
-import { type Boundary, boundaryText } from '../../src/drill/run/boundary.ts'
+import { type Boundary, boundaryText } from '../../src/tools/drill/run/boundary.ts'
 import { changeOf, type Moment } from './moment.ts'
 
 /** Something behind which a window begins: the first step, the nth change of its name, or a delivery that was told its end. */

@@ -1,5 +1,5 @@
 /** Moment: a step of a path is begun or answered, and what it has changed outside of the process. */
-import type { Boundary } from '../../src/drill/run/boundary.ts'
+import type { Boundary } from '../../src/tools/drill/run/boundary.ts'
 
 /** What lay outside behind a step. */
 export interface Look {

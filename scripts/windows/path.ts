@@ -5,9 +5,9 @@
  * down: the trace of a run says it.
  */
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type OnceOptions } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { type DrillFile, type DrillProvider, defineDrill } from '../../src/testing/index.ts'
+import { type DrillFile, type DrillProvider, defineDrill } from '../../src/tools/testing/index.ts'
 
 /** Paths of one file, by name. */
 export type Paths = Readonly<Record<string, DrillFile>>

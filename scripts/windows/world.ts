@@ -5,11 +5,11 @@
  * change something, and an update may find nothing. Publishes, acknowledgements and calls are taken as they are answered.
  */
 import { createHash } from 'node:crypto'
-import type { DrillPlace } from '../../src/drill/file/format.ts'
-import type { Decide } from '../../src/drill/process/link.ts'
-import type { Boundary } from '../../src/drill/run/boundary.ts'
-import type { Actor, Scene } from '../../src/drill/run/scene.ts'
-import type { Step } from '../../src/drill/wire/codec.ts'
+import type { DrillPlace } from '../../src/tools/drill/file/format.ts'
+import type { Decide } from '../../src/tools/drill/process/link.ts'
+import type { Boundary } from '../../src/tools/drill/run/boundary.ts'
+import type { Actor, Scene } from '../../src/tools/drill/run/scene.ts'
+import type { Step } from '../../src/tools/drill/wire/codec.ts'
 import { type Death, Turn } from './found.ts'
 import type { Look, Moment } from './moment.ts'
 

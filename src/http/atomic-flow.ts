@@ -8,12 +8,12 @@
  * @module
  */
 
-import type { WorkContext } from '../operation/attempt.ts'
-import type { Engine } from '../operation/engine.ts'
-import { settle } from '../operation/transaction.ts'
-import { runUnrecorded } from '../operation/unrecorded.ts'
+import { type Attempt, type FoundRecord, isFinished } from '../contracts/store/operation.ts'
+import type { WorkContext } from '../domain/operation/attempt.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import { settle } from '../domain/operation/transaction.ts'
+import { runUnrecorded } from '../domain/operation/unrecorded.ts'
 import { isOnceError, OnceError } from '../shared/errors.ts'
-import { type Attempt, type FoundRecord, isFinished } from '../store/operation.ts'
 import { AtomicContext } from './atomic-context.ts'
 import { type Answer, type Exchange, instead } from './exchange.ts'
 import { keyTimeMs } from './key-time.ts'

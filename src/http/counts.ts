@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Engine } from '../operation/engine.ts'
-import type { RouteCounts } from '../operation/route-counts.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import type { RouteCounts } from '../domain/operation/route-counts.ts'
 import type { Exchange } from './exchange.ts'
 import type { Policy } from './policy.ts'
 import { routeOf } from './request.ts'

@@ -7,8 +7,8 @@
  * @module
  */
 
+import type { Engine } from '../domain/operation/engine.ts'
 import { storedFingerprint } from '../fingerprint/stored.ts'
-import type { Engine } from '../operation/engine.ts'
 import type { Exchange } from './exchange.ts'
 import type { Policy } from './policy.ts'
 import { fingerprintOf, type Intent, routeOf } from './request.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
+import type { Op } from '../domain/job/op.ts'
+import type { WorkContext } from '../domain/operation/attempt.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
-import type { Op } from '../job/op.ts'
-import type { WorkContext } from '../operation/attempt.ts'
 import type { HeaderList, Produced, WholeResponse } from './response.ts'
 
 /**

@@ -7,13 +7,13 @@
  * @module
  */
 
+import type { Attempt } from '../contracts/store/operation.ts'
+import { type Engine, engineOf } from '../domain/operation/engine.ts'
+import { newAttempt } from '../domain/operation/operation.ts'
+import type { RouteCounts } from '../domain/operation/route-counts.ts'
+import { refuseNesting } from '../domain/operation/running.ts'
 import type { Once } from '../once.ts'
-import { type Engine, engineOf } from '../operation/engine.ts'
-import { newAttempt } from '../operation/operation.ts'
-import type { RouteCounts } from '../operation/route-counts.ts'
-import { refuseNesting } from '../operation/running.ts'
 import { isOnceError, OnceError } from '../shared/errors.ts'
-import type { Attempt } from '../store/operation.ts'
 import { AtomicFlow } from './atomic-flow.ts'
 import { countRefusal, countRequest } from './counts.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from './double-submit.ts'

@@ -4,15 +4,15 @@
  * @module
  */
 
-import { Suspended } from '../effect/failure.ts'
-import { rememberRing } from '../job/known-rings.ts'
-import type { Op } from '../job/op.ts'
-import { settleWanted } from '../job/run.ts'
-import type { RunSettings } from '../job/settings.ts'
-import type { Engine } from '../operation/engine.ts'
-import { runStep } from '../operation/running.ts'
+import type { Attempt } from '../contracts/store/operation.ts'
+import { Suspended } from '../domain/effect/failure.ts'
+import { rememberRing } from '../domain/job/known-rings.ts'
+import type { Op } from '../domain/job/op.ts'
+import { settleWanted } from '../domain/job/run.ts'
+import type { RunSettings } from '../domain/job/settings.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import { runStep } from '../domain/operation/running.ts'
 import { isOnceError, OnceError } from '../shared/errors.ts'
-import type { Attempt } from '../store/operation.ts'
 import { type Answer, type Exchange, type HandlerContext, instead } from './exchange.ts'
 import { endingOf, notStorable } from './outcome.ts'
 import type { Policy } from './policy.ts'

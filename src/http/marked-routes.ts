@@ -4,8 +4,8 @@
  * @module
  */
 
+import { engineOf } from '../domain/operation/engine.ts'
 import type { Once } from '../once.ts'
-import { engineOf } from '../operation/engine.ts'
 import { isOnceError } from '../shared/errors.ts'
 import type { Policy } from './policy.ts'
 

@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { Engine } from '../operation/engine.ts'
-import { identify } from '../operation/identity.ts'
-import type { RouteCounts } from '../operation/route-counts.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import { identify } from '../domain/operation/identity.ts'
+import type { RouteCounts } from '../domain/operation/route-counts.ts'
 import { processWide } from '../shared/process-wide.ts'
 import { countRefusal, reportCount } from './counts.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from './double-submit.ts'

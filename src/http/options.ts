@@ -4,10 +4,10 @@
  * @module
  */
 
+import type { Isolation } from '../contracts/store/operation.ts'
+import type { LeaseOptions } from '../domain/job/settings.ts'
+import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { EncryptionKeys } from '../encryption/key-ring.ts'
-import type { LeaseOptions } from '../job/settings.ts'
-import type { ScopeInput } from '../operation/identity.ts'
-import type { Isolation } from '../store/operation.ts'
 import type { WholeResponse } from './response.ts'
 
 /**

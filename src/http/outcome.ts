@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Ending } from '../operation/ending.ts'
+import { Ending } from '../domain/operation/ending.ts'
 import { OnceError } from '../shared/errors.ts'
 import { describe } from '../shared/options.ts'
 import type { Policy } from './policy.ts'

@@ -4,11 +4,11 @@
  * @module
  */
 
+import { LEASE_OPTIONS, leaseSettings, type RunSettings, waitSettings } from '../domain/job/settings.ts'
+import type { ScopeInput } from '../domain/operation/identity.ts'
+import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/operation/retention.ts'
+import type { TransactionSettings } from '../domain/operation/transaction.ts'
 import { type KeyRing, keyRing } from '../encryption/key-ring.ts'
-import { LEASE_OPTIONS, leaseSettings, type RunSettings, waitSettings } from '../job/settings.ts'
-import type { ScopeInput } from '../operation/identity.ts'
-import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../operation/retention.ts'
-import type { TransactionSettings } from '../operation/transaction.ts'
 import { describeError } from '../shared/error-name.ts'
 import { booleanOption, choiceOption, describe, integerOption, refuseUnknownOptions } from '../shared/options.ts'
 import type { Reporter } from '../shared/reporter.ts'

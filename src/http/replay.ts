@@ -7,14 +7,14 @@
  * @module
  */
 
+import { ENCRYPTED } from '../contracts/store/job.ts'
+import type { OperationRecord } from '../contracts/store/operation.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import { refuseNotApplied, refuseOther } from '../domain/operation/operation.ts'
+import { decodeOutcome } from '../domain/operation/outcome.ts'
 import type { Fingerprint } from '../fingerprint/fingerprint.ts'
-import type { Engine } from '../operation/engine.ts'
-import { refuseNotApplied, refuseOther } from '../operation/operation.ts'
-import { decodeOutcome } from '../operation/outcome.ts'
 import { OnceError } from '../shared/errors.ts'
 import { bounded } from '../shared/waiting.ts'
-import { ENCRYPTED } from '../store/job.ts'
-import type { OperationRecord } from '../store/operation.ts'
 import { readableFor } from './coding.ts'
 import type { Exchange } from './exchange.ts'
 import type { ReplayMeta } from './options.ts'

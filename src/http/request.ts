@@ -4,9 +4,9 @@
  * @module
  */
 
+import { type ScopeInput, scopeParts } from '../domain/operation/identity.ts'
 import type { Fingerprint } from '../fingerprint/fingerprint.ts'
 import { requestFingerprint } from '../fingerprint/request.ts'
-import { type ScopeInput, scopeParts } from '../operation/identity.ts'
 import { describe } from '../shared/options.ts'
 import type { Exchange, RequestBody } from './exchange.ts'
 import type { Policy } from './policy.ts'

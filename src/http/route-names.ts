@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Engine } from '../operation/engine.ts'
+import type { Engine } from '../domain/operation/engine.ts'
 import { isOnceError } from '../shared/errors.ts'
 import { routeIdentity } from './route-identity.ts'
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Engine } from '../operation/engine.ts'
+import type { Engine } from '../domain/operation/engine.ts'
 import { processWide } from '../shared/process-wide.ts'
 import type { Policy } from './policy.ts'
 import { References } from './ref.ts'

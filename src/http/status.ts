@@ -6,12 +6,17 @@
  * @module
  */
 
+import {
+  type FoundRecord,
+  isFinished,
+  type OperationRecord,
+  type UnfinishedRecord,
+} from '../contracts/store/operation.ts'
+import { type Engine, engineOf } from '../domain/operation/engine.ts'
+import { scopePart } from '../domain/operation/identity.ts'
 import type { Once } from '../once.ts'
-import { type Engine, engineOf } from '../operation/engine.ts'
-import { scopePart } from '../operation/identity.ts'
 import { isOnceError } from '../shared/errors.ts'
 import { losesDigits } from '../shared/exact-json.ts'
-import { type FoundRecord, isFinished, type OperationRecord, type UnfinishedRecord } from '../store/operation.ts'
 import { readableFor } from './coding.ts'
 import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'

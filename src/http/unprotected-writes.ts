@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Engine } from '../operation/engine.ts'
-import { workInTransaction } from '../operation/running.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import { workInTransaction } from '../domain/operation/running.ts'
 import type { AtomicContext } from './atomic-context.ts'
 import type { Policy } from './policy.ts'
 

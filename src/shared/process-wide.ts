@@ -7,11 +7,13 @@
  * @module
  */
 
-/** `scripts/build.ts` puts the version here. */
+/** `scripts/build/main.ts` puts the version here. */
 declare const VERSION: string | undefined
 
+export const PACKAGE_VERSION: string = typeof VERSION === 'string' ? VERSION : 'sources'
+
 /** Part of every name that copies of one release have in common. */
-export const RELEASE: string = `effectively-once ${typeof VERSION === 'string' ? VERSION : 'sources'}`
+export const RELEASE: string = `effectively-once ${PACKAGE_VERSION}`
 
 const states = globalThis as unknown as Record<symbol, object | undefined>
 

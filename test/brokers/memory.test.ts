@@ -2,8 +2,8 @@
  * The in-process broker's own faults, beyond the contract that the conformance suite holds it to.
  */
 import { expect, test } from 'vitest'
-import type { OutgoingMessage, Publisher, PublishResult } from '../../src/broker/contract.ts'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
+import type { OutgoingMessage, Publisher, PublishResult } from '../../src/contracts/broker/contract.ts'
 
 const message = (topic: string, id = topic): OutgoingMessage => ({
   id,

@@ -3,7 +3,6 @@
  */
 import amqp from 'amqplib'
 import { afterAll, afterEach, beforeAll } from 'vitest'
-import type { ConnectionState, OutgoingMessage, Publisher, PublishResult } from '../../src/broker/contract.ts'
 import {
   type AmqpConnection,
   type QuorumQueueOptions,
@@ -11,9 +10,10 @@ import {
   rabbitmq,
   type Topology,
   topicExchange,
-} from '../../src/brokers/rabbitmq/index.ts'
-import { type RabbitService, startRabbit } from '../../src/testing/services/rabbitmq.ts'
-import { type TcpProxy, tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+} from '../../src/adapters/brokers/rabbitmq/index.ts'
+import type { ConnectionState, OutgoingMessage, Publisher, PublishResult } from '../../src/contracts/broker/contract.ts'
+import { type RabbitService, startRabbit } from '../../src/tools/testing/services/rabbitmq.ts'
+import { type TcpProxy, tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually, uniqueName } from '../rabbitmq.ts'
 
 export const PAYLOAD_BYTES_MAX = 100_000

@@ -3,9 +3,9 @@
  */
 import amqp from 'amqplib'
 import { describe, expect, test } from 'vitest'
-import { brokerConformance } from '../../src/broker/conformance/index.ts'
-import type { ConnectionState, Delivery, OutgoingMessage } from '../../src/broker/contract.ts'
-import { rabbitmq, rabbitmqQueue } from '../../src/brokers/rabbitmq/index.ts'
+import { rabbitmq, rabbitmqQueue } from '../../src/adapters/brokers/rabbitmq/index.ts'
+import { brokerConformance } from '../../src/contracts/broker/conformance/index.ts'
+import type { ConnectionState, Delivery, OutgoingMessage } from '../../src/contracts/broker/contract.ts'
 import { rabbitHarness } from '../conformance/rabbitmq-harness.ts'
 import { canStartNode, eventually, uniqueName } from '../rabbitmq.ts'
 import {

@@ -3,12 +3,12 @@
  */
 import type amqp from 'amqplib'
 import { describe, expect, expectTypeOf, test } from 'vitest'
-import type { OutgoingMessage } from '../../src/broker/contract.ts'
-import type { AmqpConfirmChannel, AmqpConnection } from '../../src/brokers/rabbitmq/amqp.ts'
-import { blameOf, consumerTimeoutMs, reasonOf } from '../../src/brokers/rabbitmq/classify.ts'
-import { countWarning, deadLettersOf, startWarning } from '../../src/brokers/rabbitmq/delivery-limit.ts'
-import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../src/brokers/rabbitmq/index.ts'
-import { decode, encode } from '../../src/brokers/rabbitmq/message.ts'
+import type { AmqpConfirmChannel, AmqpConnection } from '../../src/adapters/brokers/rabbitmq/amqp.ts'
+import { blameOf, consumerTimeoutMs, reasonOf } from '../../src/adapters/brokers/rabbitmq/classify.ts'
+import { countWarning, deadLettersOf, startWarning } from '../../src/adapters/brokers/rabbitmq/delivery-limit.ts'
+import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../src/adapters/brokers/rabbitmq/index.ts'
+import { decode, encode } from '../../src/adapters/brokers/rabbitmq/message.ts'
+import type { OutgoingMessage } from '../../src/contracts/broker/contract.ts'
 
 const message: OutgoingMessage = {
   id: '0190-event',

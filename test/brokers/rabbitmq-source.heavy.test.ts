@@ -3,8 +3,8 @@
  */
 import amqp from 'amqplib'
 import { describe, expect, test } from 'vitest'
-import type { ConnectionState, Delivery } from '../../src/broker/contract.ts'
-import { quorumQueue, rabbitmqQueue } from '../../src/brokers/rabbitmq/index.ts'
+import { quorumQueue, rabbitmqQueue } from '../../src/adapters/brokers/rabbitmq/index.ts'
+import type { ConnectionState, Delivery } from '../../src/contracts/broker/contract.ts'
 import { canStartNode, eventually, uniqueName } from '../rabbitmq.ts'
 import {
   cleanups,

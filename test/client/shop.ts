@@ -13,9 +13,9 @@ import {
   type NodeListener,
   type NodeRouteOptions,
   operationStatus,
-} from '../../src/frameworks/node/index.ts'
+} from '../../src/adapters/frameworks/node/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 
 export interface Shop {

@@ -1,8 +1,9 @@
 /**
  * The broker contract, kept by the in-process broker; RabbitMQ is in ./rabbitmq.heavy.test.ts.
  */
-import { type BrokerHarness, brokerConformance } from '../../src/broker/conformance/index.ts'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
+import { type BrokerHarness, brokerConformance } from '../../src/contracts/broker/conformance/index.ts'
 import { runConformance } from './run.ts'
 
 const memory: BrokerHarness = {

@@ -1,4 +1,4 @@
-import { jobCases } from '../../src/store/conformance/job.cases.ts'
+import { jobCases } from '../../src/contracts/store/conformance/job.cases.ts'
 import { runConformance } from './run.ts'
 import { stores } from './stores.ts'
 

@@ -1,6 +1,6 @@
-import type { OpenStore, StoreHarness } from '../../src/store/conformance/harness.ts'
-import type { MemoryTx } from '../../src/stores/memory/database.ts'
-import { memory } from '../../src/stores/memory/index.ts'
+import type { MemoryTx } from '../../src/adapters/stores/memory/database.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import type { OpenStore, StoreHarness } from '../../src/contracts/store/conformance/harness.ts'
 
 /** The suite's harness over the reference store. */
 export const memoryHarness: StoreHarness<MemoryTx> = {

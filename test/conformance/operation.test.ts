@@ -1,4 +1,4 @@
-import { operationCases } from '../../src/store/conformance/operation.cases.ts'
+import { operationCases } from '../../src/contracts/store/conformance/operation.cases.ts'
 import { runConformance } from './run.ts'
 import { stores } from './stores.ts'
 

@@ -1,4 +1,4 @@
-import { outboxCases } from '../../src/store/conformance/outbox.cases.ts'
+import { outboxCases } from '../../src/contracts/store/conformance/outbox.cases.ts'
 import { runConformance } from './run.ts'
 import { stores } from './stores.ts'
 

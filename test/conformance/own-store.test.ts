@@ -13,7 +13,7 @@ import {
   progressCases,
   retentionCases,
   type StoreHarness,
-} from '../../src/testing/index.ts'
+} from '../../src/tools/testing/index.ts'
 import { sized } from '../sized.ts'
 import { memoryHarness } from './memory-harness.ts'
 

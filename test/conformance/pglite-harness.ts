@@ -1,9 +1,9 @@
 import type { Duplex } from 'node:stream'
 import type pg from 'pg'
-import { pglite } from '../../src/pools/pglite/index.ts'
+import { pglite } from '../../src/adapters/stores/pglite/index.ts'
+import { migrate } from '../../src/adapters/stores/postgres/schema/migrate.ts'
+import type { StoreHarness } from '../../src/contracts/store/conformance/harness.ts'
 import type { ConformanceCase } from '../../src/shared/conformance.ts'
-import type { StoreHarness } from '../../src/store/conformance/harness.ts'
-import { migrate } from '../../src/stores/postgres/migrate.ts'
 import { empty } from '../tables.ts'
 import { openOn, type PgTx } from './postgres-harness.ts'
 

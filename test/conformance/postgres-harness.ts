@@ -1,7 +1,7 @@
 import pg from 'pg'
-import type { OpenStore, StoreHarness } from '../../src/store/conformance/harness.ts'
-import type { Store } from '../../src/store/store.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { OpenStore, StoreHarness } from '../../src/contracts/store/conformance/harness.ts'
+import type { Store } from '../../src/contracts/store/store.ts'
 import { migratedDatabase } from '../database.ts'
 import { advance, empty } from '../tables.ts'
 

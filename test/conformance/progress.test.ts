@@ -1,4 +1,4 @@
-import { progressCases } from '../../src/store/conformance/progress.cases.ts'
+import { progressCases } from '../../src/contracts/store/conformance/progress.cases.ts'
 import { runConformance } from './run.ts'
 import { stores } from './stores.ts'
 

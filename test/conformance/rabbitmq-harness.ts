@@ -4,8 +4,8 @@
  */
 import type { Socket } from 'node:net'
 import type amqp from 'amqplib'
-import type { BrokerHarness, BrokerSetup } from '../../src/broker/conformance/index.ts'
-import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../src/brokers/rabbitmq/index.ts'
+import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../src/adapters/brokers/rabbitmq/index.ts'
+import type { BrokerHarness, BrokerSetup } from '../../src/contracts/broker/conformance/index.ts'
 import { connect, uniqueName } from '../rabbitmq.ts'
 
 /** The socket under an amqplib connection. */

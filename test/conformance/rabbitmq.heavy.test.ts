@@ -1,5 +1,5 @@
 import { describe } from 'vitest'
-import { brokerConformance } from '../../src/broker/conformance/index.ts'
+import { brokerConformance } from '../../src/contracts/broker/conformance/index.ts'
 import { amqpUrl } from '../rabbitmq.ts'
 import { rabbitHarness } from './rabbitmq-harness.ts'
 import { runConformance } from './run.ts'

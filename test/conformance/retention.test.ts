@@ -1,4 +1,4 @@
-import { retentionCases } from '../../src/store/conformance/retention.cases.ts'
+import { retentionCases } from '../../src/contracts/store/conformance/retention.cases.ts'
 import { runConformance } from './run.ts'
 import { stores } from './stores.ts'
 

@@ -1,7 +1,7 @@
 /** The stores on which a run takes a suite. No store has the same suite twice on the same server. */
 import pg from 'pg'
 import { inject } from 'vitest'
-import type { StoreHarness } from '../../src/store/conformance/harness.ts'
+import type { StoreHarness } from '../../src/contracts/store/conformance/harness.ts'
 import { sized } from '../sized.ts'
 import { memoryHarness } from './memory-harness.ts'
 import { postgresHarness } from './postgres-harness.ts'

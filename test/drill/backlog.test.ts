@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Backlog } from '../../src/drill/run/backlog.ts'
+import { Backlog } from '../../src/tools/drill/run/backlog.ts'
 
 test('backlog: nobody waits until there is too much of it, and its end waits for all and tells what failed', async () => {
   const backlog = new Backlog(2)

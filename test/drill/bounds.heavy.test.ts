@@ -6,8 +6,8 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, inject, test } from 'vitest'
-import { drill, drillToken, replayDrill } from '../../src/drill/drill.ts'
-import { compile } from '../../src/drill/file/compile.ts'
+import { drill, drillToken, replayDrill } from '../../src/tools/drill/drill.ts'
+import { compile } from '../../src/tools/drill/file/compile.ts'
 import {
   DrillRefused,
   MARKER_TABLE,
@@ -15,9 +15,9 @@ import {
   refuseLiveKeys,
   refuseProduction,
   refuseQueues,
-} from '../../src/drill/place/refuse.ts'
-import { processEntry } from '../../src/drill/process/handler-process.ts'
-import { type PostgresService, startPostgres } from '../../src/testing/services/postgres.ts'
+} from '../../src/tools/drill/place/refuse.ts'
+import { processEntry } from '../../src/tools/drill/process/handler-process.ts'
+import { type PostgresService, startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { DRILL_MS, drillHandler as drillAlone, drillWindow, failed, ofFault, statement } from './verdicts.ts'
 
 let server: PostgresService

@@ -1,6 +1,6 @@
 /** A 409 may ask to come again, and may be the last word. */
 import { describe, expect, test } from 'vitest'
-import { type Ended, type Evidence, judge, type Verdict } from '../../src/drill/run/judge.ts'
+import { type Ended, type Evidence, judge, type Verdict } from '../../src/tools/drill/run/judge.ts'
 
 const done: Ended = { delivery: 0, kind: 'done', answer: '201 ordered', reason: '' }
 const refused: Ended = { delivery: 0, kind: 'refused', answer: '409 sold out', reason: '409 sold out' }

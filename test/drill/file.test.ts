@@ -3,9 +3,9 @@ import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../src/drill/file/checked.ts'
-import { compile } from '../../src/drill/file/compile.ts'
-import { part } from '../../src/drill/place/part.ts'
+import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
+import { compile } from '../../src/tools/drill/file/compile.ts'
+import { part } from '../../src/tools/drill/place/part.ts'
 
 const start = () => {}
 const effects = 'select 1'

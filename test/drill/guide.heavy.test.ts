@@ -1,7 +1,7 @@
 /** The application of docs/guides/drill.md: it fails, and a few lines correct it. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { drill } from '../../src/drill/drill.ts'
+import { drill } from '../../src/tools/drill/drill.ts'
 import { DRILL_MS, failed } from './verdicts.ts'
 
 const PLAIN = 'examples/drills/orders.drill.ts'

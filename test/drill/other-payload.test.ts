@@ -1,8 +1,8 @@
 /** What the drill sends as another payload under the same key, when the file names none. */
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../src/drill/file/checked.ts'
-import type { RequestDelivery } from '../../src/drill/file/format.ts'
-import { otherPayloadOf } from '../../src/drill/run/enumerate.ts'
+import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
+import type { RequestDelivery } from '../../src/tools/drill/file/format.ts'
+import { otherPayloadOf } from '../../src/tools/drill/run/enumerate.ts'
 
 const other = (body: unknown): unknown => {
   const deliver: RequestDelivery = { path: '/orders', headers: { 'Idempotency-Key': 'k-1' }, body }

@@ -1,6 +1,6 @@
 /** When a run that does not settle is given up: not by a clock that a busy machine can outrun. */
 import { expect, test } from 'vitest'
-import { Patience } from '../../src/drill/run/patience.ts'
+import { Patience } from '../../src/tools/drill/run/patience.ts'
 
 function patience(usual = 1) {
   let now = 0

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Slots } from '../../src/drill/run/slots.ts'
+import { Slots } from '../../src/tools/drill/run/slots.ts'
 
 test('slots: no more work at once than there are, but a lent one is used meanwhile and taken back behind that', async () => {
   const slots = new Slots(1)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { lasts, ownName, statementLabel } from '../../src/drill/wire/statement.ts'
+import { lasts, ownName, statementLabel } from '../../src/tools/drill/wire/statement.ts'
 
 test.each([
   ['BEGIN ISOLATION LEVEL SERIALIZABLE', 'BEGIN'],

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Turns } from '../../src/drill/run/turns.ts'
+import { Turns } from '../../src/tools/drill/run/turns.ts'
 
 test('turns: any number go on together, one that needs all is alone, and nobody who waits is forgotten', async () => {
   const turns = new Turns()

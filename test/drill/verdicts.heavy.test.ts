@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest'
-import { type PostgresService, startPostgres } from '../../src/testing/services/postgres.ts'
+import { type PostgresService, startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { DRILL_MS, drillHandler, failed, ofFault } from './verdicts.ts'
 
 // A drill waits for leases and time-outs most of its time. The longest ones stand first.

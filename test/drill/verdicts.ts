@@ -1,9 +1,9 @@
 /** Drills of this folder's handlers, each on a PostgreSQL of its own if none is named, and their result in short. */
 import { inject } from 'vitest'
-import { type DrillOptions, type DrillResult, drill, replayDrill } from '../../src/drill/drill.ts'
-import type { Side } from '../../src/drill/process/link.ts'
-import type { WindowResult } from '../../src/drill/run/campaign.ts'
-import { type At, tokenOf, type Window } from '../../src/drill/run/window.ts'
+import { type DrillOptions, type DrillResult, drill, replayDrill } from '../../src/tools/drill/drill.ts'
+import type { Side } from '../../src/tools/drill/process/link.ts'
+import type { WindowResult } from '../../src/tools/drill/run/campaign.ts'
+import { type At, tokenOf, type Window } from '../../src/tools/drill/run/window.ts'
 
 export const DRILL_MS = 400_000
 

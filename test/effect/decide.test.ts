@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { aftermath, judgeNotApplied, nextAct, type Situation, type SpoiledKey } from '../../src/effect/decide.ts'
-import type { Delivery } from '../../src/effect/options.ts'
+import { aftermath, judgeNotApplied, nextAct, type Situation, type SpoiledKey } from '../../src/domain/effect/decide.ts'
+import type { Delivery } from '../../src/domain/effect/options.ts'
 
 const deliveries: Delivery[] = ['keyed', 'reconciled', 'at-most-once', 'at-least-once']
 const booleans = [false, true]

@@ -6,7 +6,7 @@ import {
   type ProviderProfile,
   providerKey,
   providers,
-} from '../../src/effect/provider/index.ts'
+} from '../../src/domain/effect/provider/index.ts'
 import { fc } from '../seeded-fast-check.ts'
 
 function limits(lengthMax: number, charset: KeyCharset): ProviderProfile {

@@ -5,9 +5,9 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { type EncryptionKeys, idempotency } from '../../src/frameworks/fetch/index.ts'
+import { type EncryptionKeys, idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { type JobSetup, openJobs } from '../job/setup.ts'
 import { CARD, keyOf, pay } from './card.ts'
 

@@ -1,6 +1,6 @@
 /** Every adapter and every store that tables of routes run on. */
 import { test } from 'vitest'
-import type { StoreHarness } from '../../src/store/conformance/harness.ts'
+import type { StoreHarness } from '../../src/contracts/store/conformance/harness.ts'
 import { memoryHarness } from '../conformance/memory-harness.ts'
 import { postgresHarness } from '../conformance/postgres-harness.ts'
 import type { Adapter } from './adapter.ts'

@@ -3,10 +3,10 @@ import { randomUUID } from 'node:crypto'
 import { type FastifyInstance, fastify, type InjectOptions } from 'fastify'
 import pg from 'pg'
 import { expect, inject, onTestFinished, test } from 'vitest'
-import { idempotencyPlugin } from '../../src/frameworks/fastify/plugin.ts'
+import { idempotencyPlugin } from '../../src/adapters/frameworks/fastify/plugin.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 
 const scope = () => 'acme'
 const plugin = () => idempotencyPlugin(createOnce({ store: memory(), quiet: true }), { scope })

@@ -5,9 +5,9 @@ import { PassThrough, type Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { fastify } from 'fastify'
 import { expect, test } from 'vitest'
-import { idempotency } from '../../src/frameworks/fastify/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/fastify/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 import { send } from './client.ts'
 
 test('I3: what onSend hooks make of an answer is stored, and they do not work on it a second time', async () => {

@@ -1,9 +1,9 @@
 /** What hosts of fetch handlers do: requests with members of their own, responses of another copy of fetch. */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { type FetchHandler, idempotency } from '../../src/frameworks/fetch/index.ts'
+import { type FetchHandler, idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 const once = createOnce({ store: memory() })
 

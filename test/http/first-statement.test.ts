@@ -5,7 +5,7 @@
 import http from 'node:http'
 import type pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { type HandlerContext, idempotency } from '../../src/frameworks/node/index.ts'
+import { type HandlerContext, idempotency } from '../../src/adapters/frameworks/node/index.ts'
 import { type Guard, insertOrder, openGuard } from '../operation/guard.ts'
 import { listen } from './adapters/node.ts'
 import { type Answered, send } from './client.ts'

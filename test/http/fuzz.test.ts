@@ -1,9 +1,9 @@
 /** Hostile requests, made from a seed that is printed: only typed answers come back. */
 import { expect, test } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import type { Exchange } from '../../src/http/exchange.ts'
 import { Guard } from '../../src/http/guard.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 import { seededRandom } from '../seeded-random.ts'
 import { sized } from '../sized.ts'
 

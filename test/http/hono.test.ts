@@ -1,9 +1,9 @@
 /** What a guarded handler on Hono may do with its request after the guard has read the body. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { idempotency } from '../../src/frameworks/hono/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/hono/index.ts'
+import type { OpenStore } from '../../src/contracts/store/conformance/harness.ts'
 import { createOnce } from '../../src/index.ts'
-import type { OpenStore } from '../../src/store/conformance/harness.ts'
 import { memoryHarness } from '../conformance/memory-harness.ts'
 import { Hono, type HonoCtx } from './vendors.ts'
 

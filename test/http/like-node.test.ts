@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { idempotency } from '../../src/frameworks/node/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/node/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/testing/index.ts'
+import { memory } from '../../src/tools/testing/index.ts'
 import { listen } from './adapters/node.ts'
 
 /** Codes of what was thrown, by act; `ok` where nothing was. */

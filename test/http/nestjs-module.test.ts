@@ -35,11 +35,11 @@ import {
   idempotencyForDecorated,
   ONCE,
   OnceContext,
-} from '../../src/frameworks/nestjs/index.ts'
+} from '../../src/adapters/frameworks/nestjs/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
-import { freePort } from '../../src/testing/services/postgres.ts'
+import { freePort } from '../../src/tools/testing/services/postgres.ts'
 import { type Database, migratedDatabase } from '../database.ts'
 import { type Sent, send } from './client.ts'
 import { Latch } from './latch.ts'

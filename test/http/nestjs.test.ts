@@ -5,9 +5,14 @@ import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
 import { describe, expect, test } from 'vitest'
-import { Idempotent, idempotencyForDecorated, type NestRequest, onceOf } from '../../src/frameworks/nestjs/index.ts'
+import {
+  Idempotent,
+  idempotencyForDecorated,
+  type NestRequest,
+  onceOf,
+} from '../../src/adapters/frameworks/nestjs/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 /** A decorator that puts a function of its own in the handler's place, as those for logging and caching do. */
 const Wrap: MethodDecorator = (_target, _name, descriptor) => {

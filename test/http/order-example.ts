@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect } from 'vitest'
-import { freePort } from '../../src/testing/services/postgres.ts'
+import { freePort } from '../../src/tools/testing/services/postgres.ts'
 import { quickPglite } from '../quick-pglite.ts'
 
 /**

@@ -3,11 +3,11 @@ import { once as eventOf } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
-import { idempotency, type NodeRouteOptions } from '../../src/frameworks/node/index.ts'
+import { idempotency, type NodeRouteOptions } from '../../src/adapters/frameworks/node/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { keyTimeMs } from '../../src/http/key-time.ts'
 import { fateOf } from '../../src/http/outcome.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 const once = createOnce({ store: memory() })
 const right: NodeRouteOptions = { scope: () => 'acme', operation: 'POST /orders' }

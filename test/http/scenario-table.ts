@@ -1,7 +1,7 @@
 /** Registers the scenario tables: every case on every adapter, over memory and PostgreSQL, in two parts. */
 import { afterAll, beforeAll, describe } from 'vitest'
+import type { OpenStore } from '../../src/contracts/store/conformance/harness.ts'
 import { createOnce } from '../../src/index.ts'
-import type { OpenStore } from '../../src/store/conformance/harness.ts'
 import type { Adapter } from './adapter.ts'
 import { ADAPTERS, register, STORES } from './everywhere.ts'
 import type { Scenario, World } from './scenarios/stage.ts'

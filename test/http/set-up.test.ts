@@ -1,10 +1,10 @@
 /** Usual set-ups work as they are, and a wrong one is reported before the first request. */
 import pg from 'pg'
 import { expect, inject, onTestFinished, test, vi } from 'vitest'
-import { idempotency, operationStatus } from '../../src/frameworks/fetch/index.ts'
+import { idempotency, operationStatus } from '../../src/adapters/frameworks/fetch/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type ScopeInput, type Warning } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 

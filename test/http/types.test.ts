@@ -2,12 +2,12 @@
 import express from 'express'
 import { fastify } from 'fastify'
 import { expect, test } from 'vitest'
-import * as onExpress from '../../src/frameworks/express/index.ts'
-import * as onFastify from '../../src/frameworks/fastify/index.ts'
-import * as onHono from '../../src/frameworks/hono/index.ts'
-import * as onKoa from '../../src/frameworks/koa/index.ts'
+import * as onExpress from '../../src/adapters/frameworks/express/index.ts'
+import * as onFastify from '../../src/adapters/frameworks/fastify/index.ts'
+import * as onHono from '../../src/adapters/frameworks/hono/index.ts'
+import * as onKoa from '../../src/adapters/frameworks/koa/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 const once = createOnce({ store: memory() })
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { readJson, readText, UndecodableBody } from '../../src/inbox/body.ts'
-import { DeliveredMessage } from '../../src/inbox/message.ts'
+import { readJson, readText, UndecodableBody } from '../../src/domain/inbox/body.ts'
+import { DeliveredMessage } from '../../src/domain/inbox/message.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { delivered } from './delivered.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { UndecodableBody } from '../../src/inbox/body.ts'
-import { afterFailure, afterVerdict } from '../../src/inbox/decide.ts'
-import { unprocessable } from '../../src/inbox/unprocessable.ts'
+import { UndecodableBody } from '../../src/domain/inbox/body.ts'
+import { afterFailure, afterVerdict } from '../../src/domain/inbox/decide.ts'
+import { unprocessable } from '../../src/domain/inbox/unprocessable.ts'
 
 const limits = { attemptsMax: 10, backoff: { minMs: 1_000, maxMs: 300_000 } }
 

@@ -1,4 +1,4 @@
-import type { Delivery } from '../../src/broker/contract.ts'
+import type { Delivery } from '../../src/contracts/broker/contract.ts'
 
 /** A delivery of message `m-0` with the body `{}`. */
 export function delivered(parts: Partial<Delivery> = {}): Delivery {

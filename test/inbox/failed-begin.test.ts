@@ -1,9 +1,9 @@
 /** A consumer whose BEGIN fails: what was sent behind it in the same trip must not commit by itself. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type ConsumerEvent, createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { eventually } from '../eventually.ts'
 import { type Guard, insertOrder, openGuard, POOLS, spoil } from '../operation/guard.ts'
 import { QUICK } from './scene.ts'

@@ -1,8 +1,8 @@
 /** The books of what a consumer holds, where the order of rare events matters. */
 import { expect, test } from 'vitest'
-import type { Delivery } from '../../src/broker/contract.ts'
-import { Hand } from '../../src/inbox/hand.ts'
-import { examine, type Item } from '../../src/inbox/item.ts'
+import type { Delivery } from '../../src/contracts/broker/contract.ts'
+import { Hand } from '../../src/domain/inbox/hand.ts'
+import { examine, type Item } from '../../src/domain/inbox/item.ts'
 import { eventually } from '../eventually.ts'
 import { delivered } from './delivered.ts'
 

@@ -4,7 +4,7 @@
  */
 import type pg from 'pg'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { ReceivedMessage } from '../../src/inbox/message.ts'
+import type { ReceivedMessage } from '../../src/domain/inbox/message.ts'
 import { eventually } from '../eventually.ts'
 import { openScene, type Scene, STORES } from './scene.ts'
 

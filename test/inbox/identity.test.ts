@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { Delivery } from '../../src/broker/contract.ts'
-import { identityOf, idsOf, markId, normalisedId } from '../../src/inbox/identity.ts'
-import { examine, type Item, type ItemSettings, type Refusal } from '../../src/inbox/item.ts'
+import type { Delivery } from '../../src/contracts/broker/contract.ts'
+import { identityOf, idsOf, markId, normalisedId } from '../../src/domain/inbox/identity.ts'
+import { examine, type Item, type ItemSettings, type Refusal } from '../../src/domain/inbox/item.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { delivered } from './delivered.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { keep, restore } from '../../src/inbox/kept.ts'
+import { keep, restore } from '../../src/domain/inbox/kept.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { delivered } from './delivered.ts'
 

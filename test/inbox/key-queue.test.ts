@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { KeyQueue } from '../../src/inbox/key-queue.ts'
+import { KeyQueue } from '../../src/domain/inbox/key-queue.ts'
 import { fc } from '../seeded-fast-check.ts'
 
 interface Entry {

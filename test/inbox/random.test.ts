@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from 'vitest'
-import type { OutgoingMessage } from '../../src/broker/contract.ts'
+import type { OutgoingMessage } from '../../src/contracts/broker/contract.ts'
 import { eventually } from '../eventually.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { sized } from '../sized.ts'

@@ -3,7 +3,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { unprocessable } from '../../src/inbox/unprocessable.ts'
+import { unprocessable } from '../../src/domain/inbox/unprocessable.ts'
 import { eventually } from '../eventually.ts'
 import { openScene, type Scene, STORES } from './scene.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { ConsumerOptions } from '../../src/inbox/options.ts'
-import { checkedSettings } from '../../src/inbox/settings.ts'
+import type { ConsumerOptions } from '../../src/domain/inbox/options.ts'
+import { checkedSettings } from '../../src/domain/inbox/settings.ts'
 import { OnceError } from '../../src/shared/errors.ts'
 
 const DAY_MS = 86_400_000

@@ -2,8 +2,8 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { markId } from '../../src/inbox/identity.ts'
-import { deliveryOf, markOf, OPTIONS, waitingOf } from '../../src/store/conformance/inbox-setup.ts'
+import { deliveryOf, markOf, OPTIONS, waitingOf } from '../../src/contracts/store/conformance/inbox-setup.ts'
+import { markId } from '../../src/domain/inbox/identity.ts'
 import { eventually } from '../eventually.ts'
 import { openScene, type Scene, STORES, wrapped } from './scene.ts'
 

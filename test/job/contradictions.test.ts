@@ -1,7 +1,7 @@
 /** Providers that go on failing, or that say two things at once: nothing is called without end, or a second time by mistake. */
 import { expect, test } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { type AnswerKind, createOnce, type Delivery, found, notApplied, type Reconciled } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 const operation = { scope: 'contradictions', key: '1', payload: null }
 

@@ -1,7 +1,7 @@
 /** Effects that are decided elsewhere while their owner works, and handlers that go on over what nobody knows. */
 import { expect, test } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce, found } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 const operation = { scope: 'decided', key: '1', payload: null }
 const ACT = { actor: 'webhook', reason: 'payment.succeeded' }

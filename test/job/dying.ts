@@ -5,8 +5,8 @@
  */
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
+import { identify } from '../../src/domain/operation/identity.ts'
 import type { Delivery } from '../../src/index.ts'
-import { identify } from '../../src/operation/identity.ts'
 import { eventually } from '../eventually.ts'
 import type { JobAnswer } from '../processes/job.ts'
 import { endLease } from '../tables.ts'

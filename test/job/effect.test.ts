@@ -1,9 +1,9 @@
 /** Effects at a provider that fails: what is known is stored, what is not known is said, and nothing is sent blindly. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { identify } from '../../src/domain/operation/identity.ts'
 import { found, notApplied, type OutcomeOfRun, stillUnknown } from '../../src/index.ts'
-import { identify } from '../../src/operation/identity.ts'
-import type { ProviderFaultKind } from '../../src/testing/provider/fault.ts'
+import type { ProviderFaultKind } from '../../src/tools/testing/provider/fault.ts'
 import { eventually } from '../eventually.ts'
 import { type Change, type Charge, type Charged, chargeAndBook, LEASE_MS, SCOPE } from './charge.ts'
 import { type JobChild, startJobChild } from './child.ts'

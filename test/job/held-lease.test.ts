@@ -1,7 +1,7 @@
 /** What an owner knows of its own lease without asking. */
 import { expect, test } from 'vitest'
-import { HeldLease, LeaseKeeper } from '../../src/job/lease.ts'
-import type { RenewAnswer } from '../../src/store/job.ts'
+import type { RenewAnswer } from '../../src/contracts/store/job.ts'
+import { HeldLease, LeaseKeeper } from '../../src/domain/job/lease.ts'
 
 const LEASE = { id: '00000000-0000-4000-8000-000000000000', token: '11111111-1111-4111-8111-111111111111', fence: 3n }
 

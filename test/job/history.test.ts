@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { StepHistory } from '../../src/job/history.ts'
-import type { StepRecord } from '../../src/store/job.ts'
+import type { StepRecord } from '../../src/contracts/store/job.ts'
+import { StepHistory } from '../../src/domain/job/history.ts'
 
 const step = (name: string, position: number, type: StepRecord['type'] = 'memo'): StepRecord => ({
   name,

@@ -7,9 +7,9 @@
  */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { identify } from '../../src/domain/operation/identity.ts'
 import type { Delivery } from '../../src/index.ts'
-import { identify } from '../../src/operation/identity.ts'
-import type { ProviderFaultKind } from '../../src/testing/provider/fault.ts'
+import type { ProviderFaultKind } from '../../src/tools/testing/provider/fault.ts'
 import { seededRandom } from '../seeded-random.ts'
 import { endLease } from '../tables.ts'
 import type { DeathAt } from '../torture/steps.ts'

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import { type Delivery, notApplied } from '../../src/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually } from '../eventually.ts'
 import { LEASE_MS, SCOPE } from './charge.ts'
 import { test } from './own-setup.ts'

@@ -1,9 +1,9 @@
 /** `whenExists: 'latest'`: whatever a job is doing, the newest wish is done after it. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { createDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 

@@ -1,8 +1,8 @@
 /** Leases that run out, or do not, by the real clock: owners that are slow, stopped, blocked or cut off, and wrong clocks. */
 import { randomUUID } from 'node:crypto'
 import { describe, expect } from 'vitest'
-import { identify } from '../../src/operation/identity.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { identify } from '../../src/domain/operation/identity.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually } from '../eventually.ts'
 import type { JobAnswer } from '../processes/job.ts'
 import { endLease } from '../tables.ts'

@@ -1,7 +1,7 @@
 /** Leases between processes: races for one key, and workers that take up what others left. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { identify } from '../../src/operation/identity.ts'
+import { identify } from '../../src/domain/operation/identity.ts'
 import { eventually } from '../eventually.ts'
 import { endLease } from '../tables.ts'
 import { type Charge, chargeAndBook, defineCharge, LEASE_MS, SCOPE } from './charge.ts'

@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { OnceError } from '../../src/shared/errors.ts'
-import { memory } from '../../src/stores/memory/index.ts'
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })

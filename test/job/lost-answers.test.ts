@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type TcpProxy, tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { type TcpProxy, tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually } from '../eventually.ts'
 import { type Charge, chargeAndBook, LEASE_MS, SCOPE } from './charge.ts'
 import { startJobChild } from './child.ts'

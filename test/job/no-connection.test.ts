@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { deliver } from '../../src/adapters/runners/delivery/deliver.ts'
+import { guarded } from '../../src/adapters/runners/delivery/options.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { deliver } from '../../src/runner/deliver.ts'
-import { guarded } from '../../src/runner/options.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 
 let database: Awaited<ReturnType<typeof migratedDatabase>>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { IdlePoll } from '../../src/job/poll.ts'
+import { IdlePoll } from '../../src/domain/job/poll.ts'
 
 const MAX_MS = 1_000
 

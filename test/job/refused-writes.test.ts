@@ -1,7 +1,7 @@
 /** A database that takes no writes for a while, or whose answer is lost, while a call leaves it. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually } from '../eventually.ts'
 import { type JobSetup, openJobs } from './setup.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce, found, rejected, stillUnknown } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { fakeProvider } from '../../src/testing/index.ts'
+import { fakeProvider } from '../../src/tools/testing/index.ts'
 
 async function world(options: Parameters<typeof fakeProvider>[0] = {}) {
   const store = memory()

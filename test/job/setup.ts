@@ -2,9 +2,9 @@
  * A database of its own with our tables and one of bookings, a provider that can fail, and what tests ask of both.
  */
 import pg from 'pg'
+import { type PostgresOptions, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../src/index.ts'
-import { type PostgresOptions, postgres } from '../../src/stores/postgres/index.ts'
-import { type FakeProvider, type FakeProviderOptions, fakeProvider } from '../../src/testing/provider/index.ts'
+import { type FakeProvider, type FakeProviderOptions, fakeProvider } from '../../src/tools/testing/provider/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { advance } from '../tables.ts'
 import type { At } from './charge.ts'

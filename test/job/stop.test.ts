@@ -1,9 +1,9 @@
 /** What `once.stop` leaves behind: no handler starts behind it, and nothing stays held. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce, type Op } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { type TcpProxy, tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { type TcpProxy, tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { type JobSetup, openJobs } from './setup.ts'
 
 let setup: JobSetup

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { createLedger } from '../../src/ledger/index.ts'
+import { createLedger } from '../../src/adapters/ledger/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
 import { eventually } from '../eventually.ts'
 import { type Books, charge, openBooks } from './books.ts'

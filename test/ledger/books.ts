@@ -1,5 +1,5 @@
 import pg from 'pg'
-import { createLedger, type Ledger, type NewEntry, transfer } from '../../src/ledger/index.ts'
+import { createLedger, type Ledger, type NewEntry, transfer } from '../../src/adapters/ledger/index.ts'
 import { migratedDatabase } from '../database.ts'
 
 /** A database with our tables, a pool and a ledger on it. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { ifNewer, type VersionedRow } from '../../src/ledger/index.ts'
+import { ifNewer, type VersionedRow } from '../../src/adapters/ledger/index.ts'
 import { type Books, openBooks } from './books.ts'
 
 let books: Books

@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createLedger, transfer } from '../../src/ledger/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { createLedger, transfer } from '../../src/adapters/ledger/index.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { type Books, charge, openBooks } from './books.ts'
 

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { createLedger, type NewEntry, transfer } from '../../src/ledger/index.ts'
+import { createLedger, type NewEntry, transfer } from '../../src/adapters/ledger/index.ts'
 import { isOnceError } from '../../src/shared/errors.ts'
 import { type Books, charge, openBooks } from './books.ts'
 
@@ -374,7 +374,7 @@ describe('in the database', () => {
       await other.pool.query(
         `alter default privileges in schema effectively_once grant all on tables to ${role}, public`,
       )
-      const { migrate } = await import('../../src/stores/postgres/migrate.ts')
+      const { migrate } = await import('../../src/adapters/stores/postgres/schema/migrate.ts')
       await migrate(other.pool)
       const { rows } = await other.pool.query(
         `select table_name || ' ' || privilege_type as right from information_schema.table_privileges
@@ -446,7 +446,7 @@ describe('in the database', () => {
 
   test('balances read one index, also as of an instant', async () => {
     await books.ledger.post(charged('a', 700n))
-    const { ledgerStatements } = await import('../../src/ledger/statements.ts')
+    const { ledgerStatements } = await import('../../src/adapters/ledger/statements.ts')
     const texts = ledgerStatements('effectively_once')
     const plan = async (text: string, values: unknown[]) => {
       const tx = await books.begin()

@@ -1,7 +1,7 @@
 /** `once.in` and `startIn` on the transaction of a library. */
 import { expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type Claim, createOnce, type LibraryTransaction, type Operation } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import type { Library, Name } from './library.ts'
 import { failed, newOperation, observer, once, pool, run, written } from './stage.ts'
 

@@ -1,6 +1,6 @@
 /** Arguments of `joinPool`, and behaviour of single libraries. */
 import { expect, onTestFinished, test } from 'vitest'
-import { joinPool } from '../../src/stores/postgres/index.ts'
+import { joinPool } from '../../src/adapters/stores/postgres/index.ts'
 import { type Library, libraries, type Name } from './library.ts'
 import { failed, newOperation, observer, once, pool, run, url, written } from './stage.ts'
 

@@ -1,8 +1,8 @@
 /** Seven database libraries. One file runs all cases, because loading the libraries costs more than the cases do. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../services/pgbouncer.ts'
 import { inTransactionCases } from './in-transaction.cases.ts'
 import { joinCases } from './join.cases.ts'

@@ -8,7 +8,7 @@ import Knex from 'knex'
 import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } from 'kysely'
 import { DataTypes, Sequelize } from 'sequelize'
 import { DataSource, EntitySchema } from 'typeorm'
-import { joinPool } from '../../src/stores/postgres/index.ts'
+import { joinPool } from '../../src/adapters/stores/postgres/index.ts'
 import { prismaClientOf } from '../shop/prisma-client.mjs'
 
 export const PrismaClient = prismaClientOf({ written: ['name String @id'] })

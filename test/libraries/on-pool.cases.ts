@@ -1,8 +1,8 @@
 /** A library on a guarded pool. */
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
+import { outside, uniqueViolation } from '../../src/adapters/stores/postgres/index.ts'
 import { rejected } from '../../src/index.ts'
-import { outside, uniqueViolation } from '../../src/stores/postgres/index.ts'
 import type { Library } from './library.ts'
 import { failed, newOperation, once, run, written } from './stage.ts'
 

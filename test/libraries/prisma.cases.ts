@@ -1,8 +1,8 @@
 /** Prisma sends calls of concurrent requests together. */
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
+import { guardedPool, joinPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { guardedPool, joinPool, postgres } from '../../src/stores/postgres/index.ts'
 import { libraries, type Prisma } from './library.ts'
 import { failed, newOperation, observer, once, pool, run, url, written } from './stage.ts'
 

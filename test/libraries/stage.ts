@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeEach } from 'vitest'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type TransactionOptions } from '../../src/index.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 
 const database = await migratedDatabase()

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach } from 'vitest'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Handler, type Message, type Once, type Warning } from '../../src/index.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { empty } from '../tables.ts'
 

@@ -1,7 +1,7 @@
 /** The application of the kill tests: a listener that writes and adds a message, and one that calls a provider for that. */
 import type pg from 'pg'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, currentOutbox, type JobMessage, type Listeners } from '../../src/index.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
 
 /** `calls` stands for a provider: its rows commit by themselves. */
 export const TABLES = 'create table stock (seq serial, number int); create table calls (number int, key text)'

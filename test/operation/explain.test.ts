@@ -1,9 +1,9 @@
 /** Plans: every statement on the operation table that looks for a record finds it by the primary key. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
+import { operationStatements } from '../../src/adapters/stores/postgres/operation/statements.ts'
 import { fingerprint } from '../../src/fingerprint/fingerprint.ts'
-import type { PgStatement } from '../../src/stores/postgres/handle.ts'
-import { operationStatements } from '../../src/stores/postgres/statements.ts'
 import { type Guard, openGuard } from './guard.ts'
 
 let guard: Guard

@@ -1,7 +1,7 @@
 /** Works that do not wait for their statements, or not at once, and what is told of one that fails. */
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
 import type { ConsumerEvent, WorkContext } from '../../src/index.ts'
 import { eventually } from '../eventually.ts'
 import { settled } from '../settled.ts'

@@ -1,9 +1,9 @@
 /** The gate's own statements, and what an attempt makes of a transaction that was rolled back without an error. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { newAttempt } from '../../src/domain/operation/operation.ts'
 import { createOnce, type Once, rejected } from '../../src/index.ts'
-import { newAttempt } from '../../src/operation/operation.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { type Guard, insertOrder, openGuard, POOLS, spoil, until } from './guard.ts'
 
 let guard: Guard

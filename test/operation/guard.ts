@@ -3,8 +3,8 @@
  */
 import type { Socket } from 'node:net'
 import pg from 'pg'
+import { type PostgresOptions, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type OnceOptions } from '../../src/index.ts'
-import { type PostgresOptions, postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 

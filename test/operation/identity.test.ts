@@ -2,11 +2,11 @@
 
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { createLedger } from '../../src/adapters/ledger/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { identify, type Scope } from '../../src/domain/operation/identity.ts'
 import { createOnce, type Once, type OnceError } from '../../src/index.ts'
-import { createLedger } from '../../src/ledger/index.ts'
-import { identify, type Scope } from '../../src/operation/identity.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { type Guard, insertOrder, openGuard } from './guard.ts'
 

@@ -1,9 +1,9 @@
 /** `once.in(tx)`, stores that must be refused, secrets and clocks. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { Claim } from '../../src/domain/operation/inner.ts'
 import { createOnce, type Once, type OnceError } from '../../src/index.ts'
-import type { Claim } from '../../src/operation/inner.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { createDatabase } from '../database.ts'
 import { rawClients } from '../raw-client.ts'
 import { startGuardChild } from '../torture/guard-child.ts'

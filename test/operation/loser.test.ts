@@ -1,9 +1,9 @@
 /** A loser that is refused while the winner works, and looks for an outcome only when the winner has finished. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { type Guard, insertOrder, openGuard, POOLS } from './guard.ts'
 
 let guard: Guard

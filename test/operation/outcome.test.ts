@@ -2,8 +2,8 @@
 
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { decodeOutcome, encodeOutcome, OUTCOME_DEPTH_MAX } from '../../src/domain/operation/outcome.ts'
 import { type Once, rejected } from '../../src/index.ts'
-import { decodeOutcome, encodeOutcome, OUTCOME_DEPTH_MAX } from '../../src/operation/outcome.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { type Guard, insertOrder, openGuard } from './guard.ts'
 

@@ -1,8 +1,8 @@
 /** What the guard does to the pool it was given, and what it does when the pool or a connection fails. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { type Guard, insertOrder, openGuard, POOLS, spoil, until } from './guard.ts'
 
 let guard: Guard

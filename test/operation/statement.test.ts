@@ -1,9 +1,9 @@
 /** What `once.statement` refuses to take for done, or for the user's own. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { highestPlaceholder } from '../../src/adapters/stores/postgres/operation/placeholders.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { highestPlaceholder } from '../../src/stores/postgres/placeholders.ts'
 import { type Guard, openGuard, POOLS } from './guard.ts'
 
 let guard: Guard

@@ -1,8 +1,8 @@
 /** Drivers whose `query` was wrapped by a tool, and statements that the driver itself refuses. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { type Guard, openGuard, POOLS } from './guard.ts'
 
 let guard: Guard

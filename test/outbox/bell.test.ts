@@ -1,9 +1,9 @@
 /** The bell between processes: what becomes of the connection that listens. */
 import pg from 'pg'
 import { expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { BellState } from '../../src/contracts/store/outbox.ts'
 import { createOnce } from '../../src/index.ts'
-import type { BellState } from '../../src/store/outbox.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { createDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { OutboxBuffer } from '../../src/outbox/buffer.ts'
-import { laneOf, type Message, outboxLimits, toRow } from '../../src/outbox/message.ts'
+import { OutboxBuffer } from '../../src/domain/outbox/buffer.ts'
+import { laneOf, type Message, outboxLimits, toRow } from '../../src/domain/outbox/message.ts'
 
 const limits = outboxLimits()
 const row = (message: Partial<Message>) => toRow({ topic: 'order.created.v1', payload: {}, ...message }, limits)

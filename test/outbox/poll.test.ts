@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { idlePollMs } from '../../src/outbox/poll.ts'
+import { idlePollMs } from '../../src/domain/outbox/poll.ts'
 
 const POLL_MS = 1_000
 

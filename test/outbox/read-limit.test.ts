@@ -1,6 +1,6 @@
 /** How many rows a read asks for, by how long reads take. */
 import { expect, test } from 'vitest'
-import { ReadLimit } from '../../src/outbox/read-limit.ts'
+import { ReadLimit } from '../../src/domain/outbox/read-limit.ts'
 
 test('reads grow while they are slow, up to a bound, and shrink again', () => {
   const limit = new ReadLimit(1_000)

@@ -1,6 +1,6 @@
 /** A broker that ends the connection for a message, without a word of whose fault it was. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { Broker } from '../../src/broker/contract.ts'
+import type { Broker } from '../../src/contracts/broker/contract.ts'
 import { type Bench, openBench, sink, until } from './relay-bench.ts'
 
 let bench: Bench

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
-import { relaySettings } from '../../src/outbox/relay-options.ts'
-import { memory } from '../../src/stores/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { relaySettings } from '../../src/domain/outbox/relay-options.ts'
 
 const settings = (options: object) => relaySettings({ store: memory().outbox, broker: memoryBroker(), ...options })
 

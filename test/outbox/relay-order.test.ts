@@ -3,13 +3,13 @@
  * store and a broker that answers when the test says so.
  */
 import { afterEach, expect, test } from 'vitest'
-import type { Broker, OutgoingMessage, PublishResult } from '../../src/broker/contract.ts'
-import { createRelay } from '../../src/outbox/create-relay.ts'
-import { outboxLimits, toRow } from '../../src/outbox/message.ts'
-import type { Relay } from '../../src/outbox/relay.ts'
-import type { RelayOptions } from '../../src/outbox/relay-options.ts'
-import type { OutboxStore } from '../../src/store/outbox.ts'
-import { type MemoryStore, memory } from '../../src/stores/memory/index.ts'
+import { type MemoryStore, memory } from '../../src/adapters/stores/memory/index.ts'
+import type { Broker, OutgoingMessage, PublishResult } from '../../src/contracts/broker/contract.ts'
+import type { OutboxStore } from '../../src/contracts/store/outbox.ts'
+import { createRelay } from '../../src/domain/outbox/create-relay.ts'
+import { outboxLimits, toRow } from '../../src/domain/outbox/message.ts'
+import type { Relay } from '../../src/domain/outbox/relay.ts'
+import type { RelayOptions } from '../../src/domain/outbox/relay-options.ts'
 import { meeting, QUICK, until } from './relay-bench.ts'
 
 /** A broker whose answers are given by the test: what arrived, and what waits for an answer. */

@@ -1,6 +1,6 @@
 /** Plans of the statements in the hot path: what is pending is found through the key, never by scanning history. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { outboxStatements } from '../../src/stores/postgres/outbox-statements.ts'
+import { outboxStatements } from '../../src/adapters/stores/postgres/outbox/statements.ts'
 import { sized } from '../sized.ts'
 import { type Bench, openBench, SCHEMA } from './relay-bench.ts'
 

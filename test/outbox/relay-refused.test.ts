@@ -2,7 +2,7 @@
  * What becomes of a message that the broker refuses, and of those behind it.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
 import { seededRandom } from '../seeded-random.ts'
 import { ACT, allOf, type Bench, bodyOf, openBench, SCHEMA, series, sink, until } from './relay-bench.ts'
 

@@ -3,10 +3,10 @@
  */
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
-import { createRelay } from '../../src/outbox/create-relay.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { createRelay } from '../../src/domain/outbox/create-relay.ts'
 import { OnceError } from '../../src/shared/errors.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { allOf, type Bench, openBench, SCHEMA, series, sink, until } from './relay-bench.ts'
 
 let bench: Bench

@@ -1,6 +1,6 @@
 /** A queue that does not confirm, in front of everything else. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { Broker, PublishResult } from '../../src/broker/contract.ts'
+import type { Broker, PublishResult } from '../../src/contracts/broker/contract.ts'
 import { type Bench, openBench, sink, until } from './relay-bench.ts'
 
 let bench: Bench

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { createRelaySteps } from '../../src/outbox/create-steps.ts'
-import { outboxLimits, toRow } from '../../src/outbox/message.ts'
-import { memory } from '../../src/stores/memory/index.ts'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { createRelaySteps } from '../../src/domain/outbox/create-steps.ts'
+import { outboxLimits, toRow } from '../../src/domain/outbox/message.ts'
 
 const BATCH = { limit: 10, leaseMs: 30_000 }
 const message = (topic: string, orderingKey?: string) => toRow({ topic, orderingKey, payload: 1 }, outboxLimits())

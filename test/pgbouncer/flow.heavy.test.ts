@@ -5,9 +5,9 @@
  */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type ConsumerEvent, createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { eventually } from '../eventually.ts'
 import { type Guard, insertOrder, openGuard, POOLS } from '../operation/guard.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../services/pgbouncer.ts'

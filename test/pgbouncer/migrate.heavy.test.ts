@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { expect, test } from 'vitest'
-import { migrate } from '../../src/stores/postgres/migrate.ts'
-import { checkSchema, shippedMigrations } from '../../src/stores/postgres/schema.ts'
+import { migrate } from '../../src/adapters/stores/postgres/schema/migrate.ts'
+import { checkSchema, shippedMigrations } from '../../src/adapters/stores/postgres/schema/schema.ts'
 import { createDatabase } from '../database.ts'
 import { canStartPgBouncer, startPgBouncer } from '../services/pgbouncer.ts'
 

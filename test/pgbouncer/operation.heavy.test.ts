@@ -1,8 +1,8 @@
 /** The guard behind a pooler in transaction mode, which hands each transaction to another server session. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, rejected } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { type Guard, insertOrder, openGuard, POOLS } from '../operation/guard.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../services/pgbouncer.ts'
 

@@ -5,15 +5,15 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { lockFolder } from '../../src/pools/pglite/folder-lock.ts'
-import { pglite } from '../../src/pools/pglite/index.ts'
+import { lockFolder } from '../../src/adapters/stores/pglite/folder-lock.ts'
+import { pglite } from '../../src/adapters/stores/pglite/index.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'effectively-once-pglite-'))
 afterAll(() => rm(folder, { recursive: true, force: true }))
 
 test('a folder that another process has is refused, and free when that process was killed', async () => {
   const tsx = pathToFileURL(resolve('node_modules/tsx/dist/esm/index.mjs')).href
-  const lock = pathToFileURL(resolve('src/pools/pglite/folder-lock.ts')).href
+  const lock = pathToFileURL(resolve('src/adapters/stores/pglite/folder-lock.ts')).href
   const program = `import { lockFolder } from '${lock}'
     lockFolder(${JSON.stringify(folder)})
     console.log('locked')

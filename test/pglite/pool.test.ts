@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { inboxCases } from '../../src/contracts/store/conformance/inbox.cases.ts'
+import { outboxCases } from '../../src/contracts/store/conformance/outbox.cases.ts'
+import { retentionCases } from '../../src/contracts/store/conformance/retention.cases.ts'
 import { createOnce } from '../../src/index.ts'
-import { inboxCases } from '../../src/store/conformance/inbox.cases.ts'
-import { outboxCases } from '../../src/store/conformance/outbox.cases.ts'
-import { retentionCases } from '../../src/store/conformance/retention.cases.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { holds, pgliteHarness, pglitePool } from '../conformance/pglite-harness.ts'
 
 const pool = pglitePool({ pipeline: true })

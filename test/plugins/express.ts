@@ -4,7 +4,7 @@ import express, { type Request, type Response } from 'express'
 import session from 'express-session'
 import { body, validationResult } from 'express-validator'
 import multer from 'multer'
-import { idempotency } from '../../src/frameworks/express/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/express/index.ts'
 import { ORIGIN, type Saved, SECRET, type Shop, saveStream } from './shop.ts'
 
 declare module 'express-session' {

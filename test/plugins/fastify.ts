@@ -4,8 +4,8 @@ import cors from '@fastify/cors'
 import multipart from '@fastify/multipart'
 import session from '@fastify/session'
 import { type FastifyContextConfig, type FastifyReply, type FastifyRequest, fastify } from 'fastify'
-import { idempotency } from '../../src/frameworks/fastify/index.ts'
-import { idempotencyPlugin } from '../../src/frameworks/fastify/plugin.ts'
+import { idempotency } from '../../src/adapters/frameworks/fastify/index.ts'
+import { idempotencyPlugin } from '../../src/adapters/frameworks/fastify/plugin.ts'
 import { ORIGIN, type Saved, SECRET, type Shop, saveStream } from './shop.ts'
 
 declare module 'fastify' {

@@ -6,7 +6,7 @@ import { getSignedCookie, setCookie, setSignedCookie } from 'hono/cookie'
 import { cors } from 'hono/cors'
 import { validator } from 'hono/validator'
 import { expectTypeOf } from 'vitest'
-import { idempotency } from '../../src/frameworks/hono/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/hono/index.ts'
 import { ORIGIN, type Saved, SECRET, type Shop } from './shop.ts'
 
 interface Env {

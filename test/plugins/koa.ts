@@ -5,7 +5,7 @@ import Router, { type RouterContext } from '@koa/router'
 import Koa from 'koa'
 import compress from 'koa-compress'
 import session from 'koa-session'
-import { idempotency } from '../../src/frameworks/koa/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/koa/index.ts'
 import { ORIGIN, SECRET, type Shop, saveStream } from './shop.ts'
 
 interface State {

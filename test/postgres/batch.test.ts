@@ -1,9 +1,9 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { PgArray } from '../../src/stores/postgres/array.ts'
-import { type BatchPort, batchPort, sendBatch } from '../../src/stores/postgres/batch.ts'
-import type { PgClient, PgResult, PgStatement } from '../../src/stores/postgres/handle.ts'
-import { inlined } from '../../src/stores/postgres/inline.ts'
+import type { PgClient, PgResult, PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
+import { PgArray } from '../../src/adapters/stores/postgres/connection/wire/array.ts'
+import { type BatchPort, batchPort, sendBatch } from '../../src/adapters/stores/postgres/connection/wire/batch.ts'
+import { inlined } from '../../src/adapters/stores/postgres/connection/wire/inline.ts'
 import { createDatabase } from '../database.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>

@@ -1,7 +1,7 @@
 /** The wait for a client has one bound, whatever it is spent on. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { Connections } from '../../src/stores/postgres/connections.ts'
-import type { PgClient } from '../../src/stores/postgres/handle.ts'
+import { Connections } from '../../src/adapters/stores/postgres/connection/connections.ts'
+import type { PgClient } from '../../src/adapters/stores/postgres/connection/handle.ts'
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })

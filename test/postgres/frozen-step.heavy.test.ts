@@ -1,8 +1,8 @@
 /** An owner that stops in the middle of sending its COMMIT, so that the server waits for the rest and keeps its locks. */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
-import type { Lease } from '../../src/store/job.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import type { Lease } from '../../src/contracts/store/job.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually } from '../eventually.ts'
 import { newJob, newStep, openJobs, recordOf } from './jobs.ts'
 

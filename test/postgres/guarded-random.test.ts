@@ -5,8 +5,8 @@
  */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { seededRandom } from '../seeded-random.ts'
 import { sized } from '../sized.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Turns } from '../../src/stores/postgres/guarded/turns.ts'
+import { Turns } from '../../src/adapters/stores/postgres/guarded/turns.ts'
 
 test.each([0, 1, 2, 3])(
   'idle() waits for chained callbacks whose statements take %i turns of the event loop',

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { InboxMark, InboxOpenOptions, OpenInbox } from '../../src/store/inbox.ts'
-import type { Store } from '../../src/store/store.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { InboxMark, InboxOpenOptions, OpenInbox } from '../../src/contracts/store/inbox.ts'
+import type { Store } from '../../src/contracts/store/store.ts'
 import { migratedDatabase } from '../database.ts'
 import { rawClients } from '../raw-client.ts'
 

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { Lease, NewJob } from '../../src/contracts/store/job.ts'
 import { createOnce } from '../../src/index.ts'
-import type { Lease, NewJob } from '../../src/store/job.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { POOLS } from '../operation/guard.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs, recordOf } from './jobs.ts'
 
@@ -178,8 +178,8 @@ test('names of statements that somebody else has taken are done without', async 
       void client.query(`prepare eo_effectively_once_job_${name} as select 1`)
     }
   })
-  const { Connections } = await import('../../src/stores/postgres/connections.ts')
-  const { PostgresJobs } = await import('../../src/stores/postgres/jobs.ts')
+  const { Connections } = await import('../../src/adapters/stores/postgres/connection/connections.ts')
+  const { PostgresJobs } = await import('../../src/adapters/stores/postgres/job/store.ts')
   const connections = new Connections<pg.PoolClient>(pool, { limit: 4, acquireTimeoutMs: 5_000, waitersMax: 10 })
   const settings = { schema: '"effectively_once"', answerTimeoutMs: 5_000, prepare: true }
   const jobs = new PostgresJobs(pool, 4, connections, settings)

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { PgStatement } from '../../src/stores/postgres/handle.ts'
-import { jobOperatorStatements } from '../../src/stores/postgres/job-operator.ts'
-import { jobStatements } from '../../src/stores/postgres/job-statements.ts'
-import { stepStatements } from '../../src/stores/postgres/job-step-statements.ts'
+import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
+import { jobOperatorStatements } from '../../src/adapters/stores/postgres/job/operator.ts'
+import { jobStatements } from '../../src/adapters/stores/postgres/job/statements.ts'
+import { stepStatements } from '../../src/adapters/stores/postgres/job/step-statements.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs, recordOf } from './jobs.ts'
 
 let database: JobsDatabase

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { Lease, NewJob } from '../../src/store/job.ts'
+import type { Lease, NewJob } from '../../src/contracts/store/job.ts'
 import { until } from '../operation/guard.ts'
 import { programOf } from '../processes/program.ts'
 import { type JobsDatabase, newJob, newStep, openJobs, recordOf } from './jobs.ts'

@@ -1,11 +1,11 @@
 /** Leased operations on a database of their own, for what is PostgreSQL's alone. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import type { NewJob, NewStep } from '../../src/store/job.ts'
-import type { NewRecord } from '../../src/store/operation.ts'
-import { Connections } from '../../src/stores/postgres/connections.ts'
-import { PostgresJobs } from '../../src/stores/postgres/jobs.ts'
-import type { PostgresSettings } from '../../src/stores/postgres/operations.ts'
+import { Connections } from '../../src/adapters/stores/postgres/connection/connections.ts'
+import { PostgresJobs } from '../../src/adapters/stores/postgres/job/store.ts'
+import type { PostgresSettings } from '../../src/adapters/stores/postgres/operation/store.ts'
+import type { NewJob, NewStep } from '../../src/contracts/store/job.ts'
+import type { NewRecord } from '../../src/contracts/store/operation.ts'
 import { migratedDatabase } from '../database.ts'
 
 export interface JobsDatabase {

@@ -1,8 +1,8 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type BatchPort, batchPort } from '../../src/stores/postgres/batch.ts'
-import type { PgClient, PgResult, PgStatement } from '../../src/stores/postgres/handle.ts'
-import { sendLed } from '../../src/stores/postgres/led-query.ts'
+import type { PgClient, PgResult, PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
+import { type BatchPort, batchPort } from '../../src/adapters/stores/postgres/connection/wire/batch.ts'
+import { sendLed } from '../../src/adapters/stores/postgres/connection/wire/led-query.ts'
 import { createDatabase } from '../database.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { markOf, quarantineOf } from '../../src/contracts/store/conformance/inbox-setup.ts'
 import { createOnce } from '../../src/index.ts'
-import { markOf, quarantineOf } from '../../src/store/conformance/inbox-setup.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { migratedDatabase } from '../database.ts'
 
 const ACT = { actor: 'ann', reason: 'ticket 4711' }

@@ -5,8 +5,8 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { inboxStatements } from '../../src/stores/postgres/inbox-statements.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { inboxStatements } from '../../src/adapters/stores/postgres/inbox/statements.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type Guard, openGuard, POOLS } from '../operation/guard.ts'
 
 let guard: Guard

@@ -1,6 +1,6 @@
 /** Errors name where a pool leads and which setting says so, and never a password. */
 import { afterEach, expect, test, vi } from 'vitest'
-import { serverAt } from '../../src/stores/postgres/place.ts'
+import { serverAt } from '../../src/adapters/stores/postgres/connection/place.ts'
 
 const from = (options: object) => serverAt({ pool: { options } })
 

@@ -2,11 +2,11 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { currentTransaction } from '../../src/adapters/stores/postgres/guarded/current.ts'
+import { type PlainPool, poolInside } from '../../src/adapters/stores/postgres/guarded/guarded-pool.ts'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { currentTransaction } from '../../src/stores/postgres/guarded/current.ts'
-import { type PlainPool, poolInside } from '../../src/stores/postgres/guarded/guarded-pool.ts'
-import { guardedPool, postgres } from '../../src/stores/postgres/index.ts'
-import { tcpProxy } from '../../src/testing/services/tcp-proxy.ts'
+import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { migratedDatabase } from '../database.ts'
 
 const database = await migratedDatabase()
@@ -86,7 +86,7 @@ test('a callback that waits for a client does not join the work that releases on
 })
 
 test('a second copy of the package shares the savepoints and turns of a work', async () => {
-  const file = '../../src/stores/postgres/guarded/current.ts?second'
+  const file = '../../src/adapters/stores/postgres/guarded/current.ts?second'
   const second = ((await import(file)) as { currentTransaction: typeof currentTransaction }).currentTransaction
   const pool = guardedPool(plain)
   const inside = poolInside(pool) as PlainPool

@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { memoryBroker } from '../../src/brokers/memory/index.ts'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
+import { createLedger, transfer } from '../../src/adapters/ledger/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../src/index.ts'
-import { createLedger, transfer } from '../../src/ledger/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { createDatabase } from '../database.ts'
 
 const ROLES = ['shop_app', 'shop_migrate', 'shop_admin']

@@ -1,9 +1,9 @@
 /** Statements that begin or end a transaction are not sent on `tx`; savepoints are. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { transactionControl } from '../../src/adapters/stores/postgres/transaction/transaction-control.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { transactionControl } from '../../src/stores/postgres/transaction-control.ts'
 import { migratedDatabase } from '../database.ts'
 
 describe('finding transaction control', () => {

@@ -1,5 +1,5 @@
 /** A process of a drill's handler by itself: no run, no servers. */
-import { type HandlerProcess, processEntry, spawnHandler } from '../../src/drill/process/handler-process.ts'
+import { type HandlerProcess, processEntry, spawnHandler } from '../../src/tools/drill/process/handler-process.ts'
 
 /** @param code - Of the module that it loads. `remove` takes away what it was compiled to. */
 export async function bareHandler(code: string): Promise<{ handler: HandlerProcess; remove: () => Promise<void> }> {

@@ -1,7 +1,7 @@
 /** A processor of a stream that dies in the middle of a chunk. Environment: DATABASE_URL. */
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 
 const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'], pipeline: true, max: 3 })
 const once = createOnce({ store: postgres(pool) })

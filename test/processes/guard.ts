@@ -6,8 +6,8 @@
  */
 import { createInterface } from 'node:readline'
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, isOnceError, rejected } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { followSteps } from '../torture/steps.ts'
 
 export interface GuardCommand {

@@ -6,9 +6,9 @@
  */
 import http from 'node:http'
 import pg from 'pg'
-import { idempotency } from '../../src/frameworks/node/index.ts'
+import { idempotency } from '../../src/adapters/frameworks/node/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, stillUnknown } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 
 const { DATABASE_URL: connectionString, KILL_AT: killAt, WAIT: wait, ASK: ask } = process.env
 const pool = new pg.Pool({ connectionString, pipeline: true, max: 5 })

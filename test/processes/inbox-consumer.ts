@@ -6,9 +6,9 @@
  */
 import amqp from 'amqplib'
 import pg from 'pg'
-import { rabbitmqQueue } from '../../src/brokers/rabbitmq/index.ts'
+import { rabbitmqQueue } from '../../src/adapters/brokers/rabbitmq/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { projector, type Shape } from '../torture/projector.ts'
 import { followSteps } from '../torture/steps.ts'
 

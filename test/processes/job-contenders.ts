@@ -1,7 +1,7 @@
 /** Sixteen contenders for each of some operations that nobody holds (`id/token`); prints what each was answered. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 
 const [, , connectionString, ...operations] = process.argv
 const pool = new pg.Pool({ connectionString, max: 12, pipeline: true })

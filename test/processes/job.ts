@@ -7,8 +7,8 @@
  */
 import { createInterface } from 'node:readline'
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, isOnceError, type Worker } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { type At, type Charge, chargeAndBook, defineCharge, LEASE_MS, SCOPE } from '../job/charge.ts'
 import { followSteps } from '../torture/steps.ts'
 

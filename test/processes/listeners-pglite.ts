@@ -1,7 +1,7 @@
 /** Places three orders in the given folder, and kills itself after a listener has written the second one. */
 import type pg from 'pg'
-import { pglite } from '../../src/pools/pglite/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { pglite } from '../../src/adapters/stores/pglite/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { openShop, place, TABLES } from '../listener/shop.ts'
 
 const pool = pglite(process.argv[2], { quiet: true }) as unknown as pg.Pool

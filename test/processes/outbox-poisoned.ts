@@ -1,8 +1,8 @@
 /** A relay whose process dies whenever it sends a message that says "poison"; others are noted in the table `sent`. */
 import pg from 'pg'
-import type { Broker } from '../../src/broker/contract.ts'
-import { createRelay } from '../../src/outbox/create-relay.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { Broker } from '../../src/contracts/broker/contract.ts'
+import { createRelay } from '../../src/domain/outbox/create-relay.ts'
 
 const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'], max: 6 })
 const broker: Broker = {

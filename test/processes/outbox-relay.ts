@@ -1,7 +1,7 @@
 /** A relay from DATABASE_URL to the recorder at RECORDER_PORT, in a process that can be killed and stopped. */
 import pg from 'pg'
-import { createRelay } from '../../src/outbox/create-relay.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { createRelay } from '../../src/domain/outbox/create-relay.ts'
 import { recorderBroker } from '../torture/recorder.ts'
 
 const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'], max: 6 })

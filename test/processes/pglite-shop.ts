@@ -1,7 +1,8 @@
 /** A process that opens the folder named first, and places orders until it is killed. It prints each order that is done. */
+
+import { pglite } from '../../src/adapters/stores/pglite/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { pglite } from '../../src/pools/pglite/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 
 const pool = pglite(process.argv[2])
 const once = createOnce({ store: postgres(pool) })

@@ -7,7 +7,7 @@ import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { inject } from 'vitest'
-import { esbuildOf, ownAddresses } from '../../src/drill/file/compile.ts'
+import { esbuildOf, ownAddresses } from '../../src/tools/drill/file/compile.ts'
 
 /** For the CommonJS among the packages. */
 const requireOf = (source: string): string =>

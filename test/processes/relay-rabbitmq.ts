@@ -6,9 +6,9 @@
  */
 import amqp from 'amqplib'
 import pg from 'pg'
-import { rabbitmq } from '../../src/brokers/rabbitmq/index.ts'
+import { rabbitmq } from '../../src/adapters/brokers/rabbitmq/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { followSteps } from '../torture/steps.ts'
 
 const env = process.env

@@ -6,11 +6,11 @@ import { type Job, Worker } from 'bullmq'
 import { run } from 'graphile-worker'
 import pg from 'pg'
 import PgBoss from 'pg-boss'
+import { processor } from '../../src/adapters/runners/bullmq/index.ts'
+import { task } from '../../src/adapters/runners/graphile-worker/index.ts'
+import { workHandler } from '../../src/adapters/runners/pg-boss/index.ts'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Op } from '../../src/index.ts'
-import { processor } from '../../src/runners/bullmq/index.ts'
-import { task } from '../../src/runners/graphile-worker/index.ts'
-import { workHandler } from '../../src/runners/pg-boss/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 
 const { RUNNER, DATABASE_URL: connectionString = '', QUEUE: queue = '', REDIS_PORT } = process.env
 const once = createOnce({ store: postgres(new pg.Pool({ connectionString, pipeline: true, max: 5 })) })

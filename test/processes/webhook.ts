@@ -6,8 +6,8 @@
  */
 import http from 'node:http'
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, isOnceError } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 
 export interface HookEvent {
   readonly id: string

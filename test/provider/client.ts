@@ -1,5 +1,5 @@
-import { type Classified, classifyAnswer, classifyFailure } from '../../src/effect/provider/index.ts'
-import type { FakeProvider } from '../../src/testing/provider/index.ts'
+import { type Classified, classifyAnswer, classifyFailure } from '../../src/domain/effect/provider/index.ts'
+import type { FakeProvider } from '../../src/tools/testing/provider/index.ts'
 
 export interface Told {
   /** What the answer, or its absence, means by the provider's profile. */

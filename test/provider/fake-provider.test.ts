@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterEach, describe, expect, test } from 'vitest'
-import { type AnswerKind, classifyAnswer } from '../../src/effect/provider/index.ts'
+import { type AnswerKind, classifyAnswer } from '../../src/domain/effect/provider/index.ts'
 import {
   type FakeProvider,
   type FakeProviderOptions,
@@ -10,7 +10,7 @@ import {
   type ProviderFaultKind,
   type ProviderKeys,
   remoteProvider,
-} from '../../src/testing/provider/index.ts'
+} from '../../src/tools/testing/provider/index.ts'
 import { sized } from '../sized.ts'
 import { attempt, lookUp } from './client.ts'
 

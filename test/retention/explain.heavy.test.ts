@@ -1,7 +1,7 @@
 /** Plans: what is due is found through an index, whether much of the table is due or nothing of it. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { PgStatement } from '../../src/stores/postgres/handle.ts'
-import { PURGE_BEGIN, retentionStatements } from '../../src/stores/postgres/retention.ts'
+import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
+import { PURGE_BEGIN, retentionStatements } from '../../src/adapters/stores/postgres/retention/batch.ts'
 import { type Guard, openGuard } from '../operation/guard.ts'
 
 const ROWS = 100_000

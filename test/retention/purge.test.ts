@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { memory } from '../../src/adapters/stores/memory/index.ts'
+import { PURGE_BEGIN, retentionStatements } from '../../src/adapters/stores/postgres/retention/batch.ts'
 import { createOnce, isOnceError, type Once, type PurgeReport } from '../../src/index.ts'
-import { memory } from '../../src/stores/memory/index.ts'
-import { PURGE_BEGIN, retentionStatements } from '../../src/stores/postgres/retention.ts'
 import { type Guard, insertOrder, openGuard, until } from '../operation/guard.ts'
 import { empty } from '../tables.ts'
 

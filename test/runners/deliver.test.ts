@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
+import { deliver } from '../../src/adapters/runners/delivery/deliver.ts'
+import { guarded } from '../../src/adapters/runners/delivery/options.ts'
+import { type MemoryTx, memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce, found, type Op } from '../../src/index.ts'
-import { deliver } from '../../src/runner/deliver.ts'
-import { guarded } from '../../src/runner/options.ts'
-import { type MemoryTx, memory } from '../../src/stores/memory/index.ts'
 
 interface Order {
   readonly order: string

@@ -9,8 +9,8 @@ import {
   type WorkerUtils,
 } from 'graphile-worker'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type TaskJob, task } from '../../src/adapters/runners/graphile-worker/index.ts'
 import { rejected } from '../../src/index.ts'
-import { type TaskJob, task } from '../../src/runners/graphile-worker/index.ts'
 import { eventually } from '../eventually.ts'
 import { type Data, latch, lostCharge, openScene, type Scene } from './scene.ts'
 

@@ -1,7 +1,7 @@
 /** Jobs of pg-boss whose time ends, or whose worker dies, before they are done. */
 import { afterAll, expect, test, vi } from 'vitest'
+import { workHandler } from '../../src/adapters/runners/pg-boss/index.ts'
 import { found, notApplied } from '../../src/index.ts'
-import { workHandler } from '../../src/runners/pg-boss/index.ts'
 import { charging, startBoss } from './boss.ts'
 import { latch } from './scene.ts'
 

@@ -1,7 +1,7 @@
 import type PgBoss from 'pg-boss'
 import { afterAll, expect, test, vi } from 'vitest'
+import { workHandler } from '../../src/adapters/runners/pg-boss/index.ts'
 import { rejected } from '../../src/index.ts'
-import { workHandler } from '../../src/runners/pg-boss/index.ts'
 import { eventually } from '../eventually.ts'
 import { charging, type Handle, startBoss } from './boss.ts'
 import { type Data, latch, lostCharge } from './scene.ts'

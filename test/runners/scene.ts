@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type EffectOptions, found, type Once, stillUnknown } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { programOf } from '../processes/program.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { dueTicks } from '../../src/schedule/catch-up.ts'
-import { everySchedule } from '../../src/schedule/every.ts'
-import { cronSchedule } from '../../src/schedule/index.ts'
+import { dueTicks } from '../../src/domain/schedule/catch-up.ts'
+import { everySchedule } from '../../src/domain/schedule/every.ts'
+import { cronSchedule } from '../../src/domain/schedule/index.ts'
 
 const minute = everySchedule(60_000)
 const at = (text: string) => new Date(`2026-03-29T${text}Z`)

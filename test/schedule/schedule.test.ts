@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { cronSchedule, type Tick } from '../../src/schedule/index.ts'
+import { cronSchedule, type Tick } from '../../src/domain/schedule/index.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { sized } from '../sized.ts'
 

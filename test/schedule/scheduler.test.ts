@@ -1,5 +1,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { identify } from '../../src/domain/operation/identity.ts'
 import {
   createOnce,
   type Op,
@@ -8,8 +10,6 @@ import {
   type SchedulerOptions,
   type Tick,
 } from '../../src/index.ts'
-import { identify } from '../../src/operation/identity.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs'
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePort } from '../../src/testing/services/postgres.ts'
+import { freePort } from '../../src/tools/testing/services/postgres.ts'
 import { installedForHeavy } from './heavy.ts'
 
 export interface PgBouncer {

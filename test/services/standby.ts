@@ -7,8 +7,8 @@ import { once } from 'node:events'
 import { chmod, cp, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import pg from 'pg'
-import { PARTING_MS } from '../../src/testing/services/parting.ts'
-import { freePort, type PostgresService } from '../../src/testing/services/postgres.ts'
+import { PARTING_MS } from '../../src/tools/testing/services/parting.ts'
+import { freePort, type PostgresService } from '../../src/tools/testing/services/postgres.ts'
 
 export interface Standby {
   /** Connection string of another database on the standby. */

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { createOnce, type Warning } from '../../src/index.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
-import { memory } from '../../src/testing/index.ts'
+import { memory } from '../../src/tools/testing/index.ts'
 
 let lines: string[]
 beforeEach(() => {

@@ -6,9 +6,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'
 import { expect, test } from 'vitest'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, isOnceError } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
-import { startPostgres } from '../../src/testing/services/postgres.ts'
+import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
 
 const CALLERS = 12
 const KEYS_EACH = 40

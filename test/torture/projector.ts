@@ -3,7 +3,7 @@
  * each message. Nothing in its table forbids a second row.
  */
 import type pg from 'pg'
-import type { Source } from '../../src/broker/contract.ts'
+import type { Source } from '../../src/contracts/broker/contract.ts'
 import type { Consumer, ConsumerEvent, Once } from '../../src/index.ts'
 
 export const SHAPES = ['each', 'eager', 'ordered', 'batch', 'ordered batch'] as const

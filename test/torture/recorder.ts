@@ -4,7 +4,13 @@
  */
 import { connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import type { Broker, ConnectionState, Publisher, PublisherOptions, PublishResult } from '../../src/broker/contract.ts'
+import type {
+  Broker,
+  ConnectionState,
+  Publisher,
+  PublisherOptions,
+  PublishResult,
+} from '../../src/contracts/broker/contract.ts'
 
 export interface Arrival {
   readonly key: string

@@ -4,8 +4,8 @@
  * and commit late.
  */
 import pg from 'pg'
+import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { postgres } from '../../src/stores/postgres/index.ts'
 import { seededRandom } from '../seeded-random.ts'
 
 export interface Writing {

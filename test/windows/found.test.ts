@@ -4,7 +4,7 @@ import { type Death, has, Turn, windowsIn } from '../../scripts/windows/found.ts
 import type { Moment } from '../../scripts/windows/moment.ts'
 import type { PathResult } from '../../scripts/windows/run.ts'
 import { FOUND_MIN, summary } from '../../scripts/windows/summary.ts'
-import { type Boundary, boundaryText } from '../../src/drill/run/boundary.ts'
+import { type Boundary, boundaryText } from '../../src/tools/drill/run/boundary.ts'
 
 /** A run: each step with what lies outside behind it when it changes that, or `sent` for a publish. */
 type Steps = readonly (readonly [label: string, change?: string])[]

@@ -2,8 +2,8 @@
 import { resolve } from 'node:path'
 import { expect, inject, test } from 'vitest'
 import { runPath } from '../../scripts/windows/run.ts'
-import { compile } from '../../src/drill/file/compile.ts'
-import type { DrillFile } from '../../src/drill/file/format.ts'
+import { compile } from '../../src/tools/drill/file/compile.ts'
+import type { DrillFile } from '../../src/tools/drill/file/format.ts'
 
 async function windowsOf(handler: string): Promise<readonly string[]> {
   const source = resolve(`test/drill/handlers/${handler}.ts`)

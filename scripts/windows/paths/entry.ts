@@ -1,5 +1,5 @@
 /** What the processes of a path load: the path that WINDOWS_PATH names. */
-import type { DrillFile } from '../../../src/testing/index.ts'
+import type { DrillFile } from '../../../src/tools/testing/index.ts'
 import { paths } from './all.ts'
 
 export { paths }

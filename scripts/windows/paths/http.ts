@@ -1,12 +1,12 @@
 /** Paths of guarded routes, from the request to the answer. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type pg from 'pg'
+import { type HandlerContext, idempotency, type NodeRouteOptions } from '../../../src/adapters/frameworks/node/index.ts'
 import { createOperation, resumeOperations } from '../../../src/client/index.ts'
 import { fileStorage } from '../../../src/client/storages/file.ts'
-import { providers } from '../../../src/effect/provider/index.ts'
-import { type HandlerContext, idempotency, type NodeRouteOptions } from '../../../src/frameworks/node/index.ts'
-import { type DrillFile, defineDrill, type FakeProvider } from '../../../src/testing/index.ts'
-import { fakeProvider } from '../../../src/testing/provider/index.ts'
+import { providers } from '../../../src/domain/effect/provider/index.ts'
+import { type DrillFile, defineDrill, type FakeProvider } from '../../../src/tools/testing/index.ts'
+import { fakeProvider } from '../../../src/tools/testing/provider/index.ts'
 import { chargeAndBook } from '../../../test/job/charge.ts'
 import { LEASE_MS, OUTCOMES, open, order, type Paths, path, rowsIn, setUp } from '../path.ts'
 

@@ -1,9 +1,9 @@
 /** Paths of consumers: from a delivery to its acknowledgement, in all the ways in which a message can end. */
 import amqp from 'amqplib'
 import type pg from 'pg'
-import { rabbitmqQueue } from '../../../src/brokers/rabbitmq/index.ts'
+import { rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import type { ConsumerOptions } from '../../../src/index.ts'
-import { type DrillFile, defineDrill } from '../../../src/testing/index.ts'
+import { type DrillFile, defineDrill } from '../../../src/tools/testing/index.ts'
 import { LEASE_MS, open, order, type Paths, path, rowsIn, setUp } from '../path.ts'
 
 const QUEUE = 'orders'

@@ -1,6 +1,7 @@
 /** Paths of leased operations: claim, steps, effects, completion; failures, hand-backs, takeovers, and what people decide. */
 import type pg from 'pg'
-import { providers } from '../../../src/effect/provider/index.ts'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { providers } from '../../../src/domain/effect/provider/index.ts'
 import {
   createOnce,
   type Delivery,
@@ -13,9 +14,8 @@ import {
   type Op,
   rejected,
 } from '../../../src/index.ts'
-import { postgres } from '../../../src/stores/postgres/index.ts'
-import type { DrillFile, FakeProvider } from '../../../src/testing/index.ts'
-import { fakeProvider } from '../../../src/testing/provider/index.ts'
+import type { DrillFile, FakeProvider } from '../../../src/tools/testing/index.ts'
+import { fakeProvider } from '../../../src/tools/testing/provider/index.ts'
 import { chargeAndBook, chargeEffect } from '../../../test/job/charge.ts'
 import { LEASE_MS, type Opened, OUTCOMES, open, order, type Paths, path, rowsIn, same } from '../path.ts'
 

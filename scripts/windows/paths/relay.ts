@@ -1,8 +1,8 @@
 /** Paths of the relay: from a committed row to the broker's confirm, and what cannot be sent. */
 import amqp from 'amqplib'
-import { rabbitmq } from '../../../src/brokers/rabbitmq/index.ts'
+import { rabbitmq } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import type { RelayOptions } from '../../../src/index.ts'
-import type { DrillFile } from '../../../src/testing/index.ts'
+import type { DrillFile } from '../../../src/tools/testing/index.ts'
 import { LEASE_MS, type Opened, type Paths, path, rowsIn } from '../path.ts'
 
 const QUEUE = 'events'

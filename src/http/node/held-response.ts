@@ -14,7 +14,7 @@
  */
 
 import { type ServerResponse, STATUS_CODES } from 'node:http'
-import { currentWork, isInside } from '../../operation/running.ts'
+import { currentWork, isInside } from '../../domain/operation/running.ts'
 import { addPiece } from '../pieces.ts'
 import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse } from '../response.ts'
 import { catchUpOnCuts, putOffCuts, watchConnection } from './connection.ts'

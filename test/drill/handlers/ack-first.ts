@@ -1,7 +1,7 @@
 /** A consumer that acknowledges in front of its work: what is acknowledged is not delivered again. */
 import amqp from 'amqplib'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table invoices (order_id text primary key)',

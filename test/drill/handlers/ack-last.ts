@@ -1,7 +1,7 @@
 /** The same consumer put right: the acknowledgement comes when the row is there, and a second one changes nothing. */
 import amqp from 'amqplib'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table invoices (order_id text primary key)',

@@ -1,6 +1,6 @@
 /** A job that never finds time again, and a program that it has started; both tell their ids. */
 import { spawn } from 'node:child_process'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   // Runs beside the drill, and so can tell its reader.

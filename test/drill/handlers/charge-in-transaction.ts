@@ -1,7 +1,7 @@
 /** A job that calls the provider inside its transaction, without a key: rolled back, it charges again. */
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
-import { type FakeProvider, fakeProvider } from '../../../src/testing/provider/index.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
+import { type FakeProvider, fakeProvider } from '../../../src/tools/testing/provider/index.ts'
 
 const file: DrillFile<FakeProvider> = {
   setUp: 'create table charges (job_id text primary key, charge_id text not null)',

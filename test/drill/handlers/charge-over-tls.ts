@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { createServer, request } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import type { DrillFile, DrillProvider } from '../../../src/drill/file/format.ts'
+import type { DrillFile, DrillProvider } from '../../../src/tools/drill/file/format.ts'
 
 const pem = (name: string): string => readFileSync(`test/fixtures/tls/${name}.pem`, 'utf8')
 

@@ -1,7 +1,7 @@
 /** An Express application as many are: it looks whether the order is there, and adds it when it is not. */
 import express from 'express'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table orders (id int generated always as identity primary key, ref text not null, cents int not null)',

@@ -1,7 +1,7 @@
 /** A request handler that claims its key in a transaction of its own: whoever dies behind the claim leaves it for ever. */
 import { createServer } from 'node:http'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: `

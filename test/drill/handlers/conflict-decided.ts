@@ -1,4 +1,4 @@
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 import { conflicting } from './conflict.ts'
 
 const file: DrillFile = conflicting('/sold-out')

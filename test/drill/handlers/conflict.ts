@@ -4,7 +4,7 @@
  */
 import { createServer } from 'node:http'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const INSERT = 'insert into decisions (key) values ($1) on conflict do nothing'
 

@@ -1,7 +1,7 @@
 /** A server that listens where its code says, as applications do; two processes of it live at once in a drill. */
 import { createServer } from 'node:http'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const PORT = 3_000
 

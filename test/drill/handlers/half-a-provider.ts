@@ -1,5 +1,5 @@
 /** A provider that nobody can stop. */
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   provider: () => JSON.parse('{ "url": "http://127.0.0.1:9" }'),

@@ -1,5 +1,5 @@
 /** A job whose end nobody sees. */
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   start: () => () => new Promise(() => {}),

@@ -1,6 +1,6 @@
 /** The smallest job that can be repeated. */
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table done (id int primary key)',

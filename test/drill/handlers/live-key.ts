@@ -1,6 +1,6 @@
 /** A job that sends a live key to its provider. The key is put together, as it would be read from a vault. */
-import type { DrillFile } from '../../../src/drill/file/format.ts'
-import { type FakeProvider, fakeProvider } from '../../../src/testing/provider/index.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
+import { type FakeProvider, fakeProvider } from '../../../src/tools/testing/provider/index.ts'
 
 const file: DrillFile<FakeProvider> = {
   provider: () => fakeProvider(),

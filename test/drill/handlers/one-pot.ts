@@ -1,6 +1,6 @@
 /** Jobs of all tenants share their keys: the second tenant's job is taken for a repeat of the first one's. */
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table done (key text primary key, tenant text)',

@@ -1,7 +1,7 @@
 /** A job that writes to its database only the first time that it ever runs on this machine. */
 import { existsSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const marker = process.env['ONLY_ONCE'] ?? ''
 

@@ -1,6 +1,6 @@
 /** A handler of which only one process can live: the second finds a lock, and does not start. */
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table runs (key text primary key)',

@@ -1,8 +1,8 @@
 /** Answers, and sends what it has promised by itself a moment later, without a key that the provider would know again. */
 import { createServer } from 'node:http'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
-import { fakeProvider } from '../../../src/testing/index.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
+import { fakeProvider } from '../../../src/tools/testing/index.ts'
 
 const file: DrillFile = {
   setUp: 'create table mails (ref text primary key, sent boolean not null default false)',

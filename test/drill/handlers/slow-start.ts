@@ -1,7 +1,7 @@
 /** Is right, and takes longer to start than a run waits for news. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   setUp: 'create table done (job text primary key)',

@@ -1,6 +1,6 @@
 /** Publishes what a restart of the broker forgets, and relies on the confirm. */
 import amqp from 'amqplib'
-import type { DrillFile } from '../../../src/drill/file/format.ts'
+import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
   start:

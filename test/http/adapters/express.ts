@@ -2,7 +2,12 @@
 import http from 'node:http'
 import { pipeline } from 'node:stream'
 import express, { type NextFunction, type Request, type Response } from 'express'
-import { type ExpressRequest, idempotency, onceOf, operationStatus } from '../../../src/frameworks/express/index.ts'
+import {
+  type ExpressRequest,
+  idempotency,
+  onceOf,
+  operationStatus,
+} from '../../../src/adapters/frameworks/express/index.ts'
 import { type Adapter, isUnguarded, optionsFor } from '../adapter.ts'
 import { express4 } from '../vendors.ts'
 import { listen, streamOf, textOf } from './node.ts'

@@ -1,6 +1,11 @@
 /** The scenario table's server on Fastify. */
 import { fastify } from 'fastify'
-import { type FastifyRequest, idempotency, onceOf, operationStatus } from '../../../src/frameworks/fastify/index.ts'
+import {
+  type FastifyRequest,
+  idempotency,
+  onceOf,
+  operationStatus,
+} from '../../../src/adapters/frameworks/fastify/index.ts'
 import { type Adapter, isUnguarded, optionsFor } from '../adapter.ts'
 import { streamOf } from './node.ts'
 

@@ -2,7 +2,7 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { idempotency, operationStatus } from '../../../src/frameworks/fetch/index.ts'
+import { idempotency, operationStatus } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { type Adapter, optionsFor, type Reply } from '../adapter.ts'
 import { listen, streamOf } from './node.ts'
 

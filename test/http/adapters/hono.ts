@@ -1,6 +1,6 @@
 /** The scenario table's server on Hono, over node's server. */
 import http from 'node:http'
-import { idempotency, onceOf, operationStatus } from '../../../src/frameworks/hono/index.ts'
+import { idempotency, onceOf, operationStatus } from '../../../src/adapters/frameworks/hono/index.ts'
 import { type Adapter, isUnguarded, optionsFor } from '../adapter.ts'
 import { getRequestListener, Hono, type HonoCtx } from '../vendors.ts'
 import { replyResponse } from './fetch.ts'

@@ -1,6 +1,6 @@
 /** The scenario table's server on Koa, which has no router of its own. */
 import http from 'node:http'
-import { idempotency, onceOf, operationStatus } from '../../../src/frameworks/koa/index.ts'
+import { idempotency, onceOf, operationStatus } from '../../../src/adapters/frameworks/koa/index.ts'
 import { type Adapter, isUnguarded, optionsFor } from '../adapter.ts'
 import { Koa, type KoaCtx } from '../vendors.ts'
 import { listen, streamOf, textOf } from './node.ts'

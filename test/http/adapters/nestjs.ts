@@ -6,7 +6,12 @@ import { Controller, Get, type INestApplication, Module, Post, Put, Req, Res, Us
 import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
-import { idempotency, type NestRequest, onceOf, operationStatus } from '../../../src/frameworks/nestjs/index.ts'
+import {
+  idempotency,
+  type NestRequest,
+  onceOf,
+  operationStatus,
+} from '../../../src/adapters/frameworks/nestjs/index.ts'
 import { groupedHeaders } from '../../../src/http/response.ts'
 import type { Once } from '../../../src/index.ts'
 import { type Adapter, isUnguarded, optionsFor, type Route, type ScenarioStatus } from '../adapter.ts'

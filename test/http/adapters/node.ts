@@ -2,7 +2,7 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { idempotency, operationStatus } from '../../../src/frameworks/node/index.ts'
+import { idempotency, operationStatus } from '../../../src/adapters/frameworks/node/index.ts'
 import { type Adapter, optionsFor, type Reply, type Served } from '../adapter.ts'
 
 const tenantOf = ({ headers }: IncomingMessage) => headers['x-tenant'] as string | undefined

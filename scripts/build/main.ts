@@ -1,0 +1,122 @@
+/**
+ * Builds dist/: declarations file by file, code in few files, once as ES modules and once as CommonJS.
+ *
+ * Node.js takes the ES modules for `import` and for `require`, and so do bundlers. The CommonJS files are for tools that
+ * cannot load ES modules, such as jest. Where a process gets both, they share their state (src/shared/process-wide.ts).
+ *
+ * A process that imports the core loads two files instead of a hundred, and that is most of what importing costs. What a
+ * first transaction does without lies in others (src/shared/first-use.ts). What several doors need lies in chunks that
+ * they share, so there is one of each class and of each piece of state. The doors of the client are built apart: they are
+ * served to browsers as they are.
+ *
+ * Chunks lie two folders deep, as the sources do that find files beside them by their own address.
+ *
+ * npm runs `prepack` before it packs, and `postprepare` where the package is installed from git. A script `prepare` would
+ * do for both, but npm then warns users of the tarball that the package wants to run it.
+ */
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, relative } from 'node:path'
+import { rolldown } from 'rolldown'
+import { isolatedDeclarationSync } from 'rolldown/experimental'
+import { doors, manifest, sourceOf } from './doors.ts'
+import { writeSqlModules } from './sql-modules.ts'
+
+const CLIENT = 'src/client/'
+/** Started as processes of their own, so they need files of their own. */
+const CHILDREN = [
+  'src/tools/cli/demo/consumer-child.ts',
+  'src/tools/cli/demo/relay-child.ts',
+  'src/tools/drill/process/child.ts',
+]
+/** Its chunk has what the main door imports as well. What that loads at its first use has chunks of its own. */
+const CORE = /\/src\/index\.ts$/
+/**
+ * Parts of the door for tests that do something as they are imported. Without them it holds functions only, so that a
+ * drill file takes along what it uses of it and nothing else (src/tools/drill/file/compile.ts).
+ */
+const SUITES = /\/conformance(\/|\.ts$)/
+const PROVIDER = /\/src\/tools\/testing\/provider\//
+
+/** Puts the text of the migrations into the code: a bundled application has no folder `sql` beside it. */
+const migrations = {
+  name: 'migrations',
+  load(id: string): string | undefined {
+    if (!id.endsWith('/postgres/schema/shipped.ts')) return undefined
+    const names = readdirSync('sql/postgres').filter((name) => name.endsWith('.sql'))
+    const texts = names.map((name) => [name, readFileSync(`sql/postgres/${name}`, 'utf8')])
+    return `export const SHIPPED = ${JSON.stringify(Object.fromEntries(texts))}`
+  },
+}
+
+async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks: string): Promise<void> {
+  const extension = format === 'esm' ? 'js' : 'cjs'
+  const build = await rolldown({
+    input: Object.fromEntries(
+      sources.map((source) => [source.replace(/^src\/(adapters\/|tools\/)?|\.ts$/g, ''), source]),
+    ),
+    // Packages and Node's own modules are the user's.
+    external: (id) => !/^[./]/.test(id),
+    platform: 'node',
+    plugins: [migrations],
+    experimental: { attachDebugInfo: 'none' },
+    transform: { define: { VERSION: JSON.stringify(manifest().version) } },
+  })
+  await build.write({
+    dir: 'dist',
+    format,
+    entryFileNames: `[name].${extension}`,
+    chunkFileNames: `${chunks}/[name].${extension}`,
+    codeSplitting: {
+      groups: [
+        { name: 'core', test: CORE },
+        { name: 'conformance', test: SUITES },
+        { name: 'provider', test: PROVIDER },
+      ],
+    },
+    minify: false,
+    // The declarations have them; here they would only be read and skipped by each process.
+    comments: { legal: true, annotation: format === 'esm', jsdoc: false },
+  })
+  await build.close()
+}
+
+/**
+ * Writes the declarations of each source file from its text alone, as `isolatedDeclarations` allows. It does not look for
+ * type errors: `npm run types` does, and takes twenty times as long.
+ */
+function declare(): void {
+  for (const name of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.ts')) continue
+    const { code, errors } = isolatedDeclarationSync(name, readFileSync(`src/${name}`, 'utf8'))
+    if (errors.length > 0) throw new Error(errors.map(({ codeframe, message }) => codeframe ?? message).join('\n'))
+    const target = `dist/types/${name.replace(/\.ts$/, '.d.ts')}`
+    mkdirSync(dirname(target), { recursive: true })
+    // API Extractor writes spaces as well.
+    writeFileSync(
+      target,
+      code.replaceAll(/^\t+/gm, (tabs) => '    '.repeat(tabs.length)),
+    )
+  }
+}
+
+rmSync('dist', { recursive: true, force: true })
+writeSqlModules()
+declare()
+
+const all = doors().map((door) => door.source)
+const client = all.filter((source) => source.startsWith(CLIENT))
+const server = all.filter((source) => !source.startsWith(CLIENT))
+await bundle('esm', [...server, ...Object.values(manifest().bin).map(sourceOf), ...CHILDREN], 'shared/chunks')
+await bundle('esm', client, 'client/shared')
+await bundle('cjs', server, 'shared/chunks')
+await bundle('cjs', client, 'client/shared')
+
+// TypeScript lets ES modules import declarations of CommonJS, not the other way round in all its versions. So the
+// declarations are CommonJS, and those of the ES modules export them again: both have the same classes.
+writeFileSync('dist/types/package.json', '{ "type": "commonjs" }\n')
+for (const { types, source } of doors()) {
+  const folder = dirname(types)
+  mkdirSync(folder, { recursive: true })
+  const path = relative(folder, source.replace('src/', 'dist/types/')).replace(/\.ts$/, '.js')
+  writeFileSync(types, `export * from '${path.startsWith('.') ? path : `./${path}`}'\n`)
+}

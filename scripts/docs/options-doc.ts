@@ -1,0 +1,154 @@
+/**
+ * Options: the text of docs/options.md, made from the interfaces of `src` and their docstrings.
+ *
+ * A docstring says what the option does, then `Default X; MIN to MAX.` or names one value as `(default)`; an option that
+ * must be given has neither. Events are the members of a union, each with a comment that says when it comes.
+ */
+import ts from 'typescript'
+
+interface Section {
+  readonly title: string
+  /** File and name of the interface. */
+  readonly options?: readonly [file: string, name: string]
+  readonly events?: readonly [file: string, name: string]
+  readonly text?: string
+}
+
+const SECTIONS: readonly Section[] = [
+  { title: 'createOnce', options: ['src/once.ts', 'OnceOptions'] },
+  { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/message.ts', 'OutboxOptions'] },
+  { title: 'postgres', options: ['src/adapters/stores/postgres/index.ts', 'PostgresOptions'] },
+  {
+    title: 'Routes',
+    text: 'Options of `idempotency` in every framework module. `run` takes options of [`once.run`](#oncerun).',
+    options: ['src/http/options.ts', 'RouteOptions'],
+  },
+  { title: 'encryption', options: ['src/encryption/key-ring.ts', 'EncryptionKeys'] },
+  { title: 'once.transaction', options: ['src/domain/operation/transaction.ts', 'TransactionOptions'] },
+  { title: 'once.statement', options: ['src/domain/operation/statement.ts', 'StatementOptions'] },
+  { title: 'once.run', options: ['src/domain/job/settings.ts', 'RunOptions'] },
+  { title: 'op.transaction', options: ['src/domain/job/step-transaction.ts', 'StepTransactionOptions'] },
+  { title: 'op.effect', options: ['src/domain/effect/options.ts', 'EffectOptions'] },
+  { title: 'once.define', options: ['src/domain/job/kind.ts', 'KindOptions'] },
+  { title: 'start and startIn of a kind', options: ['src/domain/job/kind.ts', 'StartOptions'] },
+  {
+    title: 'once.worker',
+    options: ['src/domain/job/worker.ts', 'WorkerOptions'],
+    events: ['src/domain/job/events.ts', 'WorkerEvent'],
+  },
+  {
+    title: 'once.schedule',
+    options: ['src/domain/schedule/scheduler.ts', 'SchedulerOptions'],
+    events: ['src/domain/schedule/scheduler.ts', 'SchedulerEvent'],
+  },
+  {
+    title: 'once.relay',
+    options: ['src/domain/outbox/relay-options.ts', 'RelayOptions'],
+    events: ['src/domain/outbox/events.ts', 'RelayEvent'],
+  },
+  {
+    title: 'once.consumer',
+    options: ['src/domain/inbox/options.ts', 'ConsumerOptions'],
+    events: ['src/domain/inbox/events.ts', 'ConsumerEvent'],
+  },
+  { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions'] },
+  { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },
+  { title: 'rabbitmq', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitBrokerOptions'] },
+  { title: 'rabbitmqQueue', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitQueueOptions'] },
+  { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
+  { title: 'once.purge', options: ['src/domain/retention/purge.ts', 'PurgeOptions'] },
+]
+
+const INTRODUCTION = `# Options and events
+
+<!-- Generated from the docstrings in src by \`npm run docs:options\`; do not edit. -->
+
+An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
+\`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the member that
+heads the table.
+`
+
+const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0], events?.[0]]))].filter(
+  (file) => file !== undefined,
+)
+const program = ts.createProgram(files, {
+  target: ts.ScriptTarget.ES2023,
+  module: ts.ModuleKind.NodeNext,
+  allowImportingTsExtensions: true,
+  noEmit: true,
+  strict: true,
+})
+const checker = program.getTypeChecker()
+
+function declarationOf(file: string, name: string): ts.InterfaceDeclaration | ts.TypeAliasDeclaration {
+  const found = program
+    .getSourceFile(file)
+    ?.statements.find(
+      (one): one is ts.InterfaceDeclaration | ts.TypeAliasDeclaration =>
+        (ts.isInterfaceDeclaration(one) || ts.isTypeAliasDeclaration(one)) && one.name.text === name,
+    )
+  if (found === undefined) throw new Error(`${file} has no ${name}`)
+  return found
+}
+
+/** A docstring on one line, without ids of tests, and with commas in numbers outside of code. */
+function lineOf(docstring: string): string {
+  return docstring
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/ \((?:(?:I|R|B|SC|T)\d+(?:, )?)+\)/g, '')
+    .replaceAll(/`[^`]*`|(?<=\d)_(?=\d{3})/g, (found) => (found === '_' ? ',' : found))
+    .replaceAll('|', '\\|')
+    .trim()
+}
+
+const DEFAULT = /(?:^|(?<=\. ))Default:? (?<value>.+?(?:\. [\d,]+ to .+?)?)\.(?= |$)/
+const NAMED = /(`[^`]+`) \(default\)/
+
+function optionRows([file, name]: readonly [string, string]): string {
+  const type = checker.getTypeAtLocation(declarationOf(file, name))
+  const rows = checker.getPropertiesOfType(type).map((option) => {
+    const text = lineOf(ts.displayPartsToString(option.getDocumentationComment(checker)))
+    if (text === '') throw new Error(`${file}: ${name}.${option.name} has no docstring`)
+    const isOptional = (option.flags & ts.SymbolFlags.Optional) !== 0
+    const value = DEFAULT.exec(text)?.groups?.['value'] ?? NAMED.exec(text)?.[1] ?? (isOptional ? '' : 'required')
+    return `| \`${option.name}\` | ${text.replace(DEFAULT, '').replaceAll('  ', ' ').trim()} | ${value} |`
+  })
+  return `| Option | What it does | Default; bounds |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+}
+
+function eventRows([file, name]: readonly [string, string]): string {
+  const declaration = declarationOf(file, name)
+  if (!ts.isTypeAliasDeclaration(declaration) || !ts.isUnionTypeNode(declaration.type))
+    throw new Error(`${name} is not a union`)
+  const source = declaration.getSourceFile()
+  let heading = ''
+  let before = declaration.type.getFullStart()
+  const rows = declaration.type.types.flatMap((member) => {
+    const comment = /\/\*\*([\s\S]*?)\*\//.exec(source.text.slice(before, member.getStart(source)))?.[1]
+    before = member.getEnd()
+    const properties = checker.getPropertiesOfType(checker.getTypeFromTypeNode(member))
+    const named = properties.map((property) => ({ property, names: literalsOf(checker.getTypeOfSymbol(property)) }))
+    const { property, names } =
+      named.find(({ property: { name: one }, names: all }) => ['kind', 'type'].includes(one) && all.length > 0) ?? {}
+    if (property === undefined || names === undefined) throw new Error(`${file}: a member of ${name} has no name`)
+    if (comment === undefined) throw new Error(`${file}: the event ${names.join(', ')} of ${name} has no comment`)
+    heading = `event.${property.name}`
+    const others = properties.filter((one) => one !== property).map((one) => `\`${one.name}\``)
+    return `| ${names.map((one) => `\`${one}\``).join(', ')} | ${lineOf(comment.replaceAll(/^\s*\*/gm, ''))} | ${others.join(', ')} |`
+  })
+  return `| \`${heading}\` | When | Also has |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+}
+
+/** Names of a string literal type or a union of them; none for any other type. */
+function literalsOf(type: ts.Type): readonly string[] {
+  const parts = type.isUnion() ? type.types : [type]
+  return parts.every((part) => part.isStringLiteral()) ? parts.map((part) => part.value) : []
+}
+
+/** What docs/options.md should hold. */
+export function optionsDoc(): string {
+  return SECTIONS.reduce((page, { title, text, options, events }) => {
+    const parts = [`## ${title}\n`, text && `${text}\n`, options && optionRows(options), events && eventRows(events)]
+    return `${page}\n${parts.filter((part) => part !== undefined).join('\n')}`
+  }, INTRODUCTION)
+}

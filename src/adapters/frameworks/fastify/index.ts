@@ -1,0 +1,143 @@
+/**
+ * The door `effectively-once/fastify`: guarded routes on Fastify 4 and 5.
+ *
+ * @module
+ */
+
+import type { IncomingMessage } from 'node:http'
+import { Readable } from 'node:stream'
+import { lendContext } from '../../../http/context.ts'
+import type { Instead } from '../../../http/exchange.ts'
+import { Guard } from '../../../http/guard.ts'
+import { readBody, readInstead } from '../../../http/node/body.ts'
+import { guardNode, keyLines, raisedOn } from '../../../http/node/exchange.ts'
+import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
+import type { RouteOptions } from '../../../http/options.ts'
+import { type StatusOptions, StatusResource } from '../../../http/status.ts'
+import type { Once } from '../../../once.ts'
+
+export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
+export { onceOf } from '../../../http/context.ts'
+export type { HandlerContext } from '../../../http/exchange.ts'
+export type { FastifyReply } from '../../../http/node/fastify-reply.ts'
+export type * from '../../../http/options.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { StatusOptions } from '../../../http/status.ts'
+
+/** The part of Fastify's request that this package uses. */
+export interface FastifyRequest {
+  readonly raw: IncomingMessage
+  /** For `scope` and other options. */
+  readonly headers: IncomingMessage['headers']
+  readonly url: string
+  readonly originalUrl?: string
+  readonly body?: unknown
+  readonly routeOptions?: { readonly url?: string | undefined } | undefined
+}
+
+/** Hooks of a route. Spread them into its options. */
+export interface FastifyHooks {
+  readonly preParsing: (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    payload: unknown,
+    done: (error: Error | null, payload?: never) => void,
+  ) => void
+  readonly preHandler: (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void) => void
+}
+
+/**
+ * Guards a route. For each idempotency key its handler runs once, in a database transaction that also stores the key
+ * and the response. The response is sent after the commit, and a retry gets it again. Authentication (`onRequest`) and
+ * schema validation run before the key is checked.
+ *
+ * Write through `onceOf(once, request).tx`.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * app.post('/orders', { ...idempotency(once, { scope: tenantOf }) }, async (request, reply) => {
+ *   const { rows } = await onceOf(once, request).tx.query('insert into orders default values returning id')
+ *   return reply.code(201).send(rows[0])
+ * })
+ */
+export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
+  once: Once<Tx>,
+  options: RouteOptions<Req>,
+): FastifyHooks {
+  const guard = new Guard<Tx, Req>('idempotency', once, options)
+  return {
+    preParsing(request, reply, payload, done) {
+      const { raw } = request
+      const { bodyBytesMax, observe, required, doubleSubmitMs } = guard.policy
+      const head = {
+        request: request as Req,
+        method: raw.method ?? '',
+        template: request.routeOptions?.url,
+        keyLines: keyLines(raw),
+      }
+      // The guard never refuses such a request for its body.
+      const passes = observe || (!required && head.keyLines.length === 0)
+      const goOn = (body: Awaited<ReturnType<typeof readBody | typeof readInstead>> | undefined) => {
+        if (body === 'too-large' && !passes) refuse(guard.refuseTooLarge(head), reply, done)
+        else if (body instanceof Readable) done(null, withReceivedLength(body, raw, payload) as never)
+        else if (body !== 'gone') done(null)
+      }
+      const needsBytes = !passes || (payload === raw && (observe || doubleSubmitMs !== undefined))
+      if (!guard.guards(head.method) || !needsBytes) done(null)
+      // The guard asks again for a body that cannot be read, and reports it.
+      else if (payload === raw) readBody(raw, bodyBytesMax).then(goOn, () => goOn(undefined))
+      // A hook in front has put something else in its place, to inflate it for instance.
+      else readInstead(raw, payload as Readable, bodyBytesMax).then(goOn, done)
+    },
+    preHandler(request, reply, done) {
+      const exchange = {
+        // What the route's requests are is known where its options are written.
+        request: request as Req,
+        raw: request.raw,
+        response: reply.raw,
+        target: request.originalUrl ?? request.url,
+        template: request.routeOptions?.url,
+        parsed: request,
+      }
+      guardNode(guard, exchange, {
+        start: (context) => {
+          lendContext(request, context)
+          done()
+        },
+        unguarded: () => done(),
+        failed: (error) => done(error as Error),
+        send: (answer) => (isReplay(answer, guard.policy.replayHeader) ? sendReplay : sendReply)(reply, answer),
+      })
+    },
+  }
+}
+
+/**
+ * Returns the state and result of an operation, for routes with `whenInProgress: 'accept'`:
+ * `app.get('/operations/:ref', operationStatus(once, { scope }))`.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ */
+export function operationStatus<Tx, Req extends FastifyRequest = FastifyRequest>(
+  once: Once<Tx>,
+  options: StatusOptions<Req>,
+): (request: FastifyRequest, reply: FastifyReply) => void {
+  const status = new StatusResource<Tx, Req>('operationStatus', once, options)
+  return (request, reply) => {
+    status.answer(request as Req, request.originalUrl ?? request.url).then(
+      (answer) => sendReply(reply, answer),
+      (error: unknown) => reply.send(error),
+    )
+  }
+}
+
+function refuse({ response, raised }: Instead, reply: FastifyReply, done: (error: Error) => void): void {
+  if (raised === undefined) sendReply(reply, response)
+  else done(raisedOn(reply.raw, raised))
+}
+
+/** Fastify compares it with Content-Length. A hook that replaces the body has to say it; one that does not is believed. */
+function withReceivedLength(body: Readable, { headers }: IncomingMessage, payload: unknown): Readable {
+  const said = (payload as { readonly receivedEncodedLength?: number }).receivedEncodedLength
+  return Object.assign(body, { receivedEncodedLength: said ?? Number(headers['content-length'] ?? 0) })
+}

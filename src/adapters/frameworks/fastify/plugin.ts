@@ -1,0 +1,152 @@
+/**
+ * The door `effectively-once/fastify/plugin`: a plugin that guards the routes with `config: { idempotent: true }`.
+ *
+ * It is a door of its own because it adds to Fastify's type of `config`. After that TypeScript refuses other members that
+ * are not declared, which must not happen to users of the hooks.
+ *
+ * @module
+ */
+
+import { engineOf } from '../../../domain/operation/engine.ts'
+import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/marked-routes.ts'
+import type { RouteOptions } from '../../../http/options.ts'
+import { readPolicy } from '../../../http/policy.ts'
+import type { Once } from '../../../once.ts'
+import { describe } from '../../../shared/options.ts'
+import { type FastifyRequest, idempotency } from './index.ts'
+
+/** The value of `config.idempotent`: `true`, or options that override those of the plugin. */
+export type IdempotentConfig<Req> = boolean | Partial<RouteOptions<Req>>
+
+declare module 'fastify' {
+  // Brings Fastify's own type into scope without an import.
+  interface FastifyRequest {}
+  interface FastifyContextConfig {
+    /** Guards this route, if `idempotencyPlugin` is registered. */
+    idempotent?: IdempotentConfig<FastifyRequest> | undefined
+  }
+}
+
+const WHERE = 'idempotencyPlugin'
+/** Set in the `config` of a route that has got its hooks. */
+const GUARDED = Symbol.for('effectively-once guarded route')
+
+interface Route {
+  readonly method: string | readonly string[]
+  readonly url: string
+  config?: { readonly idempotent?: IdempotentConfig<FastifyRequest>; readonly [GUARDED]?: true }
+  preParsing?: unknown
+  preHandler?: unknown
+  handler: (request: object, reply: unknown) => unknown
+}
+
+type RequestHook = (request: { readonly routeOptions: Route }, reply: unknown, done: (error?: Error) => void) => void
+
+interface Instance {
+  addHook(name: 'onRoute', hook: (route: Route) => void): unknown
+  addHook(name: 'onRequest', hook: RequestHook): unknown
+  addHook(name: 'onReady', hook: () => Promise<void>): unknown
+}
+
+/**
+ * A plugin that guards each route with `config: { idempotent: true }`, after the route's own hooks. Await its
+ * registration before you add routes. Wrong options and missing tables stop the start of the application.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * await app.register(idempotencyPlugin(once, { scope: (request: FastifyRequest) => request.hostname }))
+ * app.post('/orders', { config: { idempotent: true } }, placeOrder)
+ */
+export function idempotencyPlugin<Tx, Req extends FastifyRequest = FastifyRequest>(
+  once: Once<Tx>,
+  options: RouteOptions<Req>,
+): (app: object) => Promise<void> {
+  const engine = engineOf(WHERE, once)
+  const policy = readPolicy(WHERE, options, engine.reporter)
+
+  const refuseMissedRoute: RequestHook = ({ routeOptions: route }, _reply, done) => {
+    if (!isMissed(route)) return done()
+    const message = `${nameOf(route)} was added before ${WHERE} had loaded, so it has no guard: await app.register() first`
+    engine.reporter.report('not-guarded', message)
+    done(policy.observe ? undefined : new TypeError(message))
+  }
+  const reportUnguarded = (route: Route, cure: string) =>
+    engine.reporter.report('not-guarded', `The option idempotent of ${nameOf(route)} protects nothing: ${cure}`)
+  const reportOutsideRoute: RequestHook = ({ routeOptions: route }, _reply, done) => {
+    if (isMissed(route)) reportUnguarded(route, `register ${WHERE} on the root instance`)
+    done()
+  }
+  const plugin = async (instance: object) => {
+    const app = instance as Instance
+    app.addHook('onRoute', (route) => {
+      if (isMarked(route)) {
+        namingRoute(nameOf(route), () => addGuard(once, options, route))
+        watchHooks(route, () => reportUnguarded(route, 'an onRoute hook replaces preHandler; make it add to the list'))
+      } else if ('idempotent' in route && route.idempotent !== false) {
+        reportUnguarded(route, 'move it into config')
+      }
+    })
+    app.addHook('onRequest', refuseMissedRoute)
+    if (rootOf(app) !== app) rootOf(app).addHook('onRequest', reportOutsideRoute)
+    app.addHook('onReady', () => requireTables(WHERE, once, policy))
+  }
+  // Without `skip-override` Fastify would keep the hooks inside the plugin.
+  return Object.assign(plugin, {
+    [Symbol.for('skip-override')]: true,
+    [Symbol.for('fastify.display-name')]: 'effectively-once',
+  })
+}
+
+function addGuard<Tx, Req extends FastifyRequest>(once: Once<Tx>, shared: RouteOptions<Req>, route: Route): void {
+  const own = route.config?.idempotent
+  if (own !== true && typeof own !== 'object') {
+    throw new TypeError(`config.idempotent takes true, false or an object with options, got ${describe(own)}`)
+  }
+  if (route.config?.[GUARDED] === true) throw new TypeError(`${WHERE} is registered twice for this route`)
+  const options = { ...shared, ...(own === true ? {} : own) }
+  const methods = options.methods ?? WRITING_METHODS
+  const { preParsing, preHandler } = idempotency(once, { ...options, methods })
+  // Fastify adds a HEAD route with the same config to a route for GET and POST.
+  if (route.method !== 'HEAD' && !methods.some((method) => [route.method].flat().includes(method))) {
+    throw new TypeError(`config.idempotent protects only routes for ${methods.join(', ')}`)
+  }
+  // New objects, because routes may share the old ones.
+  route.preParsing = [route.preParsing ?? [], preParsing].flat()
+  route.preHandler = [route.preHandler ?? [], preHandler].flat()
+  route.config = { ...route.config, [GUARDED]: true }
+}
+
+/** A later `onRoute` hook may replace the route's hooks. Only a request shows that, because tracing wraps each of them. */
+function watchHooks(route: Route, replaced: () => void): void {
+  let haveRun = false
+  const notice: RequestHook = (_request, _reply, done) => {
+    haveRun = true
+    done()
+  }
+  route.preHandler = [notice, route.preHandler].flat()
+  // A proxy keeps the handler's name for traces.
+  route.handler = new Proxy(route.handler, {
+    apply(handler, instance, given): unknown {
+      if (!haveRun) replaced()
+      return Reflect.apply(handler, instance, given)
+    },
+  })
+}
+
+/** Fastify makes the instance of an encapsulated plugin with `Object.create(parent)`. */
+function rootOf(app: Instance): Instance {
+  const parent = Reflect.getPrototypeOf(app)
+  return parent !== null && 'addHook' in parent ? rootOf(parent as Instance) : app
+}
+
+function isMissed(route: Route): boolean {
+  return isMarked(route) && route.config?.[GUARDED] !== true
+}
+
+function isMarked({ config }: Route): boolean {
+  return (config?.idempotent ?? false) !== false
+}
+
+function nameOf({ method, url }: Route): string {
+  return `${String(method)} ${url}`
+}

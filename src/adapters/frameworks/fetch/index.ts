@@ -1,0 +1,75 @@
+/**
+ * The door `effectively-once/fetch`: guarded handlers from `Request` to `Response`: Next.js route handlers, Bun, Deno
+ * and whatever else speaks fetch.
+ *
+ * @module
+ */
+
+import type { HandlerContext } from '../../../http/exchange.ts'
+import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
+import { Guard } from '../../../http/guard.ts'
+import type { RouteOptions } from '../../../http/options.ts'
+import { type StatusOptions, StatusResource } from '../../../http/status.ts'
+import type { Once } from '../../../once.ts'
+
+export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
+export type { HandlerContext } from '../../../http/exchange.ts'
+export type * from '../../../http/options.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { StatusOptions } from '../../../http/status.ts'
+
+/** Options of a route. `operation` is required, because there is no router that knows the path. */
+export interface FetchRouteOptions extends RouteOptions<Request> {
+  readonly operation: string
+}
+
+/** A handler. For methods that are not guarded, and with `observe`, `once` is undefined. `rest` contains further arguments of the host. */
+export type FetchHandler<Tx, Rest extends readonly unknown[]> = (
+  request: Request,
+  once: HandlerContext<Tx>,
+  ...rest: Rest
+) => Promise<Response> | Response
+
+/**
+ * Guards a handler. For each idempotency key it runs once, in a database transaction that also stores the key and the
+ * response. The response is returned after the commit, and a retry gets it again. If the handler throws, everything is
+ * rolled back and the host gets the error.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * export const POST = idempotency(once, { scope: tenantOf, operation: 'POST /orders' }, async (request, { tx }) => {
+ *   const { rows } = await tx.query('insert into orders default values returning id')
+ *   return Response.json(rows[0], { status: 201 })
+ * })
+ */
+export function idempotency<Tx, Rest extends readonly unknown[] = []>(
+  once: Once<Tx>,
+  options: FetchRouteOptions,
+  handler: FetchHandler<Tx, Rest>,
+): (request: Request, ...rest: Rest) => Promise<Response> {
+  const guard = new Guard<Tx, Request>('idempotency', once, options)
+  if (options.operation === undefined) throw new TypeError("idempotency needs operation, for example 'POST /orders'")
+  if (typeof handler !== 'function') throw new TypeError('idempotency takes a handler')
+  return async (request, ...rest) => {
+    const unguarded = async () => handler(request, undefined as never, ...rest)
+    const exchange = { request, raw: request, template: undefined, unguarded }
+    const answer = await guardFetch(guard, exchange, async (context, readable) =>
+      handler(readable.request(), context, ...rest),
+    )
+    return answer as Response
+  }
+}
+
+/**
+ * Returns the state and result of an operation, for routes with `whenInProgress: 'accept'`. Route `GET
+ * <statusPath>/...` to it.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ */
+export function operationStatus<Tx>(
+  once: Once<Tx>,
+  options: StatusOptions<Request>,
+): (request: Request) => Promise<Response> {
+  const status = new StatusResource<Tx, Request>('operationStatus', once, options)
+  return async (request) => responseOf(await status.answer(request, request.url))
+}

@@ -1,0 +1,122 @@
+/**
+ * The door `effectively-once/hono`: guarded routes on Hono 4.
+ *
+ * @module
+ */
+
+import { lendContext } from '../../../http/context.ts'
+import type { Raised, RequestBody } from '../../../http/exchange.ts'
+import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
+import { Guard } from '../../../http/guard.ts'
+import type { RouteOptions } from '../../../http/options.ts'
+import type { WholeResponse } from '../../../http/response.ts'
+import { type StatusOptions, StatusResource } from '../../../http/status.ts'
+import type { Once } from '../../../once.ts'
+import { type LentRequest, lendRequest } from './request.ts'
+
+export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
+export { onceOf } from '../../../http/context.ts'
+export type { HandlerContext } from '../../../http/exchange.ts'
+export type * from '../../../http/options.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { StatusOptions } from '../../../http/status.ts'
+
+/** The part of Hono's context that this package uses. */
+export interface HonoContext {
+  readonly req: LentRequest & {
+    readonly routePath: string
+    /** For `scope` and other options. */
+    header(name: string): string | undefined
+  }
+  /** Whether there is a response. */
+  readonly finalized?: boolean
+  get res(): Response
+  set res(response: Response | undefined)
+}
+
+/** A middleware as Hono's routes take it. */
+export type HonoMiddleware = (context: HonoContext, next: () => Promise<void>) => Promise<Response | undefined>
+
+/**
+ * Guards the handlers after it. For each idempotency key they run once, in a database transaction that also stores the
+ * key and the response. The response is sent after the commit, and a retry gets it again. Responses of `app.onError`
+ * count too.
+ *
+ * Write through `onceOf(once, c).tx`. With `app.use` and a wildcard, set `operation`, because Hono does not reveal the
+ * path of the route there.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * app.post('/orders', idempotency(once, { scope: (c: Context<Env>) => c.get('tenant') }), async (c) => {
+ *   const { rows } = await onceOf(once, c).tx.query('insert into orders default values returning id')
+ *   return c.json(rows[0], 201)
+ * })
+ */
+export function idempotency<Tx, Ctx extends HonoContext = HonoContext>(
+  once: Once<Tx>,
+  options: RouteOptions<Ctx>,
+): HonoMiddleware {
+  const guard = new Guard<Tx, Ctx>('idempotency', once, options)
+  return async (context, next) => {
+    let ran = false
+    const exchange = {
+      request: context as Ctx,
+      raw: context.req.raw,
+      template: templateOf(context),
+      readAlready: () => readAlready(context),
+      unguarded: async () => {
+        ran = true
+        await next()
+        return context.finalized === false ? undefined : context.res
+      },
+      raise: (raised: Raised, problem: WholeResponse) => raise(context, raised, problem),
+    }
+    const answer = await guardFetch(guard, exchange, async (handlerContext, readable) => {
+      if (readable.bytes !== undefined) lendRequest(context.req, readable.bytes, readable.request)
+      lendContext(context, handlerContext)
+      ran = true
+      await next()
+      // Asked for `res`, Hono would make an empty 200.
+      if (context.finalized === false) throw new Error('The guarded handler returned no Response')
+      return context.res
+    })
+    if (answer === undefined || !ran) return answer
+    if (answer === context.res) return undefined
+    // Otherwise Hono would merge the headers of the response that was read.
+    context.res = undefined
+    context.res = answer
+    return undefined
+  }
+}
+
+/**
+ * Returns the state and result of an operation, for routes with `whenInProgress: 'accept'`:
+ * `app.get('/operations/:ref', operationStatus(once, { scope }))`.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ */
+export function operationStatus<Tx, Ctx extends HonoContext = HonoContext>(
+  once: Once<Tx>,
+  options: StatusOptions<Ctx>,
+): (context: HonoContext) => Promise<Response> {
+  const status = new StatusResource<Tx, Ctx>('operationStatus', once, options)
+  return async (context) => responseOf(await status.answer(context as Ctx, context.req.url))
+}
+
+/** Hono copies the headers of `res` to the error handler's response. Its default handler answers 500 unless the error has a response. */
+function raise(context: HonoContext, { error, headers }: Raised, problem: WholeResponse): never {
+  for (const [name, value] of headers) context.res.headers.set(name, value)
+  if (!('getResponse' in error)) Reflect.defineProperty(error, 'getResponse', { value: () => responseOf(problem) })
+  throw error
+}
+
+/** A validator in front of us has read the body; Hono keeps what it read. */
+async function readAlready(context: HonoContext): Promise<RequestBody> {
+  if ('json' in (context.req.bodyCache ?? {})) return { parsed: await context.req.json() }
+  return { bytes: new Uint8Array(await context.req.arrayBuffer()), contentDecoded: false }
+}
+
+/** A wildcard says where the middleware lies, not which route was matched. */
+function templateOf({ req }: HonoContext): string | undefined {
+  return req.routePath.includes('*') ? undefined : req.routePath
+}

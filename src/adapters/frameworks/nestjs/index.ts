@@ -1,0 +1,89 @@
+/**
+ * The door `effectively-once/nestjs`: guarded handlers on NestJS 10 and 11, on the Express and the Fastify platform.
+ *
+ * An interceptor has to return an rxjs Observable, so `rxjs` is taken from the application: the only import of a vendor
+ * in the package.
+ *
+ * @module
+ */
+
+import { engineOf } from '../../../domain/operation/engine.ts'
+import { Guard } from '../../../http/guard.ts'
+import type { RouteOptions } from '../../../http/options.ts'
+import { type StatusOptions, StatusResource } from '../../../http/status.ts'
+import type { Once } from '../../../once.ts'
+import { expectOwnInterceptor } from './controller-check.ts'
+import { interceptor, type NestInterceptor, type NestRequest, send } from './interceptor.ts'
+import { guardsByMark } from './marks.ts'
+
+export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
+export { onceOf } from '../../../http/context.ts'
+export type { HandlerContext } from '../../../http/exchange.ts'
+export type * from '../../../http/options.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { StatusOptions } from '../../../http/status.ts'
+export { Idempotent, OnceContext } from './decorators.ts'
+export type { NestContext, NestInterceptor, NestRequest } from './interceptor.ts'
+export {
+  IdempotencyModule,
+  type IdempotencyModuleAsyncOptions,
+  type IdempotencyModuleOptions,
+  type NestDynamicModule,
+  ONCE,
+} from './module.ts'
+
+/**
+ * An interceptor that guards handlers: `@UseInterceptors(idempotency(once, { scope }))`. For each idempotency key the
+ * handler runs once, in a database transaction that also stores the key and the response. The response is sent after
+ * the commit, and a retry gets it again, also if an exception filter made it. Nest's guards run before the key is
+ * checked, pipes after it.
+ *
+ * Write through `onceOf(once, request).tx`. Create the application with `rawBody: true`, so that retries are compared
+ * by the exact bytes.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ */
+export function idempotency<Tx, Req extends object = NestRequest>(
+  once: Once<Tx>,
+  options: RouteOptions<Req>,
+): NestInterceptor {
+  const guard = new Guard<Tx, Req>('idempotency', once, options)
+  return interceptor(() => guard)
+}
+
+/**
+ * An interceptor for the whole application that guards only the handlers marked with `@Idempotent()`:
+ * `app.useGlobalInterceptors(idempotencyForDecorated(once, { scope }))`.
+ *
+ * @throws {TypeError} An option is wrong. Options of `@Idempotent()` are checked at the first request;
+ *   `IdempotencyModule` checks them at the start.
+ */
+export function idempotencyForDecorated<Tx, Req extends object = NestRequest>(
+  once: Once<Tx>,
+  options: RouteOptions<Req>,
+): NestInterceptor {
+  const where = 'idempotencyForDecorated'
+  new Guard<Tx, Req>(where, once, options)
+  expectOwnInterceptor()
+  const { reporter } = engineOf(where, once)
+  const guardOf = guardsByMark(reporter, (mark) => new Guard<Tx, never>(where, once, { ...options, ...mark.options }))
+  return interceptor((context) => guardOf(context.getClass(), context.getHandler()))
+}
+
+/**
+ * Returns the state and result of an operation, for routes with `whenInProgress: 'accept'`. Call it from a handler with
+ * the objects of the platform: `@Get('operations/:ref') status(@Req() request, @Res() response) { return
+ * this.answer(request, response) }`.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ */
+export function operationStatus<Tx, Req extends object = NestRequest>(
+  once: Once<Tx>,
+  options: StatusOptions<Req>,
+): (request: Req, response: object) => Promise<void> {
+  const status = new StatusResource<Tx, Req>('operationStatus', once, options)
+  return async (request, response) => {
+    const { originalUrl, url } = request as Partial<NestRequest>
+    send(response, await status.answer(request, originalUrl ?? url ?? '/'), false)
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * Ledger: movements that are only ever added.
+ *
+ * A balance is the sum of movements and is stored nowhere, so two writers cannot overwrite each other's, and a repeat of a
+ * post finds its entry by id. Undoing is a further entry; the first stays readable, and what was believed at an instant can
+ * be asked for ever after. The database enforces all of it (0006_ledger.sql): other programs that write there can't help it.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../shared/errors.ts'
+import { quoted, SCHEMA_DEFAULT, schemaName } from '../../shared/identifier.ts'
+import { integerOption, refuseUnknownOptions, signalOption } from '../../shared/options.ts'
+import { backoffMs, pause } from '../../shared/waiting.ts'
+import { classify, sqlState } from '../stores/postgres/connection/classify.ts'
+import { toOnceError } from '../stores/postgres/connection/errors.ts'
+import type { PgResult, PgStatement } from '../stores/postgres/connection/handle.ts'
+import { owned } from '../stores/postgres/connection/own-types.ts'
+import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
+import {
+  checkedCurrency,
+  checkedMovements,
+  checkedName,
+  checkedNote,
+  entryFingerprint,
+  reversalFingerprint,
+} from './content.ts'
+import type {
+  AsOf,
+  Ledger,
+  LedgerConnection,
+  LedgerEntry,
+  LedgerInTransaction,
+  LedgerOptions,
+  Posted,
+} from './contract.ts'
+import { instantText } from './instant.ts'
+import { type LedgerStatements, ledgerStatements } from './statements.ts'
+
+/** Tries of a post of our own when the server rolled it back in favour of another transaction. */
+const TRIES_MAX = 5
+const BETWEEN = { minMs: 5, maxMs: 100 }
+
+/**
+ * Creates a ledger. `once.migrate()` creates its tables.
+ *
+ * @param pool - Your `pg.Pool`.
+ * @example
+ * const ledger = createLedger(pool)
+ * await ledger.post({
+ *   id: 'order-7/charge',
+ *   movements: [
+ *     { account: 'customer:7', amount: -4_200n, currency: 'EUR' },
+ *     { account: 'revenue', amount: 4_200n, currency: 'EUR' },
+ *   ],
+ * })
+ */
+export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}): Ledger {
+  refuseUnknownOptions('createLedger', options, ['schema', 'settleMs'])
+  if (typeof pool?.query !== 'function') throw new TypeError('createLedger takes a pool: an object with query()')
+  const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
+  const texts = ledgerStatements(schema)
+  const settleMs = integerOption('settleMs', options.settleMs, { min: 0, max: 600_000, default: 10_000 })
+  const own = ledgerOn(pool, texts, () => Promise.resolve())
+
+  const settled = async ({ asOf, signal }: AsOf): Promise<string | undefined> => {
+    if (asOf === undefined) return undefined
+    const at = instantText('asOf', asOf)
+    await settle(pool, texts, at, settleMs, signal)
+    return at
+  }
+
+  return {
+    post: (entry) => again(() => own.post(entry)),
+    reverse: (id, reversal) => again(() => own.reverse(id, reversal)),
+    entry: (id) => own.entry(id),
+    async balance(account, currency, asked = {}) {
+      refuseUnknownOptions('balance', asked, ['asOf', 'signal'])
+      signalOption('signal', asked.signal)
+      const at = await settled(asked)
+      if (at === undefined) return own.balance(account, currency)
+      const values = [checkedName('account', account), checkedCurrency('currency', currency), at]
+      return amountOf(await ask(pool, texts.schema, 'reading a balance', { text: texts.balanceAsOf, values }))
+    },
+    async balances(account, asked = {}) {
+      refuseUnknownOptions('balances', asked, ['asOf', 'signal'])
+      signalOption('signal', asked.signal)
+      const at = await settled(asked)
+      if (at === undefined) return own.balances(account)
+      const values = [checkedName('account', account), at]
+      return amountsOf(await ask(pool, texts.schema, 'reading balances', { text: texts.balancesAsOf, values }))
+    },
+    in: (tx) => {
+      if (typeof tx?.query !== 'function') throw new TypeError('ledger.in takes the client of a transaction')
+      // Asked once: a post that is alone by mistake would not vanish with the rest.
+      let open: Promise<void> | undefined
+      return ledgerOn(tx, texts, () => (open ??= requireTransaction(tx, { schema: quoted(schema), pool: tx })))
+    },
+  }
+}
+
+/** The ledger on one connection. `ready` is awaited before anything is written. */
+function ledgerOn(tx: LedgerConnection, texts: LedgerStatements, ready: () => Promise<void>): LedgerInTransaction {
+  return {
+    async post(entry) {
+      const movements = checkedMovements(entry)
+      const id = checkedName('id', entry.id)
+      const note = checkedNote(entry.note)
+      const values = [
+        id,
+        entryFingerprint(movements, note),
+        note,
+        movements.map(({ account }) => account),
+        movements.map(({ currency }) => currency),
+        movements.map(({ amount }) => String(amount)),
+      ]
+      await ready()
+      const { rows } = await ask(tx, texts.schema, 'posting an entry', { text: texts.post, values })
+      return posted(id, rows[0])
+    },
+    async reverse(reversed, reversal) {
+      refuseUnknownOptions('reverse', reversal, ['id', 'note'])
+      const id = checkedName('id', reversal.id)
+      const original = checkedName('the id of the entry to reverse', reversed)
+      const note = checkedNote(reversal.note)
+      const values = [id, reversalFingerprint(original, note), note, original]
+      await ready()
+      const { rows } = await ask(tx, texts.schema, 'reversing an entry', { text: texts.reverse, values })
+      const kind = rows[0]?.['r_kind']
+      if (kind === 'missing') return { kind }
+      if (kind === 'reversed') return { kind, by: String(rows[0]?.['r_by']), recordedAt: String(rows[0]?.['r_at']) }
+      return posted(id, rows[0])
+    },
+    async balance(account, currency) {
+      const values = [checkedName('account', account), checkedCurrency('currency', currency)]
+      return amountOf(await ask(tx, texts.schema, 'reading a balance', { text: texts.balance, values }))
+    },
+    async balances(account) {
+      const values = [checkedName('account', account)]
+      return amountsOf(await ask(tx, texts.schema, 'reading balances', { text: texts.balances, values }))
+    },
+    async entry(id) {
+      const { rows } = await ask(tx, texts.schema, 'reading an entry', {
+        text: texts.entry,
+        values: [checkedName('id', id)],
+      })
+      return rows[0] === undefined ? undefined : entryOf(rows[0])
+    },
+    async hold(...accounts) {
+      const names = accounts.map((account) => checkedName('account', account))
+      await ready()
+      await ask(tx, texts.schema, 'locking accounts', { text: texts.hold, values: [names] })
+    },
+  }
+}
+
+/** Waits until no open transaction can bring an entry up to `at` any more. */
+async function settle(
+  pool: LedgerConnection,
+  texts: LedgerStatements,
+  at: string,
+  settleMs: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const until = performance.now() + settleMs
+  for (let turn = 1; ; turn += 1) {
+    signal?.throwIfAborted()
+    const { rows } = await ask(pool, texts.schema, 'waiting for open entries', { text: texts.open, values: [at] })
+    const open = Number(rows[0]?.['open'])
+    if (open === 0) return
+    if (performance.now() >= until) {
+      const what = `${open} transactions that may still post an entry up to ${at} were open for ${settleMs} ms (settleMs)`
+      throw new OnceError('TOO_BUSY', what, {
+        hint: 'Ask again later, ask for an earlier instant, or raise `settleMs`.',
+      })
+    }
+    await pause(backoffMs(turn, BETWEEN), signal)
+  }
+}
+
+/** Repeats a statement of our own that lost against another transaction; a post is safe to repeat. */
+async function again<T>(run: () => Promise<T>): Promise<T> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await run()
+    } catch (error) {
+      if (tries >= TRIES_MAX || classify(error) !== 'retry') throw error
+      await pause(backoffMs(tries, BETWEEN))
+    }
+  }
+}
+
+async function ask(
+  connection: LedgerConnection,
+  schema: string,
+  doing: string,
+  statement: PgStatement,
+): Promise<PgResult> {
+  try {
+    return await connection.query(owned(statement))
+  } catch (error) {
+    const state = sqlState(error)
+    if (state === '25P02') {
+      const hint = 'Roll it back and begin again; the cause is the statement that failed first.'
+      throw new OnceError('NOT_A_TRANSACTION', 'An earlier statement of this transaction failed', {
+        cause: error,
+        hint,
+      })
+    }
+    if (state === 'EO009') throw new RangeError('asOf must be in the past of the database clock', { cause: error })
+    if (state === '55P03') {
+      const message = `Another transaction held the lock for too long (lock_timeout) while ${doing}`
+      throw new OnceError('TOO_BUSY', message, { cause: error, hint: 'Try again; an entry is stored only once.' })
+    }
+    throw toOnceError(error, doing, { schema, pool: connection })
+  }
+}
+
+function posted(id: string, row: Record<string, unknown> | undefined): Posted {
+  const kind = row?.['r_kind']
+  if (kind === 'posted' || kind === 'existing') return { kind, id, recordedAt: String(row?.['r_at']) }
+  const hint = 'To repeat an entry, post the same movements and note; for another entry, use a new id.'
+  throw new OnceError('IDEMPOTENCY_KEY_REUSED', 'The ledger already has another entry with this id', { hint })
+}
+
+function amountOf({ rows }: PgResult): bigint {
+  return BigInt(String(rows[0]?.['amount']))
+}
+
+function amountsOf({ rows }: PgResult): ReadonlyMap<string, bigint> {
+  return new Map(rows.map((row) => [String(row['currency']), BigInt(String(row['amount']))]))
+}
+
+function entryOf(row: Record<string, unknown>): LedgerEntry {
+  const text = (name: string) => (typeof row[name] === 'string' ? row[name] : undefined)
+  const movements = JSON.parse(String(row['movements'])) as [account: string, amount: string, currency: string][]
+  return {
+    id: String(row['id']),
+    recordedAt: String(row['recorded_at']),
+    note: text('note'),
+    reverses: text('reverses'),
+    reversedBy: text('reversed_by'),
+    movements: movements.map(([account, amount, currency]) => ({ account, amount: BigInt(amount), currency })),
+  }
+}

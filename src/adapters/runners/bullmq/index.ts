@@ -1,0 +1,112 @@
+/**
+ * The door `effectively-once/bullmq`: processors for BullMQ 5 and 6 whose jobs are done once.
+ *
+ * BullMQ renews a job's lock while its worker lives, and gives the job to another worker once the lock has run out. The
+ * lease of `mode: 'run'` is no longer than the lock, so whoever gets the job next finds it free, or finds an owner that is
+ * really at work.
+ *
+ * @module
+ */
+
+import type { Once } from '../../../once.ts'
+import { integerOption } from '../../../shared/options.ts'
+import { type AnyHandler, type AtomicHandler, deliver, type LeasedHandler } from '../delivery/deliver.ts'
+import {
+  type AtomicOptions,
+  guarded,
+  type IntentOptions,
+  type LeasedOptions,
+  type OnPoison,
+} from '../delivery/options.ts'
+
+export type { AtomicHandler, LeasedHandler } from '../delivery/deliver.ts'
+export type { AtomicOptions, IntentOptions, LeasedOptions, OnPoison } from '../delivery/options.ts'
+
+/** The part of a BullMQ job that this package uses. */
+export interface BullJob {
+  readonly data: unknown
+  moveToDelayed(timestamp: number, token?: string): Promise<void>
+}
+
+/**
+ * A processor for `new Worker(queue, processor)`. It has three parameters, because BullMQ passes its signal only to
+ * such functions.
+ */
+export type BullProcessor<Job> = (job: Job, token?: string, signal?: AbortSignal) => Promise<unknown>
+
+export interface BullOptions<Job> extends IntentOptions<Job> {
+  /** The `lockDuration` of the worker, if you changed it, milliseconds. Default 30_000, as in BullMQ. */
+  readonly lockDurationMs?: number | undefined
+  /** Called with a job that BullMQ will not try again. The job fails with an `UnrecoverableError`. */
+  readonly onPoison?: OnPoison<Job> | undefined
+}
+
+/**
+ * Creates a processor that runs `handler` once for each key: in one transaction (`mode: 'atomic'`, the default) or in
+ * steps (`mode: 'run'`).
+ *
+ * A repeated job is completed with the stored result. If another process works on the same key, or the database is not
+ * available, the job is delayed without using up an attempt. Errors that a retry cannot solve make the job fail for
+ * good. After errors of the handler, BullMQ tries the job again as usual.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * const options = { scope: 'invoice', key: (job: Job<{ orderId: string }>) => job.data.orderId }
+ * new Worker('invoices', processor(once, options, async ({ tx }, job) => {
+ *   await tx.query('insert into invoices (order_id) values ($1)', [job.data.orderId])
+ * }), { connection })
+ */
+export function processor<Tx, Job extends BullJob, Result>(
+  once: Once<Tx>,
+  options: BullOptions<Job> & AtomicOptions,
+  handler: AtomicHandler<Tx, Job, Result>,
+): BullProcessor<Job>
+export function processor<Tx, Job extends BullJob, Result>(
+  once: Once<Tx>,
+  options: BullOptions<Job> & LeasedOptions,
+  handler: LeasedHandler<Tx, Job, Result>,
+): BullProcessor<Job>
+export function processor<Tx, Job extends BullJob>(
+  once: Once<Tx>,
+  options: BullOptions<Job> & (AtomicOptions | LeasedOptions),
+  handler: AnyHandler<Tx, Job>,
+): BullProcessor<Job> {
+  const leaseMaxMs = integerOption('lockDurationMs', options?.lockDurationMs, {
+    min: 1_000,
+    max: 86_400_000,
+    default: 30_000,
+  })
+  const checked = guarded<Job>('processor', options, {
+    own: ['lockDurationMs'],
+    dataOf: ({ data }) => data,
+    leaseMaxMs,
+  })
+  if (typeof handler !== 'function') throw new TypeError('processor takes a handler function')
+  return async (job, token, signal) => {
+    const ended = await deliver(once, checked, handler, job, { waitMs: 0, signal })
+    switch (ended.kind) {
+      case 'done':
+        return ended.result
+      case 'rejected':
+        throw new UnrecoverableError('the outcome is a rejection')
+      case 'poison':
+        throw new UnrecoverableError(ended.error.message, { cause: ended.error })
+      case 'stopped':
+        throw ended.error
+      case 'again':
+        if (token === undefined) throw ended.error
+        await job.moveToDelayed(Date.now() + ended.retryAfterMs, token)
+        throw new DelayedError(ended.error.message, { cause: ended.error })
+    }
+  }
+}
+
+/** BullMQ knows both by their names. */
+class UnrecoverableError extends Error {
+  override readonly name = 'UnrecoverableError'
+}
+
+/** The job was moved, so its worker neither completes nor fails it. */
+class DelayedError extends Error {
+  override readonly name = 'DelayedError'
+}

@@ -1,0 +1,40 @@
+/**
+ * Poison: what no later delivery of the same job can change, and what a later delivery alone can.
+ *
+ * @module
+ */
+
+import { type ErrorCode, isOnceError, type OnceError } from '../../../shared/errors.ts'
+
+/** The reason why a job must not be tried again. */
+export type Poison = OnceError
+
+/** Waits for a person, or is wrong for good. */
+const POISON: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'OPERATION_PARKED',
+  'STEP_CHANGED',
+  'IDEMPOTENCY_KEY_REUSED',
+  'IDEMPOTENCY_KEY_MISSING',
+  'IDEMPOTENCY_KEY_INVALID',
+  'NOT_APPLIED',
+  'RESULT_UNAVAILABLE',
+  'KEY_EXPIRED',
+])
+
+/** Not this job's fault: it comes again, and no attempt should be used up where the runner has a way. */
+const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'OPERATION_IN_PROGRESS',
+  'LEASE_LOST',
+  'STORE_UNAVAILABLE',
+  'COMMIT_UNRESOLVED',
+  'SECRET_MISSING',
+])
+
+export function isPoison(error: unknown): error is OnceError {
+  return isOnceError(error) && POISON.has(error.code)
+}
+
+/** @param entered - Whether the handler has begun: before that, TOO_BUSY is a limit of this process, not of the job. */
+export function comesAgain(error: unknown, entered: boolean): error is OnceError {
+  return isOnceError(error) && (AGAIN.has(error.code) || (error.code === 'TOO_BUSY' && !entered))
+}

@@ -1,0 +1,158 @@
+/**
+ * The door `effectively-once/graphile-worker`: tasks for Graphile Worker 0.16 and 0.17 whose jobs are done once.
+ *
+ * Graphile Worker locks a job for four hours and does not renew that: afterwards, or when somebody unlocks the jobs of a
+ * dead worker, the job starts again. So a handler is stopped shortly before the four hours are over, and a lease is never
+ * that long.
+ *
+ * It counts every delivery, and a locked job cannot be handed back. So one that finds another owner at work is added once more,
+ * with the attempts that it had, and ends. When it dies between the two there are two jobs, of which one finds the other's result.
+ *
+ * @module
+ */
+
+import { performance } from 'node:perf_hooks'
+import type { Once } from '../../../once.ts'
+import { integerOption } from '../../../shared/options.ts'
+import { type AnyHandler, type AtomicHandler, deliver, type LeasedHandler } from '../delivery/deliver.ts'
+import {
+  type AtomicOptions,
+  guarded,
+  type IntentOptions,
+  type LeasedOptions,
+  type OnPoison,
+} from '../delivery/options.ts'
+
+export type { AtomicHandler, LeasedHandler } from '../delivery/deliver.ts'
+export type { AtomicOptions, IntentOptions, LeasedOptions, OnPoison } from '../delivery/options.ts'
+
+/** The part of a task's helpers that this package uses. */
+export interface TaskHelpers {
+  readonly job: TaskRow
+  readonly abortSignal?: AbortSignal
+  getQueueName(): Promise<string | null> | string | null
+  addJob(identifier: never, payload: never, spec: TaskSpec): Promise<unknown>
+}
+
+/** The part of a job's row that this package uses. */
+export interface TaskRow {
+  readonly id: string | number
+  readonly task_identifier: string
+  readonly payload: unknown
+  readonly priority: number
+  readonly attempts: number
+  readonly max_attempts: number
+  /** The `jobKey`. */
+  readonly key: string | null
+  readonly flags: Readonly<Record<string, true>> | null
+  readonly locked_at: Date | null
+}
+
+/** Options for adding a job again. */
+export interface TaskSpec {
+  readonly runAt: Date
+  readonly maxAttempts: number
+  readonly priority: number
+  readonly queueName?: string
+  readonly flags?: string[]
+}
+
+/** A delivered job, as the handler and the functions of the options get it. */
+export interface TaskJob<Payload, Helpers = TaskHelpers> {
+  readonly payload: Payload
+  readonly helpers: Helpers
+}
+
+/** A task for the task list. */
+export type GraphileTask<Payload, Helpers> = (payload: Payload, helpers: Helpers) => Promise<void>
+
+export interface TaskOptions<Job> extends IntentOptions<Job> {
+  /**
+   * Called with a job that must not be tried again. After that the job is completed, which deletes it, because Graphile
+   * Worker cannot make a running job fail for good. So store or report the job here.
+   */
+  readonly onPoison: OnPoison<Job>
+  /**
+   * How long a job waits for another process that works on the same key, milliseconds. After that it is added again,
+   * without using up an attempt; a job with a `jobKey` fails instead and is retried by Graphile Worker. Default: the
+   * lease and 5 seconds; 0 to 3_600_000.
+   */
+  readonly waitMs?: number | undefined
+}
+
+/** After which Graphile Worker takes a lock for forgotten. */
+const LOCK_MS = 4 * 3_600_000
+const WAIT_AFTER_LEASE_MS = 5_000
+
+/**
+ * Creates a task that runs `handler` once for each key: in one transaction (`mode: 'atomic'`, the default) or in steps
+ * (`mode: 'run'`). A repeated job succeeds without running it.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * const taskList = {
+ *   invoice: task(once, { scope: 'invoice', key: ({ payload }) => payload.orderId, onPoison: report }, createInvoice),
+ * }
+ */
+export function task<Tx, Payload, Result, Helpers extends TaskHelpers = TaskHelpers>(
+  once: Once<Tx>,
+  options: TaskOptions<TaskJob<Payload, Helpers>> & AtomicOptions,
+  handler: AtomicHandler<Tx, TaskJob<Payload, Helpers>, Result>,
+): GraphileTask<Payload, Helpers>
+export function task<Tx, Payload, Result, Helpers extends TaskHelpers = TaskHelpers>(
+  once: Once<Tx>,
+  options: TaskOptions<TaskJob<Payload, Helpers>> & LeasedOptions,
+  handler: LeasedHandler<Tx, TaskJob<Payload, Helpers>, Result>,
+): GraphileTask<Payload, Helpers>
+export function task<Tx, Payload, Helpers extends TaskHelpers = TaskHelpers>(
+  once: Once<Tx>,
+  options: TaskOptions<TaskJob<Payload, Helpers>> & (AtomicOptions | LeasedOptions),
+  handler: AnyHandler<Tx, TaskJob<Payload, Helpers>>,
+): GraphileTask<Payload, Helpers> {
+  const checked = guarded<TaskJob<Payload, Helpers>>('task', options, {
+    own: ['waitMs'],
+    dataOf: ({ payload }) => payload,
+    leaseMaxMs: LOCK_MS,
+  })
+  if (checked.onPoison === undefined) {
+    throw new TypeError('task needs onPoison, because Graphile Worker deletes jobs that must not be tried again')
+  }
+  if (typeof handler !== 'function') throw new TypeError('task takes a handler function')
+  const waitMs = integerOption('waitMs', options.waitMs, {
+    min: 0,
+    max: 3_600_000,
+    default: checked.leaseMs + WAIT_AFTER_LEASE_MS,
+  })
+  return async (payload, helpers) => {
+    const startedMs = performance.now()
+    const allowance = { expiresInMs: LOCK_MS, waitMs, signal: helpers.abortSignal }
+    const ended = await deliver(once, checked, handler, { payload, helpers }, allowance)
+    switch (ended.kind) {
+      case 'done':
+      case 'poison':
+        return
+      case 'rejected':
+        throw new Error('the outcome is a rejection')
+      case 'again':
+        // A newer job with its key may be there by now, and would be overwritten.
+        if (helpers.job.key !== null) throw ended.error
+        return await addAgain(helpers, performance.now() - startedMs + ended.retryAfterMs)
+      case 'stopped':
+        throw ended.error
+    }
+  }
+}
+
+/** @param inMs - Counted from when the job was locked, by whichever clock that is: this machine's may be another one. */
+async function addAgain(helpers: TaskHelpers, inMs: number): Promise<void> {
+  const { job } = helpers
+  const queueName = await helpers.getQueueName()
+  const spec = {
+    runAt: new Date((job.locked_at?.getTime() ?? Date.now()) + inMs),
+    maxAttempts: Math.max(1, job.max_attempts - job.attempts + 1),
+    priority: job.priority,
+    ...(queueName === null ? {} : { queueName }),
+    ...(job.flags === null ? {} : { flags: Object.keys(job.flags) }),
+  }
+  await helpers.addJob(job.task_identifier as never, job.payload as never, spec)
+}

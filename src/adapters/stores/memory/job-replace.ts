@@ -1,0 +1,150 @@
+/**
+ * Replacing in memory. What is decided in a transaction of the caller is kept from owners until that ends.
+ *
+ * @module
+ */
+
+import type { NewJob } from '../../../contracts/store/job.ts'
+import { LOOKS_PROVEN } from '../../../contracts/store/job.ts'
+import type { EndAnswer, JobReplacing, LatestAnswer, ReplaceAnswer } from '../../../contracts/store/job-replace.ts'
+import type { NewRecord } from '../../../contracts/store/operation.ts'
+import { randomUUID } from '../../../shared/crypto.ts'
+import type { MemoryTx } from './database.ts'
+import type { MemoryJobs } from './jobs.ts'
+import type { JobRow } from './records.ts'
+
+export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
+  readonly #jobs: MemoryJobs
+  readonly #locked: Set<string> = new Set()
+  /** The newest job of a key, by the id that the key has by itself. */
+  readonly #latest: Map<string, string> = new Map()
+
+  constructor(jobs: MemoryJobs) {
+    this.#jobs = jobs
+  }
+
+  /** Whether a transaction that is open has decided about it. */
+  isLocked(id: string): boolean {
+    return this.#locked.has(id)
+  }
+
+  async replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
+    const found = this.#waiting(job)
+    if (typeof found === 'object') this.#replace(found, job, delayMs)
+    return typeof found === 'object' ? 'replaced' : found
+  }
+
+  async replaceIn(tx: MemoryTx, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
+    // Enqueued by this very transaction: it is there when that commits.
+    const isOwn = this.#jobs.operations.hasKey(tx, job.id)
+    const found = isOwn ? undefined : this.#waiting(job)
+    if (typeof found === 'string') return found
+    this.#atCommit(tx, job.id, () => {
+      const waiting = found ?? this.#jobs.operations.records.unfinished(job.id)
+      if (waiting !== undefined) this.#replace(waiting, job, delayMs)
+    })
+    return 'replaced'
+  }
+
+  async latest(job: NewJob, delayMs: number): Promise<LatestAnswer> {
+    const answer = this.#wanted(job)
+    if (answer === 'started' || answer === 'replaced') this.#want(job, delayMs)
+    return answer
+  }
+
+  async latestIn(tx: MemoryTx, job: NewJob, delayMs: number): Promise<LatestAnswer> {
+    await this.#jobs.operations.assertTransaction(tx)
+    const answer = this.#wanted(job)
+    if (answer === 'busy' || answer === 'other') return answer
+    // What has happened to the jobs until the commit is looked at then.
+    this.#jobs.operations.atEnd(tx, (committed) => {
+      if (committed) this.#want(job, delayMs)
+    })
+    return answer
+  }
+
+  #newest(series: string): string {
+    const { records } = this.#jobs.operations
+    const id = this.#latest.get(series) ?? series
+    return records.has(id) ? id : series
+  }
+
+  #wanted(job: NewJob): LatestAnswer {
+    const { records } = this.#jobs.operations
+    const id = this.#newest(job.id)
+    if (this.#jobs.operations.isRunning(id) || this.isLocked(id)) return 'busy'
+    const newest = records.job(id)
+    if (newest === undefined) return records.has(id) ? 'other' : 'started'
+    if (newest.kind !== job.kind) return 'other'
+    return records.finished(id) === undefined && isUnclaimed(newest) ? 'replaced' : 'started'
+  }
+
+  #want(job: NewJob, delayMs: number): void {
+    const { records } = this.#jobs.operations
+    const id = this.#newest(job.id)
+    const newest = records.unfinished(id)
+    if (newest !== undefined && isUnclaimed(newest)) {
+      this.#replace(newest, job, delayMs)
+      return
+    }
+    const own = records.has(job.id) ? randomUUID() : job.id
+    this.#latest.set(job.id, own)
+    this.#jobs.add({ ...job, id: own }, delayMs, newest?.id ?? null)
+  }
+
+  async end(record: NewRecord, by: string): Promise<EndAnswer> {
+    const job = this.#endable(record.id)
+    if (typeof job === 'string') return job
+    this.#end(job, record, by)
+    return 'ended'
+  }
+
+  async endIn(tx: MemoryTx, record: NewRecord, by: string): Promise<EndAnswer> {
+    await this.#jobs.operations.assertTransaction(tx)
+    const job = this.#endable(record.id)
+    if (typeof job === 'string') return job
+    this.#atCommit(tx, record.id, () => this.#end(job, record, by))
+    return 'ended'
+  }
+
+  #endable(id: string): JobRow | Exclude<EndAnswer, 'ended'> {
+    const { records } = this.#jobs.operations
+    if (records.finished(id) !== undefined) return 'decided'
+    const job = records.unfinished(id)
+    if (job === undefined) return 'missing'
+    const inDoubt = [...job.steps.values()].some(
+      ({ state, effect }) => state === 'unknown' || (state === 'intended' && (effect?.looks ?? 0) < LOOKS_PROVEN),
+    )
+    return job.state === 'parked' || inDoubt ? 'kept' : job
+  }
+
+  #end(job: JobRow, record: NewRecord, by: string): void {
+    this.#jobs.put(job, 'replaced', by)
+    this.#jobs.operations.records.keep(record)
+  }
+
+  #waiting(job: NewJob): JobRow | Exclude<ReplaceAnswer, 'replaced'> {
+    const { records } = this.#jobs.operations
+    if (this.#jobs.operations.isRunning(job.id) || this.isLocked(job.id)) return 'busy'
+    const found = records.unfinished(job.id)
+    if (found === undefined) return records.finished(job.id) === undefined ? 'missing' : 'started'
+    return isUnclaimed(found) && found.kind === job.kind ? found : 'started'
+  }
+
+  #replace(found: JobRow, { token, fingerprint, version, payload }: NewJob, delayMs: number | null): void {
+    const dueAtMs = delayMs === null ? found.dueAtMs : this.#jobs.now + delayMs
+    this.#jobs.put({ ...found, token, fingerprint, version, payload, dueAtMs }, 'replaced')
+  }
+
+  #atCommit(tx: MemoryTx, id: string, act: () => void): void {
+    this.#locked.add(id)
+    this.#jobs.operations.atEnd(tx, (committed) => {
+      this.#locked.delete(id)
+      if (committed) act()
+    })
+  }
+}
+
+function isUnclaimed({ state, fence }: JobRow): boolean {
+  return state === 'processing' && fence === 0n
+}

@@ -1,0 +1,64 @@
+/**
+ * What has happened at providers without an outcome that accounts for it, in memory.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../contracts/store/act.ts'
+import type { Unaccounted, UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
+import type { Audit } from './job-operator.ts'
+
+interface Row extends Omit<UnaccountedEffect, 'ageMs'> {
+  readonly foundAtMs: number
+  readonly isOpen: boolean
+}
+
+export class MemoryUnaccounted implements Unaccounted {
+  readonly #now: () => number
+  readonly #audit: Audit
+  /** By operation, its beginning, effect and key: a key of ours can have several lives. */
+  readonly #rows: Map<string, Row> = new Map()
+
+  constructor(now: () => number, audit: Audit) {
+    this.#now = now
+    this.#audit = audit
+  }
+
+  async unaccounted(limit: number): Promise<readonly UnaccountedEffect[]> {
+    return [...this.#rows.values()]
+      .filter(({ isOpen }) => isOpen)
+      .slice(0, limit)
+      .map(({ foundAtMs, isOpen: _isOpen, ...told }) => ({ ...told, ageMs: this.#now() - foundAtMs }))
+  }
+
+  async accountFor(providerKey: string, act: Act): Promise<'accounted' | 'notFound'> {
+    const open = [...this.#rows].filter(([, row]) => row.isOpen && row.providerKey === providerKey)
+    for (const [name, row] of open) this.#rows.set(name, { ...row, isOpen: false })
+    const [first] = open
+    if (first === undefined) return 'notFound'
+    this.#audit('effect.account', `${first[1].id}/${first[1].effect}`, act)
+    return 'accounted'
+  }
+
+  /** Notes it. `isNew` = it was not known, or only as something that may have happened. */
+  note(life: string, row: Omit<UnaccountedEffect, 'ageMs'>): { readonly isNew: boolean; readonly isOpen: boolean } {
+    const name = nameOf(life, row)
+    const known = this.#rows.get(name)
+    if (known !== undefined && (known.applied || !row.applied)) return { isNew: false, isOpen: known.isOpen }
+    this.#rows.set(name, { ...row, foundAtMs: known?.foundAtMs ?? this.#now(), isOpen: true })
+    return { isNew: true, isOpen: true }
+  }
+
+  /** It is proven that it has not happened. false = there was no such doubt. */
+  deny(life: string, key: Pick<UnaccountedEffect, 'id' | 'effect' | 'providerKey'>): boolean {
+    const name = nameOf(life, key)
+    const known = this.#rows.get(name)
+    if (known === undefined || known.applied || !known.isOpen) return false
+    this.#rows.set(name, { ...known, isOpen: false })
+    return true
+  }
+}
+
+function nameOf(life: string, row: Pick<UnaccountedEffect, 'id' | 'effect' | 'providerKey'>): string {
+  return JSON.stringify([row.id, life, row.effect, row.providerKey])
+}

@@ -1,0 +1,104 @@
+/**
+ * Adapted: statements that mean something else in a savepoint than in a transaction of their own.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../../shared/errors.ts'
+import type { PgClient } from '../connection/handle.ts'
+import { inCode } from '../transaction/sql-code.ts'
+import { textOf, valuesOf, withText } from './call.ts'
+
+type Queries = Pick<PgClient, 'query'>
+
+const SESSION_LOCK = /\bpg_(try_)?advisory_lock(_shared)?\b/gi
+
+/**
+ * Takes advisory locks of the session to the end of our transaction. Given back before our COMMIT, as the application does,
+ * they would let the next one in while the writes are not yet to be seen.
+ */
+export function withLocksKept(args: readonly unknown[]): readonly unknown[] {
+  const text = textOf(args)
+  if (!/advisory_lock/i.test(text)) return args
+  const kept = inCode(text, (code) =>
+    code.replace(SESSION_LOCK, (_, attempt = '', shared = '') => `pg_${attempt}advisory_xact_lock${shared}`),
+  )
+  return kept === text ? args : withText(args, kept)
+}
+
+const LISTENS = /^\s*(?:un)?listen\b/i
+
+/** Refuses a statement that would do nothing, or something else, in the transaction of a work. */
+export function refuseListening(text: string): void {
+  if (!LISTENS.test(text)) return
+  throw new OnceError('NOT_A_TRANSACTION', 'LISTEN was not sent: the connection belongs to a work and is given back', {
+    hint: 'Run it with outside().',
+  })
+}
+
+const LEVELS = ['read uncommitted', 'read committed', 'repeatable read', 'serializable']
+const LEVEL = /\bisolation\s+level\s+(serializable|repeatable\s+read)\b/i
+const SETS_LEVEL = /^\s*set\s+(?:local\s+)?transaction\s+isolation\b/i
+
+/** Whether a statement sets the isolation of a transaction. PostgreSQL refuses it in a savepoint. */
+export function setsIsolation(text: string): boolean {
+  return SETS_LEVEL.test(text)
+}
+
+/** Refuses an isolation that is stricter than that of our transaction, which has begun. */
+export async function checkIsolation(tx: Queries, text: string): Promise<void> {
+  const level = LEVEL.exec(text)?.[1]?.toLowerCase().replace(/\s+/g, ' ')
+  if (level === undefined) return
+  const { rows } = await tx.query({ text: 'show transaction_isolation' })
+  const ours = String(rows[0]?.['transaction_isolation'])
+  if (LEVELS.indexOf(ours) >= LEVELS.indexOf(level)) return
+  throw new OnceError('NOT_A_TRANSACTION', `A transaction asks for ${level}, and the work around it is ${ours}`, {
+    hint: `Give the route or the call of once.transaction the option isolation: '${level}'.`,
+  })
+}
+
+const SETS_LOCALLY = /\bset\s+local\s+(time\s+zone|[\w."]+)|\bset_config\s*\(\s*(?:'([\w.]+)'|\$(\d+))/gi
+
+/** Settings of one transaction of the application: they end with it, and not with ours. */
+export class LocalSettings {
+  readonly #before: Map<string, string | null> = new Map()
+
+  /** Reads what a statement is about to change. */
+  async remember(tx: Queries, args: readonly unknown[]): Promise<void> {
+    for (const name of namesIn(args)) {
+      if (this.#before.has(name)) continue
+      const { rows } = await tx.query({ text: 'select current_setting($1, true) as value', values: [name] })
+      this.#before.set(name, rows[0]?.['value'] as string | null)
+    }
+  }
+
+  async putBack(tx: Queries): Promise<void> {
+    const before = [...this.#before]
+    this.#before.clear()
+    for (const [name, value] of before) {
+      // PostgreSQL knows no way to remove a setting of the application's own; it is empty then.
+      if (value === null && !name.includes('.')) continue
+      await tx.query({ text: 'select set_config($1, $2, true)', values: [name, value ?? ''] })
+    }
+  }
+
+  /** After a rollback they are as before. */
+  forget(): void {
+    this.#before.clear()
+  }
+}
+
+function namesIn(args: readonly unknown[]): readonly string[] {
+  const text = textOf(args)
+  if (!/\bset(?:_config|\s+local)\b/i.test(text)) return []
+  // `set_config(name, value, false)` is for the session.
+  const isLocal = !/\bfalse\b/i.test(text)
+  const names = [...text.matchAll(SETS_LOCALLY)].map(([, set, config, position]) => {
+    if (set !== undefined) return set.replaceAll('"', '')
+    if (!isLocal) return undefined
+    return config ?? valuesOf(args)[Number(position) - 1]
+  })
+  return names
+    .filter((name) => typeof name === 'string')
+    .map((name) => name.toLowerCase().replace(/^time\s+zone$/, 'timezone'))
+}

@@ -1,0 +1,40 @@
+/**
+ * Borrower: a database library that takes clients from the transaction of a work, and its expectations of them.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../../shared/errors.ts'
+
+export interface Borrower {
+  /** The type parsers that the library gives its own connections. */
+  readonly types?: object | undefined
+  /** The name and value of a setting that the library makes on its own connections. */
+  readonly setting?: readonly [string, string] | undefined
+  /** The library can lose an error of BEGIN, so the statements after it must fail with that error. */
+  readonly losesBeginError?: boolean | undefined
+}
+
+/** The same call, with the parsers of the library unless the statement has its own. */
+export function withTypes(args: readonly unknown[], types: object | undefined): readonly unknown[] {
+  if (types === undefined) return args
+  const [statement, ...rest] = args
+  return [typeof statement === 'object' ? { types, ...statement } : { types, text: statement }, ...rest]
+}
+
+/**
+ * Refuses a statement of a Prisma client that `joinPool` has not seen: it may belong to another request
+ * (../libraries/prisma.ts). Prisma's adapter does not name itself, so two signs must agree, and both survive a minifier: the
+ * members of the statement, and the adapter's listener on the pool.
+ */
+export function refuseUnjoinedPrisma([statement]: readonly unknown[], pool: object): void {
+  if (typeof statement !== 'object' || statement === null || !('rowMode' in statement)) return
+  if (!Object.keys(statement).join().endsWith('text,values,rowMode,types')) return
+  const listeners = (pool as { listeners?(event: string): unknown[] }).listeners?.('error') ?? []
+  if (!listeners.some((listener) => String(listener).includes('onPoolError'))) return
+  throw new OnceError(
+    'NOT_A_TRANSACTION',
+    'A query of Prisma was not sent: without joinPool() Prisma can run it in the transaction of another request',
+    { hint: 'Call joinPool(prisma, pool) directly after new PrismaClient(), before the client connects.' },
+  )
+}

@@ -1,0 +1,65 @@
+/**
+ * Call: how node-postgres is asked for something, and how it answers: by a promise, or by a callback.
+ *
+ * @module
+ */
+
+import { handled } from '../../../../shared/forgotten.ts'
+
+type Callback = (error: unknown, ...answer: unknown[]) => void
+
+/**
+ * Runs `call` with the arguments without their callback, and answers in the style in which it was asked.
+ *
+ * @param besides - Makes the third argument of the callback from the result.
+ */
+export function answered<T>(
+  args: readonly unknown[],
+  call: (own: readonly unknown[]) => Promise<T>,
+  besides?: (result: T) => unknown,
+): Promise<T> | undefined {
+  const { callback, own } = withoutCallback(args)
+  // A work may not wait for its statement, and a repeat fails it: that must not end the process.
+  const answer = handled(call(own))
+  if (callback === undefined) return answer
+  // An error that the callback throws is the application's, as it would be with the driver.
+  answer.then(
+    (result) => setImmediate(callback, null, result, besides?.(result)),
+    (error: unknown) => setImmediate(callback, error),
+  )
+  return undefined
+}
+
+function withoutCallback(args: readonly unknown[]): {
+  readonly callback: Callback | undefined
+  readonly own: readonly unknown[]
+} {
+  const last = args.at(-1)
+  if (typeof last === 'function') return { callback: last as Callback, own: args.slice(0, -1) }
+  const [config, ...rest] = args
+  if (typeof config === 'object' && config !== null && 'callback' in config && typeof config.callback === 'function') {
+    return { callback: config.callback as Callback, own: [{ ...config, callback: undefined }, ...rest] }
+  }
+  return { callback: undefined, own: args }
+}
+
+/** The text of a statement; empty when there is none. */
+export function textOf([statement]: readonly unknown[]): string {
+  const text =
+    typeof statement === 'object' && statement !== null ? (statement as { readonly text?: unknown }).text : statement
+  return typeof text === 'string' ? text : ''
+}
+
+/** The values of a statement. */
+export function valuesOf([statement, values]: readonly unknown[]): readonly unknown[] {
+  const own = typeof statement === 'object' && statement !== null && 'values' in statement ? statement.values : values
+  return Array.isArray(own) ? own : []
+}
+
+/** The same call with another text. A prepared statement gets another name with it. */
+export function withText(args: readonly unknown[], text: string): readonly unknown[] {
+  const [statement, ...rest] = args
+  if (typeof statement !== 'object' || statement === null) return [text, ...rest]
+  const name = 'name' in statement && typeof statement.name === 'string' ? { name: `${statement.name}_guarded` } : {}
+  return [{ ...statement, text, ...name }, ...rest]
+}

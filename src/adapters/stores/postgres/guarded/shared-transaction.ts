@@ -1,0 +1,227 @@
+/**
+ * Shared transaction: the transaction of a work, as the clients of a guarded pool share it. Savepoints stand for the
+ * transactions that the application would have had.
+ *
+ * @module
+ */
+
+import type { WorkInTransaction } from '../../../../domain/operation/running.ts'
+import { isOnceError, OnceError } from '../../../../shared/errors.ts'
+import { sqlState } from '../connection/classify.ts'
+import type { PgClient, PgResult } from '../connection/handle.ts'
+import type { HandledTransaction } from '../transaction/user-handle.ts'
+import { admitLate, noteLate } from './late.ts'
+import type { LentClient } from './lent-client.ts'
+import { type OpenTransaction, Turns } from './turns.ts'
+
+/** Before each statement that stands for itself. A transaction of the application has the name with a number. */
+const SAVEPOINT = 'effectively_once'
+
+/**
+ * What PostgreSQL checks at COMMIT is checked at the application's, where its error is expected. Undone afterwards, so that
+ * constraints are deferred again; only a savepoint can do that.
+ */
+const CHECK_DEFERRED = `savepoint ${SAVEPOINT}; set constraints all immediate; rollback to savepoint ${SAVEPOINT}`
+
+const READ_ONLY_STATE = '25006'
+
+export class SharedTransaction {
+  readonly tx: PgClient
+  readonly turns: Turns = new Turns()
+  /** The client behind `pool.query`. */
+  poolClient: LentClient | undefined
+  readonly #work: WorkInTransaction
+  readonly #transaction: HandledTransaction
+  /** The innermost savepoint: `used` = for a statement that is done, `clean` = nothing has happened since. */
+  #last: 'none' | 'used' | 'clean' = 'none'
+  /** `promises` when the innermost savepoint was set, or was gone back to. */
+  #before = 0
+  #names = 0
+  /** Statements that went through here. The others the work has sent on `tx` itself. */
+  #sent = 0
+  /** Statements and transactions that the application was told are committed. */
+  #kept = 0
+  /** Settings of libraries that no rollback of the application can undo any more. */
+  readonly #settings = new Map<string, string>()
+
+  constructor(work: WorkInTransaction, tx: PgClient, transaction: HandledTransaction) {
+    this.tx = tx
+    this.#work = work
+    this.#transaction = transaction
+    work.beforeEnd = () => this.turns.end()
+    work.untilIdle = () => this.turns.idle()
+  }
+
+  /** The work has ended. Further queries of its code are late (./late.ts). */
+  get isOver(): boolean {
+    return this.turns.hasEnded || !this.#work.open
+  }
+
+  /** Runs `call`, which uses a plain connection, after the transaction has ended; rejects if that is not safe. */
+  async late<T>(call: () => Promise<T>): Promise<T> {
+    await admitLate(this.#work, this.#transaction)
+    return await call()
+  }
+
+  get reportsWrites(): boolean {
+    return this.#work.reportLateWrite !== undefined
+  }
+
+  note(args: readonly unknown[]): void {
+    noteLate(this.#work, args)
+  }
+
+  /** Sends a statement; with the arguments as the application gave them. */
+  readonly query = (...args: readonly unknown[]): Promise<PgResult> => {
+    this.#sent += 1
+    // A savepoint gives back neither the snapshot nor the earlier locks, so only a new attempt of the whole work can help.
+    this.#transaction.keepConflict()
+    return Reflect.apply(Reflect.get(this.tx, 'query') as () => unknown, undefined, args) as Promise<PgResult>
+  }
+
+  /**
+   * Counts what was told as kept to others than the owner of a transaction: statements and transactions of other clients,
+   * statements of the work on `tx` itself and messages of `currentOutbox`, which know nothing of our savepoints.
+   */
+  get promises(): number {
+    return this.#kept + this.#transaction.statements - this.#sent + (this.#work.added ?? 0)
+  }
+
+  /**
+   * Fails the work when a rollback takes along what somebody else was told is kept.
+   *
+   * Call it in the turn in which the rollback is sent: the work may send something on `tx` at any time.
+   *
+   * @param before - `promises` at the savepoint to which we go back.
+   */
+  checkPromises(before: number): void {
+    if (this.promises === before) return
+    this.doom(
+      'A transaction was rolled back, and with it writes that another client or tx had made in the meantime, or a message of currentOutbox()',
+      'Pass the transaction on to the functions that it calls, or run them with outside().',
+    )
+  }
+
+  /** The work may not be committed. */
+  doom(message: string, hint: string): void {
+    this.#transaction.doom(new OnceError('NOT_A_TRANSACTION', message, { hint }))
+  }
+
+  /**
+   * A statement outside of the application's transactions: when it fails nothing else is lost.
+   *
+   * @param canRepeat - It may be sent a second time when the server has refused it.
+   */
+  async alone<T>(send: () => Promise<T>, canRepeat: boolean): Promise<T> {
+    if (this.turns.open.length === 0) return await this.#saved(send)
+    const read = canRepeat ? await this.#readOnly(send) : undefined
+    if (read !== undefined) return read.result
+    const result = await this.#saved(send)
+    this.#kept += 1
+    return result
+  }
+
+  /** Makes a setting for the rest of the work. */
+  async set([name, value]: readonly [string, string]): Promise<void> {
+    if (this.#settings.get(name) === value) return
+    await this.#saved(() => this.query({ text: 'select pg_catalog.set_config($1, $2, true)', values: [name, value] }))
+    if (this.turns.open.length === 0) this.#settings.set(name, value)
+    else this.#settings.delete(name)
+  }
+
+  /** A statement in the application's innermost transaction. */
+  async within<T>(send: () => Promise<T>): Promise<T> {
+    this.#last = 'none'
+    return await send()
+  }
+
+  async begin(owner: object, isReadOnly: boolean): Promise<OpenTransaction> {
+    this.#names += 1
+    const savepoint = `${SAVEPOINT}_${this.#names}`
+    // Before it is sent: what the work sends on `tx` from now on lies behind the savepoint.
+    const { promises } = this
+    await this.#save(savepoint, isReadOnly)
+    this.#last = 'none'
+    const begun = { owner, savepoint, begunAt: this.turns.now(), letsIn: false, promises }
+    this.turns.open.push(begun)
+    return begun
+  }
+
+  /** Commits the innermost transaction, as far as the application is concerned. Rolls it back when a constraint objects. */
+  async commit(open: OpenTransaction): Promise<void> {
+    try {
+      await this.#send(`${CHECK_DEFERRED}; release savepoint ${open.savepoint}`)
+    } catch (error) {
+      await this.rollback(open).catch(() => {})
+      throw error
+    }
+    this.#close(open)
+    this.#kept += 1
+  }
+
+  async rollback(open: OpenTransaction): Promise<void> {
+    this.checkPromises(open.promises)
+    this.#close(open)
+    try {
+      await this.#send(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
+    } catch (error) {
+      // Refused: the work has ended, for instance by its time limit, and was rolled back with this in it.
+      if (!isOnceError(error)) throw error
+    }
+  }
+
+  #close(open: OpenTransaction): void {
+    this.#last = 'none'
+    this.turns.open.splice(this.turns.open.indexOf(open), 1)
+  }
+
+  async #saved<T>(send: () => Promise<T>): Promise<T> {
+    if (this.#last !== 'clean' || this.promises !== this.#before) await this.#save(SAVEPOINT)
+    this.#last = 'used'
+    try {
+      return await send()
+    } catch (error) {
+      await this.#undo()
+      throw error
+    }
+  }
+
+  /**
+   * Tries a statement as one that only reads, because a rollback around it takes nothing from those. Only the server knows:
+   * a function may write.
+   *
+   * @returns Undefined when it writes; then it was not carried out.
+   */
+  async #readOnly<T>(send: () => Promise<T>): Promise<{ readonly result: T } | undefined> {
+    await this.#save(SAVEPOINT, true)
+    try {
+      const result = await send()
+      // Ends the read-only state.
+      await this.#send(`release savepoint ${SAVEPOINT}`)
+      this.#last = 'none'
+      return { result }
+    } catch (error) {
+      await this.#undo()
+      if (sqlState(error) === READ_ONLY_STATE) return undefined
+      throw error
+    }
+  }
+
+  async #save(savepoint: string, isReadOnly = false): Promise<void> {
+    this.#before = this.promises
+    const release = this.#last === 'none' ? '' : `release savepoint ${SAVEPOINT}; `
+    await this.#send(`${release}savepoint ${savepoint}${isReadOnly ? '; set transaction read only' : ''}`)
+  }
+
+  /** On a lost connection this fails too; the caller throws the first error. */
+  async #undo(): Promise<void> {
+    this.checkPromises(this.#before)
+    this.#before = this.promises
+    this.#last = 'clean'
+    await this.#send(`rollback to savepoint ${SAVEPOINT}`).catch(() => {})
+  }
+
+  async #send(text: string): Promise<void> {
+    await this.query(text)
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * Join pool: makes a database library work in the transactions of a guarded pool.
+ *
+ * A library with a pool of its own keeps that pool, with its replicas and hooks, and only borrows a client while a work runs. So
+ * code outside guarded routes behaves as it did. Libraries are recognised by their members; none is imported.
+ *
+ * @module
+ */
+
+import type { PgPool } from '../connection/handle.ts'
+import { poolInside } from '../guarded/guarded-pool.ts'
+import { isKnex, joinKnex } from './knex.ts'
+import { isMikroOrm, joinMikroOrm } from './mikro-orm.ts'
+import { isPrisma, joinPrisma } from './prisma.ts'
+import { isSequelize, joinSequelize } from './sequelize.ts'
+import { isDataSource, joinTypeOrm } from './typeorm.ts'
+
+/**
+ * Makes Prisma, TypeORM, Sequelize, Knex or MikroORM work in the transaction of the guarded request, message or step. Call it
+ * once, where you create the library's object. Drizzle and Kysely do not need it: they take the guarded pool itself.
+ *
+ * @param library - A `PrismaClient` on `new PrismaPg(pool)`, a `DataSource`, or an instance of Sequelize, Knex or MikroORM.
+ * @param pool - The result of `guardedPool()` that you also pass to `postgres()`.
+ * @returns `library` itself.
+ * @throws {TypeError} The library is not one of these, names another database than the pool, or the pool is not guarded.
+ */
+export function joinPool<Library extends object>(library: Library, pool: PgPool): Library {
+  const plain = poolInside(pool)
+  if (plain === undefined) throw new TypeError('joinPool(library, pool) takes the pool that guardedPool() returned')
+  if (isPrisma(library)) joinPrisma(library, pool, plain)
+  else if (isSequelize(library)) joinSequelize(library, plain)
+  else if (isDataSource(library)) joinTypeOrm(library, plain)
+  else if (isKnex(library)) joinKnex(library, plain)
+  else if (isMikroOrm(library)) joinMikroOrm(library, plain)
+  else {
+    throw new TypeError(
+      'joinPool() takes a PrismaClient, a DataSource of TypeORM, or an instance of Sequelize 6, Knex or MikroORM 6, ' +
+        'each for PostgreSQL and not as a promise. Drizzle and Kysely take the guarded pool itself',
+    )
+  }
+  return library
+}

@@ -1,0 +1,64 @@
+/**
+ * Lender: decides whether a library gets a client of the current work or a connection of its own pool.
+ *
+ * @module
+ */
+
+import { withoutWork } from '../../../../domain/operation/running.ts'
+import type { PgClient } from '../connection/handle.ts'
+import { databaseOf } from '../connection/place.ts'
+import type { Borrower } from '../guarded/borrower.ts'
+import { currentTransaction } from '../guarded/current.ts'
+import type { PlainPool } from '../guarded/guarded-pool.ts'
+import { watchLate } from '../guarded/late.ts'
+import { lentClient } from '../guarded/lent-client.ts'
+
+export class Lender {
+  readonly #plain: PlainPool
+  readonly #borrower: () => Borrower | Promise<Borrower>
+  readonly #lent = new WeakSet<object>()
+
+  constructor(plain: PlainPool, borrower: () => Borrower | Promise<Borrower>) {
+    this.#plain = plain
+    this.#borrower = borrower
+  }
+
+  /** @param own - Takes a connection from the library's pool. A new socket must not keep the context of a work. */
+  async connect<T>(own: () => Promise<T>): Promise<T | PgClient> {
+    const current = currentTransaction(this.#plain)
+    if (current === undefined) return await withoutWork(own)
+    if (current.isOver) {
+      const taken = await current.late(() => withoutWork(own))
+      // TypeORM pairs the connection with its release function.
+      if (current.reportsWrites) watchLate((Array.isArray(taken) ? taken[0] : taken) as object)
+      return taken
+    }
+    const client = lentClient(current, this.#plain, await withoutWork(this.#borrower))
+    this.#lent.add(client)
+    return client
+  }
+
+  hasLent(connection: object): connection is PgClient {
+    return this.#lent.has(connection)
+  }
+}
+
+/**
+ * Otherwise the library would write to one database in guarded routes and to another elsewhere. Hosts are not compared, because
+ * one server has many names.
+ *
+ * @param options - The library's connection settings, named as node-postgres names them.
+ */
+export function refuseOtherDatabase(
+  library: string,
+  options: { readonly database?: unknown; readonly connectionString?: unknown },
+  pool: PlainPool,
+): void {
+  if (!options.database && !options.connectionString) return
+  const theirs = databaseOf({ pool: { options } })
+  const ours = databaseOf({ pool })
+  if (theirs === undefined || ours === undefined || theirs === ours) return
+  throw new TypeError(
+    `joinPool(): ${library} uses database ${theirs} and the pool uses ${ours}; give both the same one`,
+  )
+}

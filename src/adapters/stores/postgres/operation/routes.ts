@@ -1,0 +1,31 @@
+/**
+ * Names of routes on PostgreSQL.
+ *
+ * @module
+ */
+
+import type { RouteStore } from '../../../../contracts/store/route.ts'
+import type { Connections } from '../connection/connections.ts'
+import type { PgClient } from '../connection/handle.ts'
+import { JobRunner } from '../connection/run.ts'
+import { type Statements, statements } from './routes.sql.ts'
+import type { PostgresSettings } from './store.ts'
+
+export class PostgresRoutes<C extends PgClient> implements RouteStore {
+  readonly #runner: JobRunner<C>
+  readonly #sql: Statements
+
+  constructor(connections: Connections<C>, settings: PostgresSettings) {
+    this.#runner = new JobRunner(connections, settings)
+    this.#sql = statements(settings.schema)
+  }
+
+  async names(identity: string): Promise<readonly string[]> {
+    const { rows } = await this.#runner.ask(this.#sql.names({ identity }), 'reading the name of a route')
+    return rows.map((row) => String(row['name']))
+  }
+
+  async add(identity: string, name: string): Promise<void> {
+    await this.#runner.ask(this.#sql.add({ identity, name }), 'storing the name of a route')
+  }
+}

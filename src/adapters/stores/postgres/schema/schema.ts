@@ -1,0 +1,184 @@
+/**
+ * Schema: which of our SQL files a database has, and whether this release can work with it.
+ *
+ * @module
+ */
+
+import {
+  type AppliedMigration,
+  type MigrationFile,
+  type MigrationPlan,
+  parseMigration,
+  planMigrations,
+} from '../../../../contracts/store/migration.ts'
+import { OnceError } from '../../../../shared/errors.ts'
+import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
+import { classify } from '../connection/classify.ts'
+import { Connections } from '../connection/connections.ts'
+import { readOnly, toOnceError } from '../connection/errors.ts'
+import type { PgClient, PgPool } from '../connection/handle.ts'
+import { owned } from '../connection/own-types.ts'
+import { databaseAt, type Place } from '../connection/place.ts'
+
+/** What one look at a schema found. */
+export interface SchemaLook {
+  readonly plan: MigrationPlan
+  readonly applied: readonly AppliedMigration[]
+  readonly schemaExists: boolean
+  /** As `server_version_num`: 170010 is 17.10. */
+  readonly serverVersion: number
+}
+
+const ACQUIRE_TIMEOUT_MS = 15_000
+const SERVER_VERSION_MIN = 140_000
+
+/**
+ * Refuses a database that this release cannot work with. Reads only.
+ *
+ * @throws {OnceError} `SCHEMA_MISSING` our tables are missing or older; `SCHEMA_NEWER`; `REPLICA_REFUSED`.
+ */
+export async function checkSchema(
+  pool: PgPool,
+  options: { readonly schema?: string | undefined; readonly signal?: AbortSignal | undefined } = {},
+): Promise<void> {
+  const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
+  const files = await shippedMigrations()
+  const place = { pool, schema }
+  const look = await withClient(place, options.signal, (client) => lookAtSchema(client, schema, files))
+  refuseSchema(look, schema)
+  const { plan } = look
+  if (plan.kind === 'pending') {
+    const names = plan.files.map((file) => file.name).join(', ')
+    const state =
+      look.applied.length === 0
+        ? `missing from ${databaseAt(place)} (schema ${schema})`
+        : `outdated in ${databaseAt(place)} (schema ${schema} lacks ${names})`
+    throw new OnceError('SCHEMA_MISSING', `The effectively-once tables are ${state}`)
+  }
+}
+
+let shipped: Promise<readonly MigrationFile[]> | undefined
+
+/** The files of this release in order. Loaded at the first use: only a check of the schema and `migrate` need them. */
+export function shippedMigrations(): Promise<readonly MigrationFile[]> {
+  shipped ??= import('./shipped.ts').then(({ SHIPPED }) => parseMigrations(SHIPPED))
+  return shipped
+}
+
+function parseMigrations(texts: Readonly<Record<string, string>>): readonly MigrationFile[] {
+  const files = Object.keys(texts)
+    .sort()
+    .map((name) => parseMigration(name, texts[name] ?? ''))
+  files.forEach((file, index) => {
+    if (file.version === files[index - 1]?.version) throw new Error(`two migrations have number ${file.version}`)
+  })
+  return files
+}
+
+/**
+ * Reads what the schema has. The server's role is asked each time: a fail-over can come between two files. The catalog is
+ * read as tables: `to_regclass` and its like answer from a cache that may not know yet what another node has just
+ * committed. (SC58)
+ */
+export async function lookAtSchema(
+  client: PgClient,
+  schema: string,
+  files: readonly MigrationFile[],
+): Promise<SchemaLook> {
+  const { rows } = await client.query(
+    owned({
+      text: `/* effectively-once:migrate.look */
+select pg_catalog.pg_is_in_recovery() as standby,
+  pg_catalog.current_setting('transaction_read_only') = 'on' as read_only,
+  pg_catalog.current_setting('server_version_num')::int as server_version,
+  exists (select from pg_catalog.pg_namespace where nspname = $1::text) as schema_exists,
+  exists (select from pg_catalog.pg_class c join pg_catalog.pg_namespace n on n.oid = c.relnamespace
+    where n.nspname = $1::text and c.relname = 'migration') as table_exists`,
+      values: [schema],
+    }),
+  )
+  const facts = rows[0] ?? {}
+  if (facts['standby'] === true || facts['read_only'] === true) throw readOnly({ pool: client })
+  const schemaExists = facts['schema_exists'] === true
+  const applied = facts['table_exists'] === true ? await readApplied(client, schema) : []
+  return {
+    plan: planMigrations(files, applied),
+    applied,
+    schemaExists,
+    serverVersion: Number(facts['server_version']),
+  }
+}
+
+async function readApplied(client: PgClient, schema: string): Promise<readonly AppliedMigration[]> {
+  const { rows } = await client.query(
+    owned({
+      text: `/* effectively-once:migrate.applied */
+select version, name, checksum, breaking from ${quoted(schema)}.migration order by version`,
+    }),
+  )
+  return rows.map((row) => ({
+    version: Number(row['version']),
+    name: String(row['name']),
+    checksum: String(row['checksum']),
+    breaking: row['breaking'] === true,
+  }))
+}
+
+/** Throws when this release must not touch the schema. */
+export function refuseSchema(look: SchemaLook, schema: string): void {
+  if (look.serverVersion < SERVER_VERSION_MIN) {
+    throw new Error(
+      `effectively-once needs PostgreSQL 14 or newer; this server has version ${Math.floor(look.serverVersion / 10_000)}`,
+    )
+  }
+  const { plan } = look
+  if (plan.kind === 'newer') {
+    throw new OnceError(
+      'SCHEMA_NEWER',
+      `A newer release changed schema ${schema} with ${plan.name}, and this release cannot work with that`,
+    )
+  }
+  if (plan.kind === 'edited') {
+    throw new OnceError(
+      'SCHEMA_NEWER',
+      `Schema ${schema} was migrated with another version of ${plan.name} than this release contains`,
+      { hint: 'Find out which build applied it; migration files of a release must never be edited.' },
+    )
+  }
+}
+
+/**
+ * Runs `use` on a client of its own, given back afterwards, or destroyed after an error or an abort so that nobody
+ * inherits an open transaction.
+ *
+ * @throws {OnceError} `STORE_UNAVAILABLE` no connection, or it was lost; `REPLICA_REFUSED` a standby said so.
+ */
+export async function withClient<T>(
+  place: Place & { readonly pool: PgPool },
+  signal: AbortSignal | undefined,
+  use: (client: PgClient) => Promise<T>,
+): Promise<T> {
+  signal?.throwIfAborted()
+  const connections = new Connections(place.pool, { limit: 1, waitersMax: 1, acquireTimeoutMs: ACQUIRE_TIMEOUT_MS })
+  const client = await connections.acquire()
+  const over = new AbortController()
+  try {
+    const result = await Promise.race([use(client), rejection(signal, over.signal)])
+    connections.release(client)
+    return result
+  } catch (error) {
+    connections.release(client, error instanceof Error ? error : new Error('aborted'))
+    if (signal?.aborted === true) throw error
+    const named = ['connection', 'replica', 'privilege'].includes(classify(error))
+    throw named ? toOnceError(error, 'reading or changing the tables', place) : error
+  } finally {
+    over.abort()
+  }
+}
+
+/** Rejects with the signal's reason when it aborts; forgets the signal when `over` aborts. */
+function rejection(signal: AbortSignal | undefined, over: AbortSignal): Promise<never> {
+  return new Promise((_resolve, reject) => {
+    signal?.addEventListener('abort', () => reject(signal.reason as Error), { once: true, signal: over })
+  })
+}

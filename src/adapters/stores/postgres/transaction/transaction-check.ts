@@ -1,0 +1,56 @@
+/**
+ * Transaction check: is a transaction open on the handle that the caller gave us?
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../../shared/errors.ts'
+import { sqlState } from '../connection/classify.ts'
+import { toOnceError } from '../connection/errors.ts'
+import type { PgClient } from '../connection/handle.ts'
+import type { Place } from '../connection/place.ts'
+
+/**
+ * Throws NOT_A_TRANSACTION for a pool, for a client without BEGIN and for a failed transaction. The driver's own
+ * knowledge is used where it has some; otherwise the server is asked with a statement that only a transaction block
+ * takes and that locks no more than the insert to come.
+ */
+export async function requireTransaction(
+  tx: Pick<PgClient, 'query'>,
+  place: Place & { readonly schema: string },
+): Promise<void> {
+  if (typeof tx !== 'object' || tx === null || typeof tx.query !== 'function') {
+    throw new OnceError('NOT_A_TRANSACTION', 'The given value is not the client of a transaction')
+  }
+  if ('totalCount' in tx) {
+    throw new OnceError('NOT_A_TRANSACTION', 'A pool was given in place of the client of a transaction')
+  }
+  const status = 'getTransactionStatus' in tx ? transactionStatus(tx) : undefined
+  if (status === 'T') return
+  if (status === 'E') throw failed()
+  try {
+    await tx.query({ text: `lock table ${place.schema}.operation in row exclusive mode` })
+  } catch (error) {
+    if (sqlState(error) === '25P01') {
+      throw new OnceError('NOT_A_TRANSACTION', 'No transaction is open on the given client', { cause: error })
+    }
+    throw inYourTransaction(error, 'checking the transaction', place)
+  }
+}
+
+/**
+ * The error of a statement of ours in the caller's transaction. The driver learns that a transaction has failed a moment
+ * after its caller does, so the check above may have passed all the same.
+ */
+export function inYourTransaction(error: unknown, doing: string, place: Place): unknown {
+  return sqlState(error) === '25P02' ? failed(error) : toOnceError(error, `${doing} in your transaction`, place)
+}
+
+function failed(cause?: unknown): OnceError {
+  const hint = 'Roll it back and begin again; the cause is the statement that failed first.'
+  return new OnceError('NOT_A_TRANSACTION', 'An earlier statement of this transaction failed', { cause, hint })
+}
+
+function transactionStatus(tx: { readonly getTransactionStatus: unknown }): unknown {
+  return typeof tx.getTransactionStatus === 'function' ? tx.getTransactionStatus() : undefined
+}

@@ -1,0 +1,151 @@
+/**
+ * Broker contract: what the relay needs from a publisher and what the consumer needs from a source.
+ *
+ * An adapter takes the user's live objects, imports no vendor, and reports every expected failure as a named
+ * result. Its conformance suite is src/contracts/broker/conformance.
+ *
+ * @module
+ */
+
+/** A message as the relay publishes it. Its bytes, headers and id are the same each time it is sent. */
+export interface OutgoingMessage {
+  /** The message id. Created once, when the message was added to the outbox. */
+  readonly id: string
+  /** Routing key, topic or subject. Also the type of the message. */
+  readonly topic: string
+  /** Messages with the same ordering key keep their order; null: no order needed. */
+  readonly orderingKey: string | null
+  /** The payload, exactly as it is sent. */
+  readonly payload: string | Uint8Array
+  readonly contentType: string
+  readonly headers: Readonly<Record<string, string>>
+  /** When the message was added, by the clock of the database, milliseconds since 1970. */
+  readonly createdAtMs: number
+}
+
+/**
+ * The result of publishing a message.
+ * - `confirmed`: the broker has stored the message in at least one queue.
+ * - `returned`: no queue takes the message (RabbitMQ: mandatory and basic.return). Counts as an attempt.
+ * - `refused`: the broker refused the message (nack). Counts as an attempt.
+ * - `invalid`: the message can never be sent, for example because it is too large.
+ * - `disconnected`: the connection failed, was blocked or timed out, so the message may or may not have arrived. Does
+ *   not count as an attempt.
+ */
+export type PublishResult =
+  | { readonly kind: 'confirmed' }
+  | { readonly kind: 'returned' | 'refused' | 'invalid' | 'disconnected'; readonly reason: string }
+
+/**
+ * The state of the connection to the broker.
+ *
+ * `warning` describes a configuration that works now but can lose messages later, for example a delivery limit without
+ * dead letters. `reason` says in one line why no messages flow, for example a memory alarm or a refused login.
+ */
+export type ConnectionState =
+  | { readonly kind: 'open'; readonly warning?: string | undefined }
+  | { readonly kind: 'blocked' | 'closed'; readonly reason: string }
+
+export interface PublisherOptions {
+  /** Time limit for publishing one message, milliseconds. Always shorter than the lease of the lane. */
+  readonly publishTimeoutMs: number
+  /** Called on every change of state. */
+  readonly onState?: ((state: ConnectionState) => void) | undefined
+}
+
+export interface Publisher {
+  readonly state: ConnectionState
+  /**
+   * Sends a message to the broker, in the order of the calls. Calls `settled` exactly once, after `publish` has
+   * returned and within publishTimeoutMs, even if the connection fails. Never throws for a bad message, which is
+   * `invalid`. While the state is not `open`, the result may be `disconnected` at once. The adapter handles a full
+   * write buffer; the caller limits the number of unconfirmed messages.
+   */
+  publish(message: OutgoingMessage, settled: (result: PublishResult) => void): void
+  /**
+   * Resolves when the publisher is connected and not blocked. The adapter connects again and declares its topology
+   * automatically. Rejects with the reason of the signal, and after `close`.
+   */
+  ready(signal: AbortSignal): Promise<void>
+  /** Waits up to publishTimeoutMs for unconfirmed messages, then closes the connections that the adapter opened. */
+  close(): Promise<void>
+}
+
+/** A broker that a relay publishes to. */
+export interface Broker {
+  readonly name: string
+  openPublisher(options: PublisherOptions): Publisher
+}
+
+/** A delivered message. */
+export interface Delivery {
+  /** The body as received. */
+  readonly body: Uint8Array
+  /** Headers of the broker (AMQP: application headers), unchanged. */
+  readonly headers: Readonly<Record<string, unknown>>
+  /** The message id, if the sender set one. Never a delivery tag. */
+  readonly messageId: string | undefined
+  readonly contentType: string | undefined
+  /** The type, if the sender set one (AMQP property `type`). */
+  readonly type: string | undefined
+  /** Routing key, topic or subject. */
+  readonly topic: string
+  /** The queue or subscription that delivered the message. */
+  readonly source: string
+  /** True if the broker delivered the message before, perhaps to a consumer that crashed. */
+  readonly redelivered: boolean
+  /** Number of earlier deliveries, if the broker counts them (quorum queues: x-delivery-count). */
+  readonly deliveryCount: number | undefined
+  /**
+   * The sender's time, if the message has one, milliseconds since 1970. Use it for display only, because clocks differ.
+   */
+  readonly sentAtMs: number | undefined
+  /** The ordering key, if an outbox of this package sent the message with one. */
+  readonly orderingKey: string | undefined
+}
+
+export interface SubscriptionOptions {
+  /** Largest number of unacknowledged deliveries. */
+  readonly prefetch: number
+  /** Called for each delivery. It must not throw. */
+  readonly onDelivery: (delivery: Delivery) => void
+  /** Called on every change of state. After `closed`, the subscription connects again automatically. */
+  readonly onState?: ((state: ConnectionState) => void) | undefined
+  /**
+   * Called with deliveries whose channel was closed. They cannot be acknowledged any more and will be delivered again,
+   * so do not start work on them.
+   */
+  readonly onLost?: ((deliveries: readonly Delivery[]) => void) | undefined
+}
+
+export interface Subscription {
+  readonly state: ConnectionState
+  /**
+   * Acknowledges deliveries after their effects were committed.
+   *
+   * @returns The number of acknowledged deliveries. The others will be delivered again.
+   */
+  ack(deliveries: readonly Delivery[]): number
+  /**
+   * Returns unprocessed deliveries to the broker, for another consumer. Use it for shutdown, never for retries: a
+   * broker with a delivery limit counts each return and finally drops or dead-letters the message.
+   */
+  release(deliveries: readonly Delivery[]): number
+  /**
+   * Stops new deliveries until `resume`, for example while the database is not available. The caller keeps the
+   * deliveries it has, and acknowledges or releases them.
+   */
+  pause(): Promise<void>
+  resume(): Promise<void>
+  /** Stops new deliveries for good. Earlier ones can still be acknowledged. */
+  stop(): Promise<void>
+  /** Stops, then closes the connections that the adapter opened. Unacknowledged messages will be delivered again. */
+  close(): Promise<void>
+}
+
+/** A queue or subscription that a consumer reads. */
+export interface Source {
+  readonly name: string
+  /** Subscribes; resolves when deliveries can arrive. Connects again automatically after a failure. */
+  subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription>
+}

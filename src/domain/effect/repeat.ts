@@ -1,0 +1,71 @@
+/**
+ * Repeat: an effect with delivery `at-least-once`. Called until there is an answer, which is then recorded: it may happen
+ * more than once.
+ *
+ * @module
+ */
+
+import type { NewStep } from '../../contracts/store/job.ts'
+import { OUTCOME_VERSION } from '../operation/outcome.ts'
+import { attemptCall } from './call.ts'
+import { EffectRefused, Suspended } from './failure.ts'
+import type { EffectSettings } from './options.ts'
+import { Patience, reasonOf } from './patience.ts'
+import type { AnswerKind } from './provider/index.ts'
+import { type EffectPort, readAgain, writeStep } from './record.ts'
+import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+
+const SPOILS_KEY: ReadonlySet<AnswerKind> = new Set(['storedFailure', 'mismatch'])
+
+/** @param keyOf - The provider's key of a generation. */
+export async function repeatEffect<Request, Result>(
+  port: EffectPort,
+  { name, position }: { readonly name: string; readonly position: number },
+  settings: EffectSettings<Request, Result>,
+  keyOf: (generation: number) => string,
+): Promise<unknown> {
+  const { request, requestHash, delivery } = settings
+  const { held, resultBytesMax } = port
+  const patience = new Patience(port, settings.patienceMs)
+  let generation = 0
+  /** The provider has said so of the present key. */
+  let applied = false
+  for (let attempt = 1; ; attempt++) {
+    held.check()
+    held.signal.throwIfAborted()
+    const providerKey = keyOf(generation)
+    const step = { name, position, type: 'effect', effect: { delivery, request, requestHash, providerKey } } as const
+    /** @returns whether it is this answer that is stored. */
+    const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
+      (await writeStep(port, { ...step, ...answer })) === 'stored'
+    patience.count()
+    const answer = await attemptCall(settings, { idempotencyKey: providerKey, attempt, signal: held.signal })
+    held.check()
+    const existingId = answer.kind === 'failed' ? answer.failure.existingId : undefined
+    if (answer.kind === 'result' || existingId !== undefined) {
+      // A provider that names what is there has done it.
+      const value = answer.kind === 'result' ? answer.value : { id: existingId }
+      const result = await resultOf(name, settings, value as Result, resultBytesMax)
+      if (await store({ state: 'done', ...result.stored })) return result.give()
+      const first = await readAgain(port, name)
+      return lacksResult(first) ? result.give() : storedAnswer(first)
+    }
+    const { failure } = answer
+    if (failure.kind === 'refused') {
+      const { refusal, result } = refusalOf(failure, resultBytesMax)
+      if (await store({ state: 'refused', result, resultVersion: OUTCOME_VERSION })) {
+        throw new EffectRefused(name, refusal)
+      }
+      return storedAnswer(await readAgain(port, name))
+    }
+    // It may happen again, and with this key it never will. What an earlier owner has sent under it may have been another
+    // request: nothing of it is stored. Where it has happened, this key is the one whose repeats the provider drops.
+    applied ||= failure.kind === 'applied'
+    if (!applied && SPOILS_KEY.has(failure.kind)) generation += 1
+    const waitMs = patience.after(answer)
+    if (!patience.allows(waitMs)) {
+      throw new Suspended(name, 'processing', waitMs, reasonOf(answer), { cause: answer.error })
+    }
+    await patience.wait(waitMs)
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Result: how the answer of a provider is stored, and what the handler gets of it.
+ *
+ * By then the effect has happened, so nothing about its result may make it fail or happen again. One that is too large, or
+ * no JSON, is recorded as done without it (NO_RESULT). The attempt that has it goes on with it where it has a JSON form; a
+ * later one asks `reconcile`, and where nobody can be asked the result waits for `once.resolve`. The call is never repeated
+ * for its answer.
+ *
+ * @module
+ */
+
+import { NO_RESULT, type StepRecord } from '../../contracts/store/job.ts'
+import { decodeOutcome, type EncodedOutcome, encodeDone, encodeOutcome } from '../operation/outcome.ts'
+import { askReconcile } from './call.ts'
+import { EffectRefused, type Refusal, Suspended } from './failure.ts'
+import { isFetched } from './fetched.ts'
+import type { EffectSettings } from './options.ts'
+import { askAgainInMs } from './patience.ts'
+import type { Classified } from './provider/index.ts'
+import type { EffectPort } from './record.ts'
+
+/** A result on its way into the store. */
+export interface Result {
+  readonly stored: StoredResult
+  /** What the handler gets. @throws {Suspended} when there is nothing that it could get again. */
+  give(): unknown
+}
+
+type StoredResult = Pick<StepRecord, 'result' | 'resultVersion'>
+
+/** The result of an effect that has happened. Never fails, whatever `call` and `keep` have returned. */
+export async function resultOf<Request, R>(
+  name: string,
+  settings: Pick<EffectSettings<Request, R>, 'keep'>,
+  value: R,
+  bytesMax: number,
+): Promise<Result> {
+  try {
+    const kept: unknown = await settings.keep(value)
+    if (isFetched(kept))
+      throw new TypeError(
+        'call returned a Response of fetch; return its content instead, for example `await response.json()`',
+      )
+    const plain: unknown = kept === undefined ? undefined : JSON.parse(JSON.stringify(kept) ?? 'null')
+    const { stored, told } = encodeDone(plain, bytesMax)
+    return { stored: storedResult(stored), give: () => given(name, told) }
+  } catch (cause) {
+    const why = 'its result cannot be kept as JSON; say what to keep (keep)'
+    return {
+      stored: { result: null, resultVersion: NO_RESULT },
+      give: () => {
+        throw missing(name, why, null, cause)
+      },
+    }
+  }
+}
+
+/** The final no of a provider, and how it is stored. */
+export function refusalOf(
+  { status, codes }: Pick<Classified, 'status' | 'codes'>,
+  bytesMax: number,
+): { readonly refusal: Refusal; readonly result: string | null } {
+  const refusal: Refusal = { status: status ?? null, codes: codes.slice(0, 8) }
+  return { refusal, result: encodeOutcome(refusal, bytesMax) }
+}
+
+/** The stored answer of an effect. @throws {EffectRefused} when that is a no. */
+export function storedAnswer(step: StepRecord): unknown {
+  const encoded = { outcome: step.result, outcomeVersion: step.resultVersion }
+  if (step.state === 'refused') throw new EffectRefused(step.name, decodeOutcome(encoded) as Refusal)
+  return given(step.name, encoded)
+}
+
+/** Whether an effect has happened whose result an earlier attempt could not keep. */
+export function lacksResult({ state, resultVersion }: Pick<StepRecord, 'state' | 'resultVersion'>): boolean {
+  return state === 'done' && resultVersion === NO_RESULT
+}
+
+/** Asks for a result that was not kept. @throws {Suspended} while nobody has it. */
+export async function findResult<Request, R>(
+  port: EffectPort,
+  { name, effect }: StepRecord,
+  settings: EffectSettings<Request, R>,
+): Promise<unknown> {
+  if (settings.reconcile === undefined || effect === undefined) throw missing(name, WHY, null)
+  const { held, resultBytesMax } = port
+  held.check()
+  const { providerKey: idempotencyKey, attempts: attempt } = effect
+  const answer = await askReconcile(settings, { idempotencyKey, attempt, signal: held.signal })
+  held.check()
+  if (answer.kind === 'found') return (await resultOf(name, settings, answer.value as R, resultBytesMax)).give()
+  throw missing(name, WHY, askAgainInMs(effect.lastAttemptAgeMs))
+}
+
+const WHY = 'its result was too large to be kept'
+
+function given(name: string, encoded: EncodedOutcome): unknown {
+  if (encoded.outcomeVersion === NO_RESULT) throw missing(name, WHY, null)
+  return decodeOutcome(encoded)
+}
+
+function storedResult({ outcome, outcomeVersion }: EncodedOutcome): StoredResult {
+  return { result: outcome, resultVersion: outcomeVersion }
+}
+
+/** The operation waits for the result as it would for the answer to whether it has happened. */
+function missing(name: string, why: string, dueInMs: number | null, cause?: unknown): Suspended {
+  const message = `effect "${name}" has happened, but ${why}`
+  return new Suspended(name, 'unknown', dueInMs, `${name}: ${why}`, { message, cause })
+}

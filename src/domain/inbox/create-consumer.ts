@@ -1,0 +1,35 @@
+/**
+ * Makes a consumer. Its code is loaded when it is first asked for something.
+ *
+ * @module
+ */
+
+import { FirstUse } from '../../shared/first-use.ts'
+import type { Consumer, ConsumerHealth, ConsumerHost, ConsumerOptions } from './options.ts'
+import { checkedSettings } from './settings.ts'
+
+const IDLE: ConsumerHealth = {
+  state: 'idle',
+  reason: undefined,
+  warning: undefined,
+  queued: 0,
+  running: 0,
+  idleMs: undefined,
+}
+
+/**
+ * Makes a consumer; nothing happens before `start`.
+ *
+ * @throws {TypeError} naming the option.
+ * @throws {OnceError} HORIZON_TOO_SHORT when repeats can come later than they are recognised.
+ */
+export function createConsumer<Tx>(options: ConsumerOptions<Tx>, host: ConsumerHost<Tx>): Consumer {
+  const settings = checkedSettings(options)
+  const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
+  return {
+    start: async (...given) => await (await consumer.get()).start(...given),
+    drain: async (...given) => await (await consumer.get()).drain(...given),
+    stop: async (...given) => await (await consumer.get()).stop(...given),
+    health: () => consumer.value?.health() ?? IDLE,
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Options of a consumer, and what its handlers are given.
+ *
+ * @module
+ */
+
+import type { Source } from '../../contracts/broker/contract.ts'
+import type { InboxStore } from '../../contracts/store/inbox.ts'
+import type { Isolation } from '../../contracts/store/operation.ts'
+import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { Backoff } from '../../shared/waiting.ts'
+import type { Outbox } from '../outbox/buffer.ts'
+import type { OutboxLimits } from '../outbox/message.ts'
+import type { ConsumerEvent } from './events.ts'
+import type { Identify } from './identity.ts'
+import type { ReceivedMessage } from './message.ts'
+
+/** The argument of a handler. */
+export interface HandlerContext<Tx> {
+  /**
+   * Your own database client, inside the transaction that also stores the message id. The first statement only takes
+   * effect if the message is new. Do not run COMMIT or ROLLBACK on it, and do not use it after the handler has
+   * returned.
+   */
+  readonly tx: Tx
+  readonly message: ReceivedMessage
+  /** Adds messages that are published if and only if this transaction commits. */
+  readonly outbox: Outbox
+  /** The time of the database. */
+  readonly now: () => Promise<Date>
+  /**
+   * True if `version` is higher than every version of `entity` that this consumer has stored. If it is false, the
+   * message is out of date: return without applying it.
+   */
+  readonly ifNewer: (entity: string, version: number | bigint) => Promise<boolean>
+  /** Aborts when the time limit is over or the consumer is stopped. */
+  readonly signal: AbortSignal
+}
+
+/** The argument of a batch handler. It only contains new messages, in order of arrival. */
+export interface BatchContext<Tx> extends Omit<HandlerContext<Tx>, 'message'> {
+  readonly messages: readonly ReceivedMessage[]
+}
+
+/** Processes one message. If it throws, its writes are rolled back and the message is tried again later. */
+export type Handler<Tx> = (context: HandlerContext<Tx>) => Promise<unknown> | unknown
+/**
+ * Processes several messages in one transaction. If it throws, the batch is split until the failing message is found.
+ */
+export type BatchHandler<Tx> = (context: BatchContext<Tx>) => Promise<unknown> | unknown
+
+export interface ConsumerOptions<Tx> {
+  /**
+   * Name of the consumer. Do not change it: the ids of processed messages are stored under this name. 1 to 100 visible
+   * ASCII characters.
+   */
+  readonly name: string
+  /** The queue to read from, for example `rabbitmqQueue(connect, 'billing')`. */
+  readonly source: Source
+  /** Processes one message. Give exactly one of `handle`, `handlers` and `handleBatch`. */
+  readonly handle?: Handler<Tx> | undefined
+  /** Handlers by message type. A message without a handler waits until a process has one for it. */
+  readonly handlers?: Readonly<Record<string, Handler<Tx>>> | undefined
+  /** Processes several messages in one transaction. */
+  readonly handleBatch?: BatchHandler<Tx> | undefined
+
+  /**
+   * Returns the message id. Default: the id that the sender or its library set; see docs/guides/consumers.md. A message
+   * without an id goes to quarantine.
+   */
+  readonly identify?: Identify | undefined
+  /**
+   * Returns the type that selects one of the `handlers`. Default: the CloudEvents type, the sender's type, or the
+   * topic.
+   */
+  readonly typeOf?: ((message: ReceivedMessage) => string) | undefined
+  /** Returns the content to compare when a message id is repeated. Default: type and body. */
+  readonly contentOf?: ((message: ReceivedMessage) => string | Uint8Array) | undefined
+  /** Format of the bodies. With `json`, a message with an invalid body goes to quarantine. Default `json`. */
+  readonly decode?: 'json' | 'text' | 'bytes' | undefined
+
+  /**
+   * True: check that the message is new before the handler starts, which costs one round trip. False: check together
+   * with its first statement. For a duplicate, the handler's code before that statement then runs, but nothing is
+   * written; if a batch contains a duplicate, the handler is called again with the other messages. Redelivered messages
+   * are always checked first. Default false.
+   */
+  readonly eager?: boolean | undefined
+
+  /** Messages to process at the same time. Default 10 (2 batches); 1 to 1_000. */
+  readonly concurrency?: number | undefined
+  /** Largest number of messages in a batch. Default 250; 1 to 10_000. */
+  readonly batchMax?: number | undefined
+  /**
+   * Unacknowledged messages that the broker may send. Default: twice what is processed at the same time. 1 to 65_535.
+   */
+  readonly prefetch?: number | undefined
+
+  /**
+   * Process messages with the same key one after the other, in order of arrival in this process. `true` uses the
+   * sender's ordering key; a function returns another one, or null for no order. Default: no order.
+   */
+  readonly orderBy?: true | ((message: ReceivedMessage) => string | null) | undefined
+  /**
+   * With `orderBy`: if a message waits for its next attempt, later messages with its key wait too. With `false` they
+   * are processed. Default true.
+   */
+  readonly stopKeyOnWaiting?: boolean | undefined
+
+  /** Attempts before a failing message goes to quarantine. Default 10; 1 to 1_000. */
+  readonly attemptsMax?: number | undefined
+  /** Pauses between attempts, with random jitter. Default 1 s to 5 min. */
+  readonly backoff?: Partial<Backoff> | undefined
+  /** Isolation level of the transactions. Default: the setting of the database, usually `read committed`. */
+  readonly isolation?: Isolation | undefined
+  /** Time limit of a handler, milliseconds. Default 300_000; 10 to 3_600_000. */
+  readonly handlerTimeoutMs?: number | undefined
+  /**
+   * How long a waiting message stays reserved for this process without a sign of life, milliseconds. Default 30_000;
+   * 1_000 to 3_600_000.
+   */
+  readonly leaseMs?: number | undefined
+  /** Pause between two looks for waiting messages, milliseconds, with jitter. Default 1_000; 10 to 60_000. */
+  readonly pollMs?: number | undefined
+  /**
+   * How long the consumer remembers a message id, milliseconds. Default 14 days; at least `horizonMs` plus the longest
+   * time of retries. Stored with each message, so a change only applies to new ones.
+   */
+  readonly retentionMs?: number | undefined
+  /**
+   * How long after its first delivery a message can be delivered again, milliseconds (broker retention, manual
+   * resends). Default 7 days.
+   */
+  readonly horizonMs?: number | undefined
+  /** How long `stop` waits for running handlers, milliseconds. Default 30_000; 0 to 3_600_000. */
+  readonly stopTimeoutMs?: number | undefined
+  /** Called with events for metrics and alerts. They contain no payloads. Errors that it throws are ignored. */
+  readonly onEvent?: ((event: ConsumerEvent) => void) | undefined
+}
+
+/** What the consumer is built on. */
+export interface ConsumerHost<Tx> {
+  readonly store: InboxStore<Tx>
+  readonly outbox: OutboxLimits
+  /** Called after a commit that left outbox rows: rings the relay's bell. */
+  readonly afterCommit?: ((rows: readonly OutboxRow[]) => void) | undefined
+}
+
+/** The state of a consumer. */
+export interface ConsumerHealth {
+  /**
+   * - `running`: messages are processed.
+   * - `paused`: the database is not available; no message is acknowledged until it is.
+   * - `disconnected`: the broker is not available; the consumer connects again automatically.
+   */
+  readonly state: 'idle' | 'starting' | 'running' | 'paused' | 'disconnected' | 'stopping' | 'stopped'
+  /** Why no messages are processed, in one line. */
+  readonly reason: string | undefined
+  /** A configuration that works now but can lose messages later. */
+  readonly warning: string | undefined
+  /** Messages that wait for a free slot. */
+  readonly queued: number
+  /** Messages that are being processed. */
+  readonly running: number
+  /** Milliseconds since the last message was finished; undefined before the first. */
+  readonly idleMs: number | undefined
+}
+
+/** Options of `drain`. */
+export interface ConsumerDrainOptions {
+  /** Milliseconds. */
+  readonly quietMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface Consumer {
+  /**
+   * Starts the consumer; resolves when messages can arrive. If the broker or the database is not available, it tries
+   * again.
+   *
+   * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
+   */
+  start(signal?: AbortSignal): Promise<void>
+  /**
+   * Waits until there is nothing to do: no message is being processed, no waiting message is due, and none has arrived
+   * for `quietMs`. Takes options, or only an AbortSignal.
+   *
+   * @param options.quietMs - Default 100; 0 to 3_600_000. Messages that the broker has not delivered by then are not
+   *   waited for.
+   * @throws The reason of the signal if it aborts.
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  drain(options?: ConsumerDrainOptions | AbortSignal): Promise<void>
+  /**
+   * Takes no new messages, waits up to `stopTimeoutMs` for running handlers, aborts the rest and returns their messages
+   * to the broker.
+   */
+  stop(): Promise<void>
+  health(): ConsumerHealth
+}

@@ -1,0 +1,75 @@
+/**
+ * Teller: what the listener of a consumer hears about messages. Names and numbers, never content. (T7)
+ *
+ * @module
+ */
+
+import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
+import type { AttemptResult } from './attempt.ts'
+import type { Next } from './decide.ts'
+import type { ConsumerEvent } from './events.ts'
+import { type Item, kindOfError, type Refusal } from './item.ts'
+
+export class Teller {
+  readonly #emit: ((event: ConsumerEvent) => void) | undefined
+
+  /** @param emit - undefined = nobody listens, and nothing is made for nobody. */
+  constructor(emit: ((event: ConsumerEvent) => void) | undefined) {
+    this.#emit = emit
+  }
+
+  applied(item: Item, result: Extract<AttemptResult, { kind: 'committed' }>, startedMs: number): void {
+    this.#emit?.({
+      kind: 'applied',
+      ...about(item),
+      attempt: item.message.attempt,
+      outputs: result.outputs,
+      stale: result.stale,
+      durationMs: performance.now() - startedMs,
+    })
+  }
+
+  /** What is told with the message's name alone. */
+  met(kind: 'duplicate' | 'mismatch' | 'fenced' | 'unresolved', item: Item): void {
+    this.#emit?.({ kind, ...about(item) })
+  }
+
+  waiting(item: Item, next: Pick<Extract<Next, { kind: 'wait' }>, 'reason' | 'dueInMs'>, error: unknown): void {
+    const { reason, dueInMs } = next
+    this.#emit?.({
+      kind: 'waiting',
+      ...about(item),
+      reason,
+      attempt: item.message.attempt,
+      dueInMs,
+      error: kind(error),
+    })
+  }
+
+  quarantined(item: Item, reason: InboxQuarantineReason, attempts: number, error: unknown): void {
+    this.#emit?.({ kind: 'quarantined', ...about(item), reason, attempts, error: kind(error) })
+  }
+
+  refused({ mark, kept, reason }: Refusal): void {
+    const { consumer, source, messageId: id } = mark
+    this.#emit?.({ kind: 'quarantined', consumer, id, source, type: kept.type ?? kept.topic, reason, attempts: 0 })
+  }
+
+  /** The store will not take this message, for a reason of its own. */
+  error(item: Item, error: unknown): void {
+    this.#emit?.({ kind: 'error', ...about(item), error: kindOfError(error) })
+  }
+
+  split(consumer: string, size: number, error: unknown): void {
+    this.#emit?.({ kind: 'split', consumer, size, error: kindOfError(error) })
+  }
+}
+
+function about(item: Item): { consumer: string; id: string; source: string; type: string } {
+  const { consumer, messageId, source } = item.mark
+  return { consumer, id: messageId, source, type: item.message.type }
+}
+
+function kind(error: unknown): string | undefined {
+  return error === undefined ? undefined : kindOfError(error)
+}

@@ -1,0 +1,40 @@
+/**
+ * Makes a worker. Its code is loaded when it is first asked for something.
+ *
+ * @module
+ */
+
+import { FirstUse } from '../../shared/first-use.ts'
+import { functionOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import type { Wake } from '../../shared/wake.ts'
+import type { Engine } from '../operation/engine.ts'
+import { type DefinedKind, definedKind } from './kind.ts'
+import type { Worker, WorkerHealth, WorkerOptions, WorkerSettings } from './worker.ts'
+
+const IDLE: WorkerHealth = { state: 'idle', running: 0, lastAnswerAgeMs: null }
+
+export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: WorkerOptions<Tx>): Worker {
+  refuseUnknownOptions('once.worker', options, ['kinds', 'concurrency', 'pollMs', 'graceMs', 'onEvent'])
+  if (!Array.isArray(options.kinds) || options.kinds.length === 0) {
+    throw new TypeError('once.worker needs kinds, a list of kinds from once.define()')
+  }
+  const kinds = new Map<string, DefinedKind<Tx>>()
+  for (const given of options.kinds) {
+    const kind = definedKind<Tx>(given)
+    if (kinds.has(kind.name)) throw new TypeError(`once.worker: two kinds have the name ${kind.name}`)
+    kinds.set(kind.name, kind)
+  }
+  const settings: WorkerSettings = {
+    concurrency: integerOption('concurrency', options.concurrency, { min: 1, max: 1_000, default: 10 }),
+    pollMs: integerOption('pollMs', options.pollMs, { min: 10, max: 60_000, default: 1_000 }),
+    graceMs: integerOption('graceMs', options.graceMs, { min: 0, max: 600_000, default: 10_000 }),
+    onEvent: functionOption('onEvent', options.onEvent),
+  }
+  const worker = new FirstUse(async () => new (await import('./worker.ts')).JobWorker(engine, wakes, kinds, settings))
+  return {
+    start: async (...given) => await (await worker.get()).start(...given),
+    drain: async (...given) => await (await worker.get()).drain(...given),
+    stop: async (...given) => await (await worker.get()).stop(...given),
+    health: () => worker.value?.health() ?? IDLE,
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * Encrypted: the store as the owner of an operation sees it whose route or kind has `encryption`.
+ *
+ * Requests and results of effects, memos and results of steps are encrypted on their way into the store and decrypted on their
+ * way back, so the rest of src/domain/job and src/domain/effect works with plain steps. The hash of a request is encrypted as well: a card
+ * number can be guessed from it (T4).
+ *
+ * @module
+ */
+
+import { ENCRYPTED, type JobStore, NO_RESULT, type OpenStep, type StepRecord } from '../../contracts/store/job.ts'
+import type { OperationRecord } from '../../contracts/store/operation.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import type { KeyRing } from '../../encryption/key-ring.ts'
+import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
+import { OnceError } from '../../shared/errors.ts'
+import type { Engine } from '../operation/engine.ts'
+import type { EncodedOutcome } from '../operation/outcome.ts'
+
+/** How what an operation stores is encrypted. */
+export interface Encryption {
+  readonly ring: KeyRing
+  /** false: the outcome is a route's summary of its answer, which is read before rights are checked. */
+  readonly outcome: boolean
+}
+
+/** The part of the store that an owner uses. */
+export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'> {
+  readonly jobs: Pick<
+    JobStore<Tx>,
+    | 'find'
+    | 'takeOver'
+    | 'steps'
+    | 'openStep'
+    | 'writeStep'
+    | 'changeEffect'
+    | 'resolveEffect'
+    | 'resolveCall'
+    | 'complete'
+    | 'release'
+  >
+}
+
+/** The engine as an owner uses it. */
+export interface OwnerEngine<Tx> extends Omit<Engine<Tx>, 'store'> {
+  readonly store: OwnerStore<Tx>
+}
+
+type Result = Pick<StepRecord, 'result' | 'resultVersion'>
+
+export const payloadPlace = (kind: string, scope: string): string => `payload ${kind} ${scope}`
+const outcomePlace = (id: string): string => `outcome ${id}`
+export const stepPlace = (part: 'result' | 'request' | 'hash', id: string, name: string): string =>
+  `${part} ${id} ${name}`
+
+export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | undefined): OwnerEngine<Tx> {
+  if (encryption === undefined) return engine
+  const { operations, outbox, jobs } = engine.store
+  return { ...engine, store: { operations, outbox, jobs: encryptedJobs(jobs, encryption) } }
+}
+
+function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {
+  return {
+    find: (id) => jobs.find(id),
+    takeOver: (job) => jobs.takeOver(job),
+    release: (lease, release) => jobs.release(lease, release),
+    steps: async (id) => (await jobs.steps(id)).map((step) => decryptedStep(step, id, ring)),
+    writeStep: (lease, step) => jobs.writeStep(lease, encryptedStep(step, lease.id, ring)),
+    changeEffect: (lease, name, change) => {
+      const isAnswer = change.to === 'done' || change.to === 'refused'
+      return jobs.changeEffect(
+        lease,
+        name,
+        isAnswer ? { ...change, ...encryptedResult(change, lease.id, name, ring) } : change,
+      )
+    },
+    openStep: async (lease, options) => {
+      const opened = await jobs.openStep(lease, options)
+      return encryptedOpenStep(opened, (step) => encryptedStep(step, lease.id, ring))
+    },
+    async resolveEffect(reference, proof, act) {
+      if (proof.state === 'notApplied') return await jobs.resolveEffect(reference, proof, act)
+      const stored = await jobs.effect?.(reference)
+      // Nowhere to be found: the answer says so. In a store that cannot look, it is done, and its result is not kept.
+      const result =
+        stored === undefined
+          ? { result: null, resultVersion: NO_RESULT }
+          : encryptedResult(proof, stored.id, stored.name, ring)
+      return await jobs.resolveEffect(reference, { ...proof, ...result }, act)
+    },
+    async resolveCall(call, result, act) {
+      // The store compares the hash with the one that is there.
+      const { id, name } = call
+      const hash = (await jobs.steps(id)).find((step) => step.name === name)?.effect?.requestHash
+      const isSame = isEncrypted(hash) && decryptText(hash, stepPlace('hash', id, name), ring) === call.requestHash
+      const requestHash = isSame ? hash : call.requestHash
+      return await jobs.resolveCall({ ...call, requestHash }, encryptedResult(result, id, name, ring), act)
+    },
+    complete: (lease, record) =>
+      jobs.complete(lease, outcome ? { ...record, ...encryptedOutcome(record, record.id, ring) } : record),
+  }
+}
+
+function encryptedOpenStep<Tx>(opened: OpenStep<Tx>, encrypted: (step: StepOf<Tx>) => StepOf<Tx>): OpenStep<Tx> {
+  return {
+    tx: opened.tx,
+    get conflict() {
+      return opened.conflict
+    },
+    now: () => opened.now(),
+    held: () => opened.held(),
+    finish: (step, outbox) => opened.finish(encrypted(step), outbox),
+    rollback: () => opened.rollback(),
+    abort: (reason) => opened.abort(reason),
+  }
+}
+
+type StepOf<Tx> = Parameters<OpenStep<Tx>['finish']>[0]
+
+function encryptedStep<Tx>(step: StepOf<Tx>, id: string, ring: KeyRing): StepOf<Tx> {
+  const { name, state, effect } = step
+  const hasResult = state === 'done' || state === 'refused'
+  const result = hasResult ? encryptedResult(step, id, name, ring) : {}
+  if (effect === undefined) return { ...step, ...result }
+  const request = encryptText(effect.request, stepPlace('request', id, name), ring)
+  const requestHash = encryptText(effect.requestHash, stepPlace('hash', id, name), ring)
+  return { ...step, ...result, effect: { ...effect, request, requestHash } }
+}
+
+/** The request stays as it is: it is not read again. */
+function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord {
+  const { name, state, effect, result, resultVersion } = step
+  const hasResult = (state === 'done' || state === 'refused') && resultVersion !== NO_RESULT
+  if (hasResult && resultVersion < ENCRYPTED && ring.refusePlain) {
+    throw new OnceError('STEP_CHANGED', `the result of step "${name}" is not encrypted, and refusePlain is set`, {
+      hint: 'Look at who has written it. If it is right, take refusePlain away until the operation has ended.',
+    })
+  }
+  const plain =
+    result === null || resultVersion < ENCRYPTED
+      ? {}
+      : {
+          result: decryptText(result, stepPlace('result', id, name), ring),
+          resultVersion: resultVersion - ENCRYPTED,
+        }
+  if (effect === undefined || !isEncrypted(effect.requestHash)) return { ...step, ...plain }
+  const requestHash = decryptText(effect.requestHash, stepPlace('hash', id, name), ring) ?? ''
+  return { ...step, ...plain, effect: { ...effect, requestHash } }
+}
+
+export function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {
+  if (resultVersion === NO_RESULT) return { result, resultVersion }
+  const place = stepPlace('result', id, name)
+  return { result: encryptText(result, place, ring), resultVersion: resultVersion + ENCRYPTED }
+}
+
+/** Refuses to begin where another process has encrypted what this one would have to read. @throws {OnceError} SECRET_MISSING. */
+export function refuseEncrypted(steps: readonly StepRecord[]): void {
+  const isUnreadable = ({ resultVersion, effect }: StepRecord) =>
+    resultVersion >= ENCRYPTED || isEncrypted(effect?.requestHash)
+  if (steps.some(isUnreadable)) throw keyMissing()
+}
+
+export function encryptedOutcome(
+  { outcome, outcomeVersion }: EncodedOutcome,
+  id: string,
+  ring: KeyRing,
+): EncodedOutcome {
+  if (outcomeVersion === NO_RESULT) return { outcome, outcomeVersion }
+  return { outcome: encryptText(outcome, outcomePlace(id), ring), outcomeVersion: outcomeVersion + ENCRYPTED }
+}
+
+/** The record of a kind with its outcome decrypted. @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
+export function decryptedRecord(record: OperationRecord, encryption: Encryption | undefined): OperationRecord {
+  const { id, state, outcome, outcomeVersion } = record
+  if (encryption?.outcome !== true) return record
+  if (outcome !== null && outcomeVersion >= ENCRYPTED) {
+    const plain = decryptText(outcome, outcomePlace(id), encryption.ring)
+    return { ...record, outcome: plain, outcomeVersion: outcomeVersion - ENCRYPTED }
+  }
+  // A rejection can be ours: a job that a newer one has replaced.
+  if (encryption.ring.refusePlain && state === 'succeeded' && outcomeVersion !== NO_RESULT) {
+    throw new OnceError('RESULT_UNAVAILABLE', 'the outcome is not encrypted, and refusePlain is set')
+  }
+  return record
+}
+
+/** Not bound to the operation's id: with `whenExists: 'latest'` the store gives a job another one. */
+export function encryptedPayload(payload: string | null, kind: string, scope: string, { ring }: Encryption): string {
+  return encryptText(payload, payloadPlace(kind, scope), ring)
+}
+
+/** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
+export function decryptedPayload(
+  { payload, kind, scope }: { readonly payload: string | null; readonly kind: string | null; readonly scope: string },
+  encryption: Encryption | undefined,
+): string | null {
+  if (isEncrypted(payload)) return decryptText(payload, payloadPlace(kind ?? '', scope), encryption?.ring)
+  if (encryption?.ring.refusePlain !== true) return payload
+  throw new OnceError('RESULT_UNAVAILABLE', 'the stored job is not encrypted, and refusePlain is set')
+}

@@ -1,0 +1,302 @@
+/**
+ * Kind: a handler with a name and a version, whose payload is stored, so that any process that knows the kind can resume
+ * what another one has left.
+ *
+ * @module
+ */
+
+import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-replace.ts'
+import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
+import { type EncryptionKeys, keyRing } from '../../encryption/key-ring.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { choiceOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import { backoffMs, pause } from '../../shared/waiting.ts'
+import type { RefusedEffect } from '../effect/failure.ts'
+import type { Engine } from '../operation/engine.ts'
+import type { ScopeInput } from '../operation/identity.ts'
+import { handleOf } from '../operation/inner.ts'
+import { newAttempt, type Outcome, type RejectionOf, refuseOther, reused } from '../operation/operation.ts'
+import { encodeOutcome } from '../operation/outcome.ts'
+import type { Rejected } from '../operation/rejected.ts'
+import { refuseOwnJob } from '../operation/running.ts'
+import { rememberRing } from './known-rings.ts'
+import type { Op } from './op.ts'
+import { owner, runWanted } from './run.ts'
+import {
+  LEASE_OPTIONS,
+  type LeaseOptions,
+  type LeaseSettings,
+  leaseSettings,
+  type RunOptions,
+  WAIT_OPTIONS,
+  waitSettings,
+} from './settings.ts'
+import { newJob, type Wanted } from './wanted.ts'
+
+/** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
+export type KindHandler<Tx, Payload, Result> = (op: Op<Tx>, payload: Payload) => Result
+
+export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
+  /** Does the job. `op` is the same as in the handler of `once.run`. */
+  readonly handler: KindHandler<Tx, Payload, Result>
+  /**
+   * Handlers of earlier versions, by version, for jobs that were started with them. A job whose version has no handler
+   * here waits for a process that has one.
+   */
+  readonly earlier?: Readonly<Record<number, KindHandler<Tx, Payload, unknown>>> | undefined
+  /**
+   * Encrypts the payload, the outcome and everything that steps store with AES-256-GCM. Set `secrets` of `createOnce` too,
+   * or short payloads can be guessed from their hashes. Default: no encryption.
+   */
+  readonly encryption?: EncryptionKeys | undefined
+}
+
+/** One job. Scope and key name it; the handler gets the payload. */
+export interface Job<Payload> {
+  readonly scope: ScopeInput
+  readonly key: string
+  /** Plain JSON data. */
+  readonly payload: Payload
+}
+
+export interface StartOptions {
+  /** Milliseconds before a worker may start the job. Default 0; at most 10 years. */
+  readonly delayMs?: number | undefined
+  /**
+   * If a job with this key exists: `refuse` (default) returns `exists` for the same payload and throws
+   * IDEMPOTENCY_KEY_REUSED for another one. `replace` gives the job this payload, version and time, `keepTime` only the
+   * payload and version; a job that has started or finished is never replaced. `latest` also replaces a waiting job, and
+   * adds another one after a job that has started or finished, so that the latest request is always carried out.
+   */
+  readonly whenExists?: 'refuse' | 'replace' | 'keepTime' | 'latest' | undefined
+}
+
+/**
+ * - `started`: this call stored the job.
+ * - `exists`: a job with this key and payload exists, finished or not.
+ * - `replaced`: a waiting job got this payload.
+ */
+export type Started = 'started' | 'exists' | 'replaced'
+
+/** A kind of job, as `once.define` returns it. */
+export interface Kind<Tx, Payload, Result> {
+  readonly name: string
+  readonly version: number
+  /**
+   * Stores the job for the workers. After this returns, the job runs until it is finished or parked, even if processes
+   * crash.
+   *
+   * @throws {OnceError} IDEMPOTENCY_KEY_REUSED for another payload or kind, unless `whenExists` allows it;
+   *   OPERATION_IN_PROGRESS if an uncommitted transaction uses the key; STORE_UNAVAILABLE.
+   */
+  start(job: Job<Payload>, options?: StartOptions): Promise<Started>
+  /**
+   * The same inside your transaction: the job exists if and only if the transaction commits.
+   *
+   * @throws {OnceError} NOT_A_TRANSACTION; OPERATION_IN_PROGRESS if another uncommitted transaction uses the key; and
+   *   the errors of `start`.
+   */
+  startIn(tx: Tx | LibraryTransaction, job: Job<Payload>, options?: StartOptions): Promise<Started>
+  /**
+   * Runs the job in this process and returns its outcome. If another process already works on it, see `whenInProgress`.
+   * If this process crashes, a worker continues the job.
+   */
+  run(
+    job: Job<Payload>,
+    options?: Pick<RunOptions, 'whenInProgress' | 'waitMs' | 'signal'>,
+  ): Promise<Outcome<Exclude<Awaited<Result>, Rejected<unknown>>, RefusedEffect | RejectionOf<Result>>>
+}
+
+/** A kind as workers see it. */
+export interface DefinedKind<Tx> {
+  readonly name: string
+  readonly settings: LeaseSettings
+  /** By version. */
+  readonly handlers: ReadonlyMap<number, KindHandler<Tx, unknown, unknown>>
+}
+
+const NAME = /^[a-z][\w.-]{0,99}$/i
+const START = { minMs: 20, maxMs: 1_000 }
+const STARTS_MAX = 5
+const WHEN_EXISTS = ['refuse', 'replace', 'keepTime', 'latest'] as const
+const DELAY = { min: 0, max: 315_360_000_000, default: 0 }
+
+const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
+
+/** The kind behind what `once.define` made. @throws {TypeError} for anything else. */
+export function definedKind<Tx>(given: object): DefinedKind<Tx> {
+  const kind = typeof given === 'object' && given !== null ? kinds.get(given) : undefined
+  if (kind === undefined) throw new TypeError('once.worker takes kinds from once.define()')
+  return kind
+}
+
+export function defineKind<Tx, Payload, Result>(
+  engine: Engine<Tx>,
+  wake: { ring(): void },
+  name: string,
+  options: KindOptions<Tx, Payload, unknown>,
+): Kind<Tx, Payload, Result> {
+  if (typeof name !== 'string' || !NAME.test(name)) {
+    throw new TypeError('once.define: the name of a kind takes 1 to 100 of letters, digits and . _ -')
+  }
+  refuseUnknownOptions('once.define', options, ['handler', 'earlier', 'encryption', ...LEASE_OPTIONS])
+  if (typeof options.handler !== 'function') throw new TypeError('once.define needs handler, a function')
+  const ring = options.encryption === undefined ? undefined : keyRing(options.encryption)
+  if (ring !== undefined) rememberRing(engine, ring)
+  const encryption = ring && { ring, outcome: true }
+  const settings: LeaseSettings = { ...leaseSettings(options), encryption }
+  const handlers = handlersOf(options, settings.version)
+  const wantedOf = (job: Job<Payload>): Wanted => {
+    // A delay that is given here would be none.
+    refuseUnknownOptions(`a job of ${name}`, job, ['scope', 'key', 'payload'])
+    const { scope, key, payload } = job
+    // The kind belongs to what is compared: another kind under this key is a mismatch, also when the first has finished.
+    const attempt = newAttempt({ scope, key, payload: { kind: name, payload } }, engine.reporter)
+    return {
+      attempt,
+      key,
+      kind: name,
+      payload: encodeOutcome({ key, payload }, engine.outcomeBytesMax),
+    }
+  }
+  const encrypted = async (wanted: Wanted): Promise<Wanted> => {
+    if (encryption === undefined) return wanted
+    const { encryptedPayload } = await owner.get()
+    return { ...wanted, payload: encryptedPayload(wanted.payload, name, wanted.attempt.scope, encryption) }
+  }
+  const kind: Kind<Tx, Payload, Result> = {
+    name,
+    version: settings.version,
+    async start(job, startOptions = {}) {
+      const wanted = await encrypted(wantedOf(job))
+      refuseOwnJob(wanted.attempt.id, name)
+      const started = await store(engine, wanted, settings.version, startSettings(startOptions))
+      if (started !== 'exists') wake.ring()
+      return started
+    },
+    async startIn(given, job, startOptions = {}) {
+      const tx = handleOf(engine, given)
+      const wanted = await encrypted(wantedOf(job))
+      refuseOwnJob(wanted.attempt.id, name)
+      const { delayMs, replaceInMs, latest } = startSettings(startOptions)
+      await engine.store.operations.assertTransaction(tx)
+      const stored = newJob(engine, wanted, settings.version)
+      if (latest) return startedOf(await latestOf(engine.store.jobs, 'latestIn')(tx, stored, delayMs))
+      const answer = await engine.store.jobs.enqueueIn(tx, stored, delayMs)
+      if (answer === 'stored') return 'started'
+      if (answer === 'busy') throw inProgress()
+      if (replaceInMs !== undefined) {
+        const replaced = await engine.store.jobs.replaceIn(tx, stored, replaceInMs)
+        if (replaced === 'replaced') return 'replaced'
+        if (replaced === 'busy') throw inProgress()
+      }
+      const record = await engine.store.operations.lookupIn(tx, wanted.attempt.id)
+      if (record === undefined) throw inProgress()
+      refuseOther(record, wanted.attempt.fingerprint, engine.secrets)
+      return 'exists'
+    },
+    run(job, runOptions = {}) {
+      refuseUnknownOptions(`${name}.run`, runOptions, WAIT_OPTIONS)
+      const run = { ...settings, ...waitSettings(runOptions) }
+      return encrypted(wantedOf(job)).then((wanted) =>
+        runWanted(engine, wanted, (op) => options.handler(op, job.payload), run),
+      )
+    },
+  }
+  kinds.set(kind, { name, settings, handlers } as DefinedKind<unknown>)
+  return kind
+}
+
+/** What is stored as a job's payload: the key is not in its row otherwise, and the handler is to have it. */
+export function jobOf(payload: string | null): { readonly key: string; readonly payload: unknown } {
+  const stored: unknown = payload === null ? null : JSON.parse(payload)
+  if (typeof stored !== 'object' || stored === null || !('key' in stored) || typeof stored.key !== 'string') {
+    throw new OnceError('RESULT_UNAVAILABLE', 'The stored job cannot be read')
+  }
+  return { key: stored.key, payload: 'payload' in stored ? stored.payload : undefined }
+}
+
+async function store<Tx>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  version: number,
+  { delayMs, replaceInMs, latest }: StartSettings,
+): Promise<Started> {
+  const job = newJob(engine, wanted, version)
+  for (let tries = 1; tries <= STARTS_MAX; tries++) {
+    if (latest) {
+      const wish = await latestOf(engine.store.jobs, 'latest')(job, delayMs)
+      if (wish !== 'busy') return startedOf(wish)
+      await pause(backoffMs(tries, START))
+      continue
+    }
+    const answer = await engine.store.jobs.enqueue(job, delayMs)
+    if (answer === 'stored') return 'started'
+    const replaces = answer === 'exists' && replaceInMs !== undefined
+    const replaced = replaces ? await engine.store.jobs.replace(job, replaceInMs) : 'started'
+    if (replaced === 'replaced') return 'replaced'
+    if (answer !== 'busy' && replaced === 'started') {
+      const record = await engine.store.operations.lookup(job.id)
+      if (record !== undefined) {
+        if (record.token === job.token) return 'started'
+        refuseOther(record, wanted.attempt.fingerprint, engine.secrets)
+        const found = await engine.store.jobs.find(job.id)
+        if (found !== undefined && found.kind !== wanted.kind) throw reused()
+        return 'exists'
+      }
+    }
+    await pause(backoffMs(tries, START))
+  }
+  throw inProgress()
+}
+
+/** The store's act for `whenExists: 'latest'`, which stores of users may lack. */
+function latestOf<Tx, Act extends 'latest' | 'latestIn'>(
+  jobs: JobReplacing<Tx>,
+  act: Act,
+): NonNullable<JobReplacing<Tx>[Act]> {
+  const found = jobs[act]
+  if (found === undefined) throw new TypeError("this store cannot do whenExists: 'latest'")
+  return found.bind(jobs) as NonNullable<JobReplacing<Tx>[Act]>
+}
+
+function startedOf(answer: LatestAnswer): Started {
+  if (answer === 'busy') throw inProgress()
+  if (answer === 'other') throw reused()
+  return answer
+}
+
+function handlersOf<Tx, Payload, Result>(
+  { handler, earlier }: KindOptions<Tx, Payload, Result>,
+  version: number,
+): ReadonlyMap<number, KindHandler<Tx, Payload, unknown>> {
+  const handlers = new Map<number, KindHandler<Tx, Payload, unknown>>([[version, handler]])
+  for (const [name, older] of Object.entries(earlier ?? {})) {
+    const number = Number(name)
+    if (!Number.isSafeInteger(number) || number < 1 || number >= version || typeof older !== 'function') {
+      throw new TypeError(`once.define: earlier takes handlers by versions from 1 to ${version - 1}`)
+    }
+    handlers.set(number, older)
+  }
+  return handlers
+}
+
+interface StartSettings {
+  readonly delayMs: number
+  /** When a job that this one replaces is due, milliseconds; null = when it was; undefined = nothing is replaced. */
+  readonly replaceInMs: number | null | undefined
+  readonly latest: boolean
+}
+
+function startSettings(options: StartOptions): StartSettings {
+  refuseUnknownOptions('start', options, ['delayMs', 'whenExists'])
+  const delayMs = integerOption('delayMs', options.delayMs, DELAY)
+  const whenExists = choiceOption('whenExists', options.whenExists, WHEN_EXISTS, 'refuse')
+  const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
+  return { delayMs, replaceInMs: replaceInMs[whenExists], latest: whenExists === 'latest' }
+}
+
+function inProgress(): OnceError {
+  return new OnceError('OPERATION_IN_PROGRESS', 'An uncommitted transaction uses this key')
+}

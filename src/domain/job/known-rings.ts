@@ -1,0 +1,27 @@
+/**
+ * Known rings: the keys of all routes and kinds of this process, for results that come from outside of an operation: from a
+ * webhook or a person. Which keys are those of an operation is told by what it has stored.
+ *
+ * @module
+ */
+
+import type { KeyRing } from '../../encryption/key-ring.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Engine } from '../operation/engine.ts'
+
+const known = /* @__PURE__ */ processWide('rings', () => new WeakMap<object, KeyRing[]>())
+
+export function rememberRing<Tx>(engine: Engine<Tx>, ring: KeyRing): void {
+  const rings = known.get(engine) ?? []
+  // A route may be made anew for each request.
+  if (!rings.some((other) => isSame(ring, other))) known.set(engine, [...rings, ring])
+}
+
+function isSame(ring: KeyRing, other: KeyRing): boolean {
+  if (ring.current !== other.current || ring.keys.size !== other.keys.size) return false
+  return [...ring.keys].every(([id, key]) => Buffer.compare(key, other.keys.get(id) ?? Buffer.alloc(0)) === 0)
+}
+
+export function knownRings<Tx>(engine: Engine<Tx>): readonly KeyRing[] {
+  return known.get(engine) ?? []
+}

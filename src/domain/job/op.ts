@@ -1,0 +1,252 @@
+/**
+ * Op: what a leased handler works with. Every act is a step: named, stored, and done once however often the handler is
+ * started again.
+ *
+ * @module
+ */
+
+import type { StepRecord } from '../../contracts/store/job.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { handled } from '../../shared/forgotten.ts'
+import { EffectRefused } from '../effect/failure.ts'
+import { downstreamKey } from '../effect/key.ts'
+import { type EffectOptions, effectSettings } from '../effect/options.ts'
+import { performEffect } from '../effect/perform.ts'
+import { type EffectPort, readAgain, writeStep } from '../effect/record.ts'
+import type { WorkContext } from '../operation/attempt.ts'
+import { decodeOutcome, encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
+import { refuseNestedStep, runStep } from '../operation/running.ts'
+import type { Storable } from '../operation/storable.ts'
+import type { OwnerEngine } from './encrypted.ts'
+import type { StartedStep, StepHistory } from './history.ts'
+import type { HeldLease } from './lease.ts'
+import { runStepTransaction, type StepTransactionOptions } from './step-transaction.ts'
+
+/** The argument of a handler: the steps of an operation. */
+export interface Op<Tx> {
+  /** The operation's key. */
+  readonly key: string
+  /**
+   * A number that grows each time another process takes the operation over. Systems that compare it can refuse writes
+   * of a former owner.
+   */
+  readonly fence: bigint
+  /** Version of the code that started the operation. */
+  readonly version: number
+  /**
+   * Aborts when this process has lost the operation or must release it. Stop the work then; no later result is stored.
+   */
+  readonly signal: AbortSignal
+  /**
+   * A step in the database. The writes of `work`, its messages and the result of the step commit together, once.
+   *
+   * @throws {OnceError} LEASE_LOST, STEP_CHANGED, COMMIT_UNRESOLVED, STORE_UNAVAILABLE, OUTCOME_NOT_REPRESENTABLE, ...
+   */
+  transaction<W>(
+    name: string,
+    work: (context: WorkContext<Tx>) => Storable<W>,
+    options?: StepTransactionOptions,
+  ): Promise<Awaited<W>>
+  /**
+   * A call to another service. The request is stored before the call, and the result after it. A later attempt returns
+   * the stored result without a call.
+   *
+   * @throws {EffectRefused} The provider refused the call for good.
+   * @throws {OnceError} LEASE_LOST, STEP_CHANGED; NESTED_OPERATION inside a transaction or another step.
+   */
+  effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result>
+  /**
+   * A value that must stay the same when the handler starts again, such as the time, a random number or something it
+   * read. `compute` may run more than once, but only one result is stored.
+   *
+   * @throws {OnceError} NESTED_OPERATION if `compute` starts another step.
+   */
+  memo<T>(name: string, compute: () => Storable<T>): Promise<Awaited<T>>
+  /** A key for another system, derived from this operation and `name`. It never changes. */
+  downstreamKey(name: string): string
+}
+
+type Acts<Tx> = Pick<Op<Tx>, 'transaction' | 'effect' | 'memo' | 'downstreamKey'>
+
+/** Its signal is made when it is asked for. A class, for a getter in a literal would give each operation a shape of its own. */
+class OpOf<Tx> implements Op<Tx> {
+  readonly key: string
+  readonly fence: bigint
+  readonly version: number
+  readonly transaction: Acts<Tx>['transaction']
+  readonly effect: Acts<Tx>['effect']
+  readonly memo: Acts<Tx>['memo']
+  readonly downstreamKey: Acts<Tx>['downstreamKey']
+  readonly #held: HeldLease
+
+  constructor(held: HeldLease, { key, version }: { readonly key: string; readonly version: number }, acts: Acts<Tx>) {
+    this.key = key
+    this.fence = held.lease.fence
+    this.version = version
+    this.transaction = acts.transaction
+    this.effect = acts.effect
+    this.memo = acts.memo
+    this.downstreamKey = acts.downstreamKey
+    this.#held = held
+  }
+
+  get signal(): AbortSignal {
+    return this.#held.signal
+  }
+}
+
+/** An attempt's op, and how it has gone. */
+export class OpRun<Tx> {
+  readonly op: Op<Tx>
+  readonly #engine: OwnerEngine<Tx>
+  readonly #held: HeldLease
+  readonly #history: StepHistory
+  readonly #port: EffectPort
+  #suspended: Error | undefined
+  #ended = false
+  /** Steps that have been started and have not ended. */
+  #open = 0
+  #onIdle: (() => void) | undefined
+
+  constructor(
+    engine: OwnerEngine<Tx>,
+    held: HeldLease,
+    history: StepHistory,
+    facts: { readonly key: string; readonly version: number },
+  ) {
+    this.#engine = engine
+    this.#held = held
+    this.#history = history
+    const { id } = held.lease
+    this.#port = { operationId: id, held, store: engine.store.jobs, resultBytesMax: engine.outcomeBytesMax }
+    this.op = new OpOf<Tx>(held, facts, {
+      transaction: (name, work, options) => this.#counted(this.#transaction(name, work, options)),
+      effect: (name, options) => this.#counted(held.pending.add(this.#effect(name, options))),
+      memo: (name, compute) => this.#counted(this.#memo(name, compute)),
+      downstreamKey: (name) => downstreamKey(id, `downstream ${requireName(name)}`),
+    })
+  }
+
+  /** Why a step of this attempt is neither done nor refused, whatever the handler made of that. */
+  get suspended(): Error | undefined {
+    return this.#suspended
+  }
+
+  /** Refuses acts that come after the handler has ended. */
+  end(): void {
+    this.#ended = true
+  }
+
+  /** Whether no step is left that the handler has started and not waited for. */
+  get isIdle(): boolean {
+    return this.#open === 0
+  }
+
+  idle(): Promise<void> {
+    return this.isIdle
+      ? Promise.resolve()
+      : new Promise((resolve) => {
+          this.#onIdle = resolve
+        })
+  }
+
+  /**
+   * A promise of its own for the handler: where it is not waited for, its failure is still an unhandled one. Not so when the
+   * handler has to stop, which is no failure of the step and is told by the operation.
+   */
+  #counted<T>(step: Promise<T>): Promise<T> {
+    this.#open += 1
+    const answer: Promise<T> = step.then(
+      (value) => {
+        this.#closed()
+        return value
+      },
+      (error: unknown) => {
+        this.#closed()
+        if (this.#held.stopped !== undefined) void handled(answer)
+        throw error
+      },
+    )
+    return answer
+  }
+
+  #closed(): void {
+    this.#open -= 1
+    if (this.#open === 0) this.#onIdle?.()
+  }
+
+  async #transaction<T>(
+    name: string,
+    work: (context: WorkContext<Tx>) => unknown,
+    options?: StepTransactionOptions,
+  ): Promise<T> {
+    if (typeof work !== 'function') throw new TypeError('op.transaction takes a name and a work function')
+    const started = this.#start(name, 'transaction')
+    if (started.stored !== undefined) return decoded(started.stored) as T
+    try {
+      return decoded(await runStepTransaction(this.#engine, this.#held, started, work, options)) as T
+    } catch (error) {
+      // It may have been committed: whoever goes on as if it was not would be wrong half of the time.
+      if (isOnceError(error, 'COMMIT_UNRESOLVED')) this.#suspended ??= error
+      throw error
+    }
+  }
+
+  async #effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result> {
+    const settings = effectSettings(name, options)
+    const started = this.#start(name, 'effect')
+    const { stored } = started
+    const { reconcile } = settings
+    try {
+      if (stored?.effect !== undefined && stored.effect.requestHash !== settings.requestHash) {
+        throw new OnceError('STEP_CHANGED', `Effect "${name}" was started with another request`)
+      }
+      return (await performEffect<Request, Result>(this.#port, started, {
+        ...settings,
+        call: (request, context) => runStep(this, () => settings.call(request, context)),
+        reconcile: reconcile && ((request, context) => runStep(this, () => reconcile(request, context))),
+      })) as Result
+    } catch (error) {
+      // Only a no of the provider is an end that a handler may go on from: behind anything else it may have happened.
+      if (!(error instanceof EffectRefused)) this.#suspended ??= error as Error
+      throw error
+    }
+  }
+
+  async #memo<T>(name: string, compute: () => unknown): Promise<T> {
+    if (typeof compute !== 'function') throw new TypeError('op.memo takes a name and a function')
+    const started = this.#start(name, 'memo')
+    if (started.stored !== undefined) return decoded(started.stored) as T
+    const value: unknown = await runStep(this, compute)
+    const result = encodeOutcome(value, this.#engine.outcomeBytesMax)
+    const step = {
+      name,
+      position: started.position,
+      type: 'memo',
+      state: 'done',
+      result,
+      resultVersion: OUTCOME_VERSION,
+    } as const
+    if ((await writeStep(this.#port, step)) === 'stored') return decoded(step) as T
+    return decoded(await readAgain(this.#port, name)) as T
+  }
+
+  #start(name: string, type: StepRecord['type']): StartedStep {
+    if (this.#ended) throw new OnceError('LEASE_LOST', 'A step was started after its handler had ended')
+    refuseNestedStep(this)
+    this.#held.check()
+    if (this.#held.stopped !== undefined) throw this.#held.stopped
+    // An operation that is to be given back does nothing more, whatever its handler caught.
+    if (this.#suspended !== undefined) throw this.#suspended
+    return this.#history.start(name, type)
+  }
+}
+
+function decoded({ result, resultVersion }: Pick<StepRecord, 'result' | 'resultVersion'>): unknown {
+  return decodeOutcome({ outcome: result, outcomeVersion: resultVersion })
+}
+
+function requireName(name: string): string {
+  if (typeof name !== 'string' || name === '') throw new TypeError('op.downstreamKey takes a name')
+  return name
+}

@@ -1,0 +1,25 @@
+/**
+ * Outdated: a job that ends because a newer one is to be done instead of it. (SC52)
+ *
+ * @module
+ */
+
+import type { JobRecord } from '../../contracts/store/job.ts'
+import type { NewRecord } from '../../contracts/store/operation.ts'
+import { randomUUID } from '../../shared/crypto.ts'
+import type { Engine } from '../operation/engine.ts'
+import { encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
+import { RETENTION_DEFAULT_MS } from '../operation/retention.ts'
+
+/** Rejected with `{ code: 'REPLACED', by }`. */
+export function replacedRecord({ id, scope, fingerprint }: JobRecord, by: string): NewRecord {
+  const outcome = { outcomeVersion: OUTCOME_VERSION, outcome: encodeOutcome({ code: 'REPLACED', by }) }
+  const record = { id, scope, fingerprint, token: randomUUID(), state: 'rejected' as const, ...outcome }
+  return { ...record, retentionMs: RETENTION_DEFAULT_MS }
+}
+
+/** Ends the job that a newer one was started behind, when that begins. One of which nobody knows what it has done is kept. */
+export async function endOutdated<Tx>({ store }: Engine<Tx>, id: string, by: string): Promise<void> {
+  const job = await store.jobs.find(id)
+  if (job !== undefined) await store.jobs.end?.(replacedRecord(job, by), by)
+}

@@ -1,0 +1,53 @@
+/**
+ * Outside: results that `once.resolve` attaches are encrypted with the keys of their operation, where this process knows them.
+ *
+ * Where it does not, they are stored as they are, and that is reported: an operation whose payment is proven has to go on.
+ *
+ * @module
+ */
+
+import type { EffectProof, EffectReference, JobRecord } from '../../contracts/store/job.ts'
+import type { KeyRing } from '../../encryption/key-ring.ts'
+import { isEncrypted, opens } from '../../encryption/text.ts'
+import type { Engine } from '../operation/engine.ts'
+import type { EncodedOutcome } from '../operation/outcome.ts'
+import { encryptedOutcome, encryptedResult, payloadPlace, stepPlace } from './encrypted.ts'
+import { knownRings } from './known-rings.ts'
+
+export async function proofFromOutside<Tx>(
+  engine: Engine<Tx>,
+  reference: EffectReference,
+  proof: EffectProof,
+): Promise<EffectProof> {
+  const effect = proof.state === 'notApplied' ? undefined : await engine.store.jobs.effect?.(reference)
+  if (effect === undefined || proof.state === 'notApplied') return proof
+  const { id, name, requestHash } = effect
+  const ring = ringOf(engine, requestHash, stepPlace('hash', id, name))
+  return ring === undefined ? proof : { ...proof, ...encryptedResult(proof, id, name, ring) }
+}
+
+export function outcomeFromOutside<Tx>(
+  engine: Engine<Tx>,
+  { id, kind, scope, payload }: JobRecord,
+  outcome: EncodedOutcome,
+): EncodedOutcome {
+  const ring = ringOf(engine, payload, payloadPlace(kind ?? '', scope))
+  return ring === undefined ? outcome : encryptedOutcome(outcome, id, ring)
+}
+
+/**
+ * The keys that have encrypted this text of an operation. undefined: it is not encrypted, or this process does not know them,
+ * which is reported.
+ */
+function ringOf<Tx>(engine: Engine<Tx>, text: string | null, place: string): KeyRing | undefined {
+  if (!isEncrypted(text)) return undefined
+  const ring = knownRings(engine).find((one) => opens(text, place, one))
+  if (ring === undefined) {
+    engine.reporter.report(
+      'result-not-encrypted',
+      'a result that once.resolve has attached is stored unencrypted: this process does not know the keys of the operation. ' +
+        'Make its route or kind, with `encryption`, before once.resolve is called.',
+    )
+  }
+  return ring
+}

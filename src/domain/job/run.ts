@@ -1,0 +1,115 @@
+/**
+ * Run: work with effects outside the database, for one caller.
+ *
+ * Reading order: ./claim.ts (who may work), ./attempt.ts (one ownership), ./op.ts (what the handler works with),
+ * ../effect/perform.ts (one call that leaves the database).
+ *
+ * @module
+ */
+
+import type { OperationRecord } from '../../contracts/store/operation.ts'
+import { FirstUse } from '../../shared/first-use.ts'
+import type { RefusedEffect } from '../effect/failure.ts'
+import type { Engine } from '../operation/engine.ts'
+import {
+  newAttempt,
+  type Operation,
+  type Outcome,
+  outcomeOf,
+  ownOutcome,
+  type RejectionOf,
+} from '../operation/operation.ts'
+import type { Rejected } from '../operation/rejected.ts'
+import { refuseNesting } from '../operation/running.ts'
+import type { Attempted } from './attempt.ts'
+import type { Op } from './op.ts'
+import type * as Owner from './owner.ts'
+import { type RunOptions, type RunSettings, runSettings } from './settings.ts'
+import { Stopping } from './stopping.ts'
+import type { Wanted } from './wanted.ts'
+
+/**
+ * The outcome of an operation whose handler returns `W`. It is also rejected if a provider refuses an effect and the
+ * handler does not catch that.
+ */
+export type OutcomeOfRun<W> = Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>
+
+export const owner: FirstUse<typeof Owner> = new FirstUse(() => import('./owner.ts'))
+
+/** The flow behind `once.run`; its promises are documented there. */
+export async function runLeased<Tx, T, R>(
+  engine: Engine<Tx>,
+  operation: Operation,
+  handler: (op: Op<Tx>) => unknown,
+  options?: RunOptions,
+): Promise<Outcome<T, R>> {
+  const attempt = newAttempt(operation, engine.reporter)
+  if (typeof handler !== 'function') throw new TypeError('once.run takes a handler function')
+  const settings = runSettings(options)
+  const wanted: Wanted = { attempt, key: operation.key, kind: null, payload: null }
+  return await runWanted(engine, wanted, handler, settings)
+}
+
+/** The same for a closure and for a defined kind. */
+export async function runWanted<Tx, T, R>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  handler: (op: Op<Tx>) => unknown,
+  settings: RunSettings,
+): Promise<Outcome<T, R>> {
+  const { record, replayed } = await settleWanted(engine, wanted, handler, settings)
+  if (!replayed) return ownOutcome(record)
+  const { decryptedRecord } = await owner.get()
+  return outcomeOf(decryptedRecord(record, settings.encryption), wanted.attempt.fingerprint, engine.secrets)
+}
+
+/** The record of a leased operation, and whether it was there before this call. With `saveLater` it may not be stored yet. */
+export async function settleWanted<Tx>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  handler: (op: Op<Tx>) => unknown,
+  settings: RunSettings,
+): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
+  refuseNesting()
+  engine.runs.enter()
+  try {
+    return await settle(engine, wanted, handler, settings)
+  } finally {
+    engine.runs.leave()
+  }
+}
+
+async function settle<Tx>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  handler: (op: Op<Tx>) => unknown,
+  settings: RunSettings,
+): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
+  const { claim, keeperOf, runClaimed } = owner.value ?? (await owner.get())
+  const result = await claim(engine, wanted, settings)
+  if (result.kind === 'found') return { record: result.record, replayed: true }
+  const begin = (op: Op<Tx>) => {
+    if (engine.runs.isStopping) throw new Stopping()
+    return handler(op)
+  }
+  const leave = engine.inFlight.enter(wanted.attempt)
+  let ended: Attempted | undefined
+  try {
+    ended = await runClaimed(engine, keeperOf(engine), result.claimed, begin, settings)
+  } finally {
+    const { record, saving } = ended?.kind === 'completed' ? ended : {}
+    if (saving === undefined) leave?.(record)
+    else {
+      const running = engine.inFlight.get(wanted.attempt.id)
+      if (running !== undefined) running.saving = true
+      void saving.then(leave)
+    }
+  }
+  if (ended.kind === 'completed') return { record: ended.record, replayed: false }
+  raise(ended.error)
+}
+
+/** What the handler threw comes through as it is. */
+function raise(error: unknown): never {
+  throw error
+}

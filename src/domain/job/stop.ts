@@ -1,0 +1,37 @@
+/**
+ * Stop: no handler of `once.run` begins any more; those that run are waited for, then aborted, and their leases given back.
+ *
+ * @module
+ */
+
+import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { pause } from '../../shared/waiting.ts'
+import type { Engine } from '../operation/engine.ts'
+import { owner } from './run.ts'
+import { Stopping } from './stopping.ts'
+
+const STOP_POLL_MS = 20
+/** How long aborted handlers, calls that do not listen, and claims without an answer are waited for. */
+const STOP_ABORTED_MS = 2_000
+
+export async function stopRuns<Tx>(
+  engine: Engine<Tx>,
+  options: { readonly graceMs?: number | undefined } = {},
+): Promise<void> {
+  refuseUnknownOptions('once.stop', options, ['graceMs'])
+  const graceMs = integerOption('graceMs', options.graceMs, { min: 0, max: 600_000, default: 10_000 })
+  engine.runs.stop()
+  await untilIdle(engine, graceMs)
+  owner.value?.keeperOf(engine).stop(new Stopping())
+  await untilIdle(engine, STOP_ABORTED_MS)
+}
+
+/** A lease outlives its run while the outcome is still to be saved, and a call that was given up outlives both. */
+export function isIdle<Tx>(engine: Engine<Tx>): boolean {
+  const keeper = owner.value?.keeperOf(engine)
+  return engine.runs.size === 0 && (keeper === undefined || (keeper.size === 0 && keeper.pending.size === 0))
+}
+
+async function untilIdle<Tx>(engine: Engine<Tx>, boundMs: number): Promise<void> {
+  for (let waitedMs = 0; !isIdle(engine) && waitedMs < boundMs; waitedMs += STOP_POLL_MS) await pause(STOP_POLL_MS)
+}

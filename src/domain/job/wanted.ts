@@ -1,0 +1,25 @@
+/**
+ * Wanted: a leased operation as its caller names it, and what is stored of it first.
+ *
+ * @module
+ */
+
+import type { NewJob } from '../../contracts/store/job.ts'
+import type { Attempt } from '../../contracts/store/operation.ts'
+import { storedFingerprint } from '../../fingerprint/stored.ts'
+import type { Engine } from '../operation/engine.ts'
+
+export interface Wanted {
+  readonly attempt: Attempt
+  readonly key: string
+  /** null = a closure. */
+  readonly kind: string | null
+  /** What a worker would give to the kind's handler, JSON text. */
+  readonly payload: string | null
+}
+
+/** What is stored for an operation that is claimed or enqueued for the first time. */
+export function newJob<Tx>(engine: Engine<Tx>, { attempt, kind, payload }: Wanted, version: number): NewJob {
+  const { id, scope, token, fingerprint } = attempt
+  return { id, scope, token, fingerprint: storedFingerprint(fingerprint, engine.secrets), kind, version, payload }
+}

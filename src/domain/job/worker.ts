@@ -1,0 +1,294 @@
+/**
+ * Worker: takes due operations of the kinds it knows, those of dead owners too, and resumes them.
+ *
+ * It polls (./poll.ts), sleeps no longer than to the next due time, and is woken by jobs that this process starts. A lease
+ * that ran out is due at that moment, so a killed owner's work starts again within lease + poll. (B34)
+ *
+ * @module
+ */
+
+import type { ClaimableKind, DueJob } from '../../contracts/store/job.ts'
+import type { Attempt } from '../../contracts/store/operation.ts'
+import { describeError } from '../../shared/error-name.ts'
+import { tell } from '../../shared/listener.ts'
+import { Loop } from '../../shared/loop.ts'
+import { integerOption, refuseBound, waitOptions } from '../../shared/options.ts'
+import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
+import type { Wake } from '../../shared/wake.ts'
+import type { Engine } from '../operation/engine.ts'
+import { type Attempted, runClaimed } from './attempt.ts'
+import { decryptedPayload } from './encrypted.ts'
+import type { WorkerEvent } from './events.ts'
+import { type DefinedKind, jobOf, type Kind } from './kind.ts'
+import { LeaseKeeper } from './lease.ts'
+import { endOutdated } from './outdated.ts'
+import { IdlePoll } from './poll.ts'
+import type { LeaseSettings } from './settings.ts'
+import { Stopping } from './stopping.ts'
+
+/** A kind with any payload and result. */
+export type WorkableKind<Tx> = Pick<Kind<Tx, unknown, unknown>, 'name' | 'version' | 'startIn'>
+
+export interface WorkerOptions<Tx> {
+  /** The kinds to work on, as `once.define` returns them. */
+  readonly kinds: readonly WorkableKind<Tx>[]
+  /** Jobs that run at the same time. Default 10; 1 to 1_000. */
+  readonly concurrency?: number | undefined
+  /** Longest pause between two looks for due jobs, milliseconds; shorter after work. Default 1_000; 10 to 60_000. */
+  readonly pollMs?: number | undefined
+  /** How long `stop()` waits for running handlers before it aborts them, milliseconds. Default 10_000; 0 to 600_000. */
+  readonly graceMs?: number | undefined
+  /** Called with each event. Errors that it throws are ignored. */
+  readonly onEvent?: ((event: WorkerEvent) => void) | undefined
+}
+
+export interface Worker {
+  /**
+   * Starts the worker. If the database is not available, the worker reports that to `onEvent` and tries again.
+   *
+   * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
+   */
+  start(): Promise<void>
+  /**
+   * Waits until no job of these kinds is due or running. Takes options, or only an AbortSignal.
+   *
+   * @throws After `timeoutMs` (default 60_000; 0 to 86_400_000), or the reason of the signal if that aborts first.
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  drain(options?: DrainOptions | AbortSignal): Promise<void>
+  /** Takes no new jobs, waits up to `graceMs` for running ones, aborts the rest and releases them for other workers. */
+  stop(): Promise<void>
+  health(): WorkerHealth
+}
+
+/** Options of `drain`. */
+export interface DrainOptions {
+  /** Milliseconds. */
+  readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface WorkerHealth {
+  readonly state: 'idle' | 'running' | 'stopping' | 'stopped'
+  readonly running: number
+  /** Milliseconds since the last answer of the database; null: none yet. */
+  readonly lastAnswerAgeMs: number | null
+}
+
+/** How often is looked for jobs that nobody takes, and for how long those are due, milliseconds. */
+const UNCLAIMED_MS = 60_000
+/** How often a drain looks whether it is over, milliseconds. */
+const DRAIN_POLL_MS = 20
+/** How long an aborted handler is waited for before its lease is given back all the same. */
+const ABORTED_MS = 1_000
+
+/** Options that were checked. */
+export interface WorkerSettings {
+  readonly concurrency: number
+  readonly pollMs: number
+  readonly graceMs: number
+  readonly onEvent: ((event: WorkerEvent) => void) | undefined
+}
+
+export class JobWorker<Tx> implements Worker {
+  readonly #engine: Engine<Tx>
+  readonly #wakes: Set<Wake>
+  readonly #kinds: ReadonlyMap<string, DefinedKind<Tx>>
+  readonly #claimable: readonly ClaimableKind[]
+  readonly #settings: WorkerSettings
+  readonly #keeper: LeaseKeeper
+  readonly #loop: Loop = new Loop('worker')
+  readonly #running: Set<Promise<void>> = new Set()
+  #answeredMs: number | null = null
+  #lookedAroundMs = Number.NEGATIVE_INFINITY
+  /** Number of the last look for due jobs, and of the last one that found nothing. */
+  #look = 0
+  #quietLook = 0
+
+  constructor(
+    engine: Engine<Tx>,
+    wakes: Set<Wake>,
+    kinds: ReadonlyMap<string, DefinedKind<Tx>>,
+    settings: WorkerSettings,
+  ) {
+    this.#engine = engine
+    this.#wakes = wakes
+    this.#kinds = kinds
+    this.#settings = settings
+    this.#keeper = new LeaseKeeper(engine.store.jobs)
+    this.#claimable = [...kinds.values()].flatMap(({ name, handlers, settings: { leaseMs, claimsMax } }) =>
+      [...handlers.keys()].map((version) => ({ kind: name, version, leaseMs, claimsMax })),
+    )
+  }
+
+  async start(...given: readonly never[]): Promise<void> {
+    refuseBound('worker.start', given, 'call worker.stop() to stop it')
+    await this.#loop.start(
+      () => this.#engine.store.check(),
+      () => this.#work(),
+    )
+  }
+
+  async drain(options?: DrainOptions | AbortSignal): Promise<void> {
+    const { signal, timeoutMs: given } = waitOptions('worker.drain', options, ['timeoutMs', 'signal'])
+    const timeoutMs = integerOption('timeoutMs', given, { min: 0, max: 86_400_000, default: 60_000 })
+    const untilMs = performance.now() + timeoutMs
+    // A look that began before this call may have been too early for what its caller has just started.
+    const before = this.#look
+    while (!(this.#quietLook > before && this.#running.size === 0)) {
+      signal?.throwIfAborted()
+      if (performance.now() > untilMs) throw new Error(`The worker still had work after ${timeoutMs} ms (timeoutMs)`)
+      this.#loop.wake.ring()
+      await Promise.race([...this.#running, pause(DRAIN_POLL_MS)])
+    }
+  }
+
+  async stop(...given: readonly never[]): Promise<void> {
+    refuseBound('worker.stop', given, 'set graceMs of once.worker instead')
+    await this.#loop.stop(async () => {
+      await bounded(this.#idle(), this.#settings.graceMs)
+      this.#keeper.stop(new Stopping())
+      await bounded(this.#idle(), ABORTED_MS + this.#settings.graceMs)
+      this.#wakes.delete(this.#loop.wake)
+    })
+  }
+
+  /** Also without calls that were given up and may still be answered. */
+  async #idle(): Promise<void> {
+    await Promise.all(this.#running)
+    await this.#keeper.pending.none()
+  }
+
+  health(): WorkerHealth {
+    const lastAnswerAgeMs = this.#answeredMs === null ? null : performance.now() - this.#answeredMs
+    return { state: this.#loop.state, running: this.#running.size, lastAnswerAgeMs }
+  }
+
+  async #work(): Promise<void> {
+    const idle = new IdlePoll(this.#settings.pollMs)
+    let failures = 0
+    this.#wakes.add(this.#loop.wake)
+    while (this.#loop.state === 'running') {
+      await this.#lookAround()
+      const free = this.#settings.concurrency - this.#running.size
+      let sleepMs = this.#settings.pollMs
+      if (free > 0) {
+        try {
+          const { taken, nextDueInMs } = await this.#take(free)
+          failures = 0
+          if (taken > 0) idle.reset()
+          sleepMs = idle.next()
+          // A full hand: there may be more.
+          if (taken === free) continue
+          if (nextDueInMs !== null) sleepMs = Math.min(sleepMs, idle.untilDue(nextDueInMs))
+        } catch (error) {
+          failures += 1
+          sleepMs = lookAgainMs(failures, this.#settings.pollMs)
+          this.#tell({ type: 'unavailable', error, retryInMs: sleepMs })
+        }
+      }
+      if (await this.#loop.wake.sleep(sleepMs)) idle.reset()
+    }
+  }
+
+  async #take(free: number): Promise<{ readonly taken: number; readonly nextDueInMs: number | null }> {
+    this.#look += 1
+    const look = this.#look
+    const startedMs = performance.now()
+    const { claimed, parked, nextDueInMs } = await this.#engine.store.jobs.claimDue(this.#claimable, free)
+    this.#answeredMs = performance.now()
+    for (const { id, kind, claims } of parked) this.#tell({ type: 'parked', id, kind, claims })
+    for (const job of claimed) {
+      const run = this.#run(job, startedMs).finally(() => {
+        this.#running.delete(run)
+        this.#loop.wake.ring()
+      })
+      this.#running.add(run)
+    }
+    if (claimed.length === 0 && parked.length === 0) this.#quietLook = look
+    return { taken: claimed.length, nextDueInMs }
+  }
+
+  /** Tells of jobs that wait for a handler that nobody seems to have. */
+  async #lookAround(): Promise<void> {
+    const nowMs = performance.now()
+    if (this.#settings.onEvent === undefined || nowMs - this.#lookedAroundMs < UNCLAIMED_MS) return
+    // The claim that follows reports a store that cannot be asked.
+    const waiting = await this.#engine.store.jobs.overdue().catch(() => undefined)
+    if (waiting === undefined) return
+    this.#lookedAroundMs = nowMs
+    for (const { kind, version, overdueMs } of waiting) {
+      const isOurs = this.#claimable.some((one) => one.kind === kind && one.version === version)
+      if (!isOurs && overdueMs >= UNCLAIMED_MS) this.#tell({ type: 'unclaimed', kind, version, overdueMs })
+    }
+  }
+
+  async #run(job: DueJob, startedMs: number): Promise<void> {
+    const name = job.kind ?? ''
+    const facts = { id: job.id, kind: name, fence: job.lease.fence }
+    let ended: Attempted
+    try {
+      ended = await this.#attempt(job, startedMs)
+    } catch (error) {
+      // Nothing could be reported: the lease runs out by itself.
+      ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
+    }
+    if (ended.kind === 'completed') this.#tell({ type: 'completed', ...facts })
+    else if (ended.kind === 'lost') this.#tell({ type: 'leaseLost', ...facts })
+    else this.#tell({ type: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
+  }
+
+  async #attempt(job: DueJob, startedMs: number): Promise<Attempted> {
+    const kind = this.#kinds.get(job.kind ?? '')
+    const handler = kind?.handlers.get(job.version)
+    if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
+    // Its payload is outdated: it must not be done after this one.
+    if (typeof job.behind === 'string') await endOutdated(this.#engine, job.behind, job.id)
+    // What cannot be read fails as a handler would: counted, told, and parked in the end.
+    const stored = readable(job, kind.settings)
+    const run =
+      stored instanceof Error
+        ? () => Promise.reject(stored)
+        : (op: Parameters<typeof handler>[0]) => handler(op, stored.payload)
+    return await runClaimed(
+      this.#engine,
+      this.#keeper,
+      {
+        attempt: attemptOf(job),
+        lease: { ...job.lease, scope: job.scope },
+        startedMs,
+        job,
+        key: stored instanceof Error ? '' : stored.key,
+      },
+      run,
+      { ...kind.settings, leaseMs: job.leaseMs },
+    )
+  }
+
+  #tell(event: WorkerEvent): void {
+    tell(this.#settings.onEvent, event)
+    if (this.#settings.onEvent !== undefined || event.type !== 'released' || event.error === undefined) return
+    const { kind, state, error } = event
+    const next = state === 'processing' ? 'It will be tried again' : '`npx --no effectively-once list` shows it'
+    const hint = 'The onEvent option of once.worker gets the error itself'
+    this.#engine.reporter.report('job-failed', `job ${kind} failed: ${describeError(error)}. ${next}. ${hint}`)
+  }
+}
+
+function readable(job: DueJob, { encryption }: LeaseSettings): ReturnType<typeof jobOf> | Error {
+  try {
+    return jobOf(decryptedPayload(job, encryption))
+  } catch (error) {
+    return error as Error
+  }
+}
+
+/** The outcome goes under the fingerprint that is stored with the job. */
+function attemptOf({ id, scope, lease, fingerprint }: DueJob): Attempt {
+  return {
+    id,
+    scope,
+    token: lease.token,
+    fingerprint: { value: fingerprint.value, mode: fingerprint.mode },
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Fan-out: the publisher of one lane. It stores each message as a waiting row for every listener of its topic, and then
+ * passes it on to the broker.
+ *
+ * The relay never waits for a handler, so listeners cannot hold each other up. If the relay sends a message again, its row
+ * still waits or its mark is in the inbox. Batches are stored one after the other, so rows keep the order of the lane.
+ *
+ * @module
+ */
+
+import type { ConnectionState, OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
+import type { NewWaiting } from '../../contracts/store/inbox.ts'
+import { nameOfError } from '../../shared/error-name.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { bounded } from '../../shared/waiting.ts'
+import type { Engine } from '../operation/engine.ts'
+import { NOT_TAKEN } from './no-broker.ts'
+import { conflictOf, readSubscriptions, type Subscriptions } from './subscriptions.ts'
+import { waitingRows } from './waiting-rows.ts'
+
+export interface FanOutHost<Tx> {
+  readonly engine: Engine<Tx>
+  readonly hasBroker: boolean
+  /** Topics that a listener of this process has retired. Their messages are not parked if nothing takes them. */
+  readonly retired: readonly string[]
+  /** Called for each consumer that has new rows. */
+  readonly wake: (consumer: string) => void
+}
+
+interface Queued {
+  readonly message: OutgoingMessage
+  readonly settled: (result: PublishResult) => void
+  /** Messages that the broker had lost when this one was queued. */
+  readonly losses: number
+}
+
+interface Batch {
+  readonly messages: readonly (Queued & {
+    readonly rows: readonly NewWaiting[]
+    readonly parked: PublishResult | undefined
+  })[]
+  /** Ordering keys of the messages that are parked. */
+  readonly stoppedKeys: ReadonlySet<string | null>
+}
+
+/** A statement takes no further message after this many rows, or bytes of payload. */
+const ROWS_MAX = 1_000
+const BYTES_MAX = 4_194_304
+const CONFIRMED: PublishResult = { kind: 'confirmed' }
+const BEHIND: PublishResult = { kind: 'refused', reason: 'no listener takes an earlier message of its ordering key' }
+
+export class FanOut<Tx> implements Publisher {
+  readonly #host: FanOutHost<Tx>
+  readonly #broker: Publisher
+  readonly #timeoutMs: number
+  readonly #queue: Queued[] = []
+  #isFlushing = false
+  #losses = 0
+  #conflict: string | undefined
+
+  constructor(host: FanOutHost<Tx>, broker: Publisher, timeoutMs: number) {
+    this.#host = host
+    this.#broker = broker
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** A relay gives up the lane of a publisher that stays blocked. */
+  get state(): ConnectionState {
+    return this.#conflict === undefined ? this.#broker.state : { kind: 'blocked', reason: this.#conflict }
+  }
+
+  publish(message: OutgoingMessage, settled: Queued['settled']): void {
+    this.#queue.push({ message, settled, losses: this.#losses })
+    if (this.#isFlushing) return
+    this.#isFlushing = true
+    queueMicrotask(() => void this.#flush())
+  }
+
+  async ready(signal: AbortSignal): Promise<void> {
+    await this.#broker.ready(signal)
+  }
+
+  /** The relay closes the broker's publisher, which its lanes share. */
+  async close(): Promise<void> {}
+
+  async #flush(): Promise<void> {
+    try {
+      while (this.#queue.length > 0) await this.#nextBatch()
+    } catch (error) {
+      const message = `Messages could not be stored for listeners (${nameOfError(error)}). The relay tries again`
+      this.#refuseQueue('listeners-unavailable', message)
+    }
+    this.#isFlushing = false
+  }
+
+  /** Later messages fail with the batch, or they would overtake it. */
+  #refuseQueue(code: string, reason: string): void {
+    this.#host.engine.reporter.report(code, reason)
+    for (const { settled } of this.#queue.splice(0)) settled({ kind: 'disconnected', reason })
+  }
+
+  async #nextBatch(): Promise<void> {
+    // Only messages that were read before the subscriptions: a later one may be meant for a listener that is newer.
+    const candidates = this.#queue.slice(0, ROWS_MAX)
+    const { stored } = await this.#inTime(readSubscriptions(this.#host.engine))
+    this.#conflict ??= conflictOf(stored, this.#host.hasBroker)
+    if (this.#conflict !== undefined) return this.#refuseQueue('relay-conflict', this.#conflict)
+    const { messages, stoppedKeys } = batchOf(candidates, stored?.listeners ?? [], this.#host)
+    await this.#inTime(this.#store(messages.flatMap(({ rows }) => rows)))
+    const later = this.#queue.splice(0).slice(messages.length)
+    for (const queued of messages) {
+      if (queued.parked !== undefined) queued.settled(queued.parked)
+      else this.#passOn(queued, queued.rows.length > 0 || this.#host.retired.includes(queued.message.topic))
+    }
+    // From now on the relay holds back the stopped keys, but it has sent these messages already.
+    for (const queued of later) {
+      if (stoppedKeys.has(queued.message.orderingKey)) queued.settled(BEHIND)
+      else this.#queue.push(queued)
+    }
+  }
+
+  #passOn({ message, settled, losses }: Queued, isTaken: boolean): void {
+    // The broker may have connected again while this message waited here. It must not overtake a message that was lost.
+    if (losses !== this.#losses)
+      return settled({ kind: 'disconnected', reason: 'an earlier message was not confirmed' })
+    this.#broker.publish(message, (result) => {
+      if (result.kind === 'disconnected') this.#losses += 1
+      settled(result.kind === 'returned' && isTaken ? CONFIRMED : result)
+    })
+  }
+
+  async #store(rows: readonly NewWaiting[]): Promise<void> {
+    const { store, reporter } = this.#host.engine
+    const answers = await store.inbox.wait(rows)
+    const reused = rows.filter((_, index) => answers[index] === 'mismatch')
+    await store.inbox.quarantine(reused.map((row) => ({ ...row, reason: 'mismatch', redelivered: true })))
+    for (const { delivery } of reused) {
+      const cause = `A message of topic "${delivery.topic}" has the id of another message and is in quarantine`
+      reporter.report('listener-quarantined', `${cause}. Give each message its own id`)
+    }
+    for (const consumer of new Set(rows.map(({ mark }) => mark.consumer))) this.#host.wake(consumer)
+  }
+
+  async #inTime<T>(step: Promise<T>): Promise<T> {
+    const ended = await bounded(step, this.#timeoutMs)
+    if (ended.kind === 'done') return ended.value
+    throw new OnceError('STORE_UNAVAILABLE', `No answer within ${this.#timeoutMs} ms (publishTimeoutMs)`)
+  }
+}
+
+/** The first messages that fit into one statement, with their rows; at least one. */
+function batchOf(
+  candidates: readonly Queued[],
+  listeners: Subscriptions['listeners'],
+  { hasBroker, retired }: Pick<FanOutHost<never>, 'hasBroker' | 'retired'>,
+): Batch {
+  const batch = new Map<string, Batch['messages'][number]>()
+  const stoppedKeys = new Set<string | null>()
+  let count = 0
+  let bytes = 0
+  for (const queued of candidates) {
+    const { message } = queued
+    // The store only compares the content of a repeated id with that of earlier statements.
+    if (count >= ROWS_MAX || bytes >= BYTES_MAX || batch.has(message.id)) break
+    const names = listeners.filter(({ topics }) => topics.includes(message.topic)).map(({ name }) => name)
+    const isUnwanted = !hasBroker && names.length === 0 && !retired.includes(message.topic)
+    if (isUnwanted && message.orderingKey !== null) stoppedKeys.add(message.orderingKey)
+    if (isUnwanted || stoppedKeys.has(message.orderingKey)) {
+      batch.set(message.id, { ...queued, rows: [], parked: isUnwanted ? NOT_TAKEN : BEHIND })
+      continue
+    }
+    batch.set(message.id, { ...queued, rows: waitingRows(message, names), parked: undefined })
+    count += names.length
+    bytes += names.length * message.payload.length
+  }
+  return { messages: [...batch.values()], stoppedKeys }
+}

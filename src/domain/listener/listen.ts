@@ -1,0 +1,175 @@
+/**
+ * Listen: starts, drains and stops one relay and the listeners of this process.
+ *
+ * Reading order: ./subscriptions.ts (who gets a message), ./fan-out.ts (from the outbox to the inbox), ./listener.ts (from
+ * the inbox to the handler), ./routing.ts (beside a broker).
+ *
+ * @module
+ */
+
+import {
+  functionOption,
+  integerOption,
+  refuseBound,
+  refuseUnknownOptions,
+  shown,
+  waitOptions,
+} from '../../shared/options.ts'
+import { pause } from '../../shared/waiting.ts'
+import type { Wake } from '../../shared/wake.ts'
+import type { DrainOptions } from '../job/worker.ts'
+import type { Engine } from '../operation/engine.ts'
+import { type Relay, RunningRelay } from '../outbox/relay.ts'
+import { relaySettings } from '../outbox/relay-options.ts'
+import type { FanOutHost } from './fan-out.ts'
+import { createListener, type ListenerHost, type ListenerParts } from './listener.ts'
+import { NO_BROKER } from './no-broker.ts'
+import type { Listener, Listeners, ListenersHealth, ListenOptions } from './options.ts'
+import { listenerRouting } from './routing.ts'
+import { consumerOf, readSubscriptions, subscribe } from './subscriptions.ts'
+import { ABSENT_MS, reportAbsent, reportRelay } from './trouble.ts'
+
+const STOP_TIMEOUT = { min: 0, max: 600_000, default: 10_000 }
+const DRAIN_TIMEOUT = { min: 0, max: 86_400_000, default: 60_000 }
+
+export async function listen<Tx>(
+  engine: Engine<Tx>,
+  wakes: Set<Wake>,
+  listeners: Readonly<Record<string, Listener<Tx>>>,
+  options: ListenOptions = {},
+): Promise<Listeners> {
+  const isRecord = typeof listeners === 'object' && listeners !== null && !Array.isArray(listeners)
+  if (!isRecord || Object.keys(listeners).length === 0) {
+    throw new TypeError('once.listen takes at least one listener by name, such as { mail: { topics, handle } }')
+  }
+  refuseUnknownOptions('once.listen', options, ['broker', 'relay', 'stopTimeoutMs', 'onError'])
+  const running = new RunningListeners(engine, wakes, listeners, options)
+  await running.start(options.broker === undefined ? undefined : options.broker !== null)
+  return {
+    drain: (bound) => running.drain(bound),
+    stop: (...given) => running.stop(...given),
+    health: () => running.health(),
+  }
+}
+
+class RunningListeners<Tx> implements Listeners {
+  readonly #engine: Engine<Tx>
+  readonly #listeners: readonly ListenerParts<Tx>[]
+  readonly #relay: Relay
+  readonly #stopping = new AbortController()
+  #watching: Promise<void> | undefined
+  /** Handlers and jobs that have ended. */
+  #worked = 0
+
+  constructor(
+    engine: Engine<Tx>,
+    wakes: Set<Wake>,
+    listeners: Readonly<Record<string, Listener<Tx>>>,
+    options: ListenOptions,
+  ) {
+    const host: ListenerHost<Tx> = {
+      engine,
+      wakes,
+      stopTimeoutMs: integerOption('once.listen: stopTimeoutMs', options.stopTimeoutMs, STOP_TIMEOUT),
+      onError: functionOption('once.listen: onError', options.onError),
+      worked: () => {
+        this.#worked += 1
+      },
+    }
+    this.#engine = engine
+    this.#listeners = Object.entries(listeners).map(([name, listener]) => createListener(host, name, listener))
+    const consumers = new Map(this.#listeners.map(({ name, consumer }) => [consumerOf(name), consumer]))
+    const retired = this.#listeners.flatMap((listener) => listener.retired)
+    this.#relay = relayFor({ engine, retired, wake: (name) => consumers.get(name)?.wake() }, options)
+  }
+
+  async start(hasBroker: boolean | undefined): Promise<void> {
+    await this.#engine.store.check()
+    await checkOtherRelays(this.#engine, hasBroker)
+    await subscribe(this.#engine, this.#listeners, hasBroker)
+    try {
+      for (const { consumer, worker } of this.#listeners) await Promise.all([consumer.start(), worker?.start()])
+      await this.#relay.start()
+    } catch (error) {
+      await this.stop()
+      throw error
+    }
+    this.#watching = this.#watch()
+  }
+
+  async drain(options?: DrainOptions | AbortSignal): Promise<void> {
+    const given = waitOptions('listeners.drain', options, ['timeoutMs', 'signal'])
+    const timeoutMs = integerOption('timeoutMs', given.timeoutMs, DRAIN_TIMEOUT)
+    const late = new AbortController()
+    const expire = () => late.abort(new Error(`The listeners still had work after ${timeoutMs} ms (timeoutMs)`))
+    const timer = setTimeout(expire, timeoutMs)
+    const signal = AbortSignal.any([late.signal, this.#stopping.signal, given.signal ?? late.signal])
+    try {
+      for (let before = -1; before !== this.#worked; ) {
+        before = this.#worked
+        await this.#relay.drain(signal)
+        for (const { consumer, worker } of this.#listeners) {
+          await consumer.drain({ quietMs: 0, signal })
+          await worker?.drain({ timeoutMs: DRAIN_TIMEOUT.max, signal })
+        }
+      }
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  async stop(...given: readonly never[]): Promise<void> {
+    refuseBound('listeners.stop', given, 'set stopTimeoutMs of once.listen instead')
+    this.#stopping.abort(new Error('The listeners were stopped'))
+    const parts = this.#listeners.flatMap(({ consumer, worker }) => (worker ? [consumer, worker] : [consumer]))
+    await Promise.all([this.#relay, ...parts].map((part) => part.stop()))
+    await this.#watching
+  }
+
+  async health(): Promise<ListenersHealth> {
+    const listeners = this.#listeners.map(
+      ({ name, consumer, worker }) => [name, { ...consumer.health(), worker: worker?.health() }] as const,
+    )
+    return { relay: await this.#relay.health(), listeners: Object.fromEntries(listeners) }
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#stopping
+    const names = this.#listeners.map(({ name }) => name)
+    while (!signal.aborted) {
+      // The relay reports a database that is not available.
+      await reportAbsent(this.#engine, names).catch(() => {})
+      await pause(ABSENT_MS, signal)
+    }
+  }
+}
+
+function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker'>, options: ListenOptions): Relay {
+  const { engine } = host
+  const { relay = {} } = options
+  if (typeof relay !== 'object' || relay === null) {
+    throw new TypeError(`once.listen: relay takes an object of options, got ${shown(relay)}`)
+  }
+  if ('broker' in relay) throw new TypeError('once.listen: give the broker as { broker }, not inside relay')
+  const broker = options.broker ?? NO_BROKER
+  const settings = relaySettings({ ...relay, broker, store: engine.store.outbox })
+  const emit: typeof settings.emit = (event) => {
+    reportRelay(engine.reporter, event)
+    settings.emit(event)
+  }
+  return new RunningRelay({ ...settings, emit }, listenerRouting({ ...host, hasBroker: broker !== NO_BROKER }))
+}
+
+/** A relay that took its lane before the first subscription only publishes to its broker. */
+async function checkOtherRelays<Tx>(engine: Engine<Tx>, hasBroker: boolean | undefined): Promise<void> {
+  // The lanes are read first: another process with listeners subscribes before it takes one.
+  const isOwned = (await engine.store.outbox.lanes()).some(({ owner }) => owner !== null)
+  if (!isOwned || (await readSubscriptions(engine)).stored !== undefined) return
+  const cause = 'A relay already publishes this outbox to a broker'
+  if (hasBroker === undefined) {
+    throw new TypeError(
+      `once.listen: ${cause}. Give that broker to once.listen(listeners, { broker }) in place of once.relay`,
+    )
+  }
+  engine.reporter.report('relay-conflict', `${cause}. Listeners miss its messages until you stop or restart it`)
+}

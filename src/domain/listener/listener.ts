@@ -1,0 +1,182 @@
+/**
+ * Listener: a consumer that only takes waiting rows. With `job`, its transaction starts a job, and it has a worker of its
+ * own, so that a slow service does not use up the slots of other listeners.
+ *
+ * @module
+ */
+
+import { describeError, inOwnWords } from '../../shared/error-name.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import { tell } from '../../shared/listener.ts'
+import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import type { Wake } from '../../shared/wake.ts'
+import { ConsumerShell } from '../inbox/consumer.ts'
+import type { Handler } from '../inbox/options.ts'
+import { checkedSettings } from '../inbox/settings.ts'
+import { unprocessable } from '../inbox/unprocessable.ts'
+import { createWorker } from '../job/create-worker.ts'
+import type { WorkableKind, Worker } from '../job/worker.ts'
+import type { Engine } from '../operation/engine.ts'
+import { withoutWork } from '../operation/running.ts'
+import { shortText } from '../outbox/message.ts'
+import { NO_SOURCE } from './no-broker.ts'
+import type { Listener, ListenerJob, ListenOptions } from './options.ts'
+import { consumerOf, type Topics } from './subscriptions.ts'
+import { reportConsumer, reportWorker } from './trouble.ts'
+
+export interface ListenerHost<Tx> {
+  readonly engine: Engine<Tx>
+  /** Of all workers of this process. */
+  readonly wakes: Set<Wake>
+  readonly stopTimeoutMs: number
+  readonly onError: ListenOptions['onError']
+  /** Called when a handler or a job has ended, which may have left more work. */
+  readonly worked: () => void
+}
+
+export interface ListenerParts<Tx> extends Topics {
+  readonly consumer: ConsumerShell<Tx>
+  readonly worker: Worker | undefined
+}
+
+const KNOWN: readonly (keyof Listener<unknown>)[] = [
+  'topics',
+  'handle',
+  'job',
+  'retired',
+  'concurrency',
+  'decode',
+  'attemptsMax',
+  'backoff',
+  'isolation',
+  'handlerTimeoutMs',
+  'leaseMs',
+  'pollMs',
+  'onEvent',
+]
+const NAME = /^[a-z][\w.-]{0,79}$/i
+const WILDCARD = /(^|\.)(\*+|#)(\.|$)/
+/** Low, because each handler holds a connection of the pool that requests and other listeners need too. */
+const HANDLERS_DEFAULT = 2
+
+/** Starts nothing. @throws {TypeError} naming the listener and the option. */
+export function createListener<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): ListenerParts<Tx> {
+  if (!NAME.test(name)) {
+    throw new TypeError(`once.listen: a name is a letter and up to 79 letters, digits and . _ -, got ${shown(name)}`)
+  }
+  refuseUnknownOptions(`listener "${name}"`, listener, KNOWN)
+  try {
+    check(listener)
+    const { topics = [], retired = [] } = listener
+    return {
+      name,
+      topics,
+      retired,
+      consumer: consumerFor(host, name, listener),
+      worker: workerFor(host, name, listener),
+    }
+  } catch (error) {
+    throw error instanceof TypeError ? new TypeError(`listener "${name}": ${error.message}`) : error
+  }
+}
+
+function check<Tx>({ topics = [], retired = [], handle, job, onEvent, decode }: Listener<Tx>): void {
+  checkTopics('topics', topics)
+  checkTopics('retired', retired)
+  functionOption('handle', handle)
+  functionOption('onEvent', onEvent)
+  if (topics.length + retired.length === 0) throw new TypeError('topics needs at least one topic')
+  const both = topics.find((topic) => retired.includes(topic))
+  if (both !== undefined) throw new TypeError(`"${both}" is in both topics and retired; remove it from one`)
+  if (topics.length > 0 && (handle === undefined) === (job === undefined)) {
+    throw new TypeError('give exactly one of handle and job')
+  }
+  if (job === undefined) return
+  if (typeof job?.startIn !== 'function') throw new TypeError('job takes a kind from once.define()')
+  if (decode === 'bytes') throw new TypeError("the payload of a job is JSON, so decode cannot be 'bytes'")
+}
+
+function checkTopics(option: string, topics: readonly string[]): void {
+  if (!Array.isArray(topics)) throw new TypeError(`${option} takes a list of topics, got ${shown(topics)}`)
+  for (const topic of topics) {
+    if (WILDCARD.test(shortText(`an entry of ${option}`, topic))) {
+      throw new TypeError(`${option} takes no patterns, got ${shown(topic)}; list each topic by its full name`)
+    }
+  }
+}
+
+function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): ConsumerShell<Tx> {
+  const { store, reporter, outboxLimits } = host.engine
+  const { topics = [], retired = [], handle, job, concurrency = HANDLERS_DEFAULT, ...options } = listener
+  const work = job === undefined ? handle : startingJob(name, job)
+  const handler: Handler<Tx> = async (context) => {
+    // The inbox counts every waiting row as delivered before.
+    Object.assign(context.message, { redelivered: context.message.attempt > 1 })
+    try {
+      await work?.call(listener, context)
+    } catch (error) {
+      reportError(host, name, error)
+      throw error
+    }
+  }
+  const skip: Handler<Tx> = () => {}
+  const settings = checkedSettings<Tx>({
+    ...options,
+    name: consumerOf(name),
+    source: NO_SOURCE,
+    handlers: Object.fromEntries(
+      [...topics, ...retired].map((topic) => [topic, retired.includes(topic) ? skip : handler]),
+    ),
+    orderBy: true,
+    concurrency: job === undefined ? concurrency : HANDLERS_DEFAULT,
+    stopTimeoutMs: host.stopTimeoutMs,
+    onEvent(event) {
+      if (event.kind === 'applied') host.worked()
+      if (event.kind === 'applied' && job !== undefined) for (const wake of host.wakes) wake.ring()
+      reportConsumer(reporter, name, event)
+      tell(options.onEvent, event)
+    },
+  })
+  const afterCommit = () => store.outbox.bell.ring()
+  const due = { ...settings.due, expectsBacklog: true }
+  return new ConsumerShell({ ...settings, due }, { store: store.inbox, outbox: outboxLimits, afterCommit })
+}
+
+function startingJob<Tx>(name: string, job: ListenerJob<Tx>): Handler<Tx> {
+  return async ({ tx, message: { id, topic, body } }) => {
+    try {
+      await job.startIn(tx, { scope: consumerOf(name), key: id, payload: { id, topic, body } })
+    } catch (cause) {
+      if (!isOnceError(cause, 'OUTCOME_TOO_LARGE')) throw cause
+      // Further attempts would fail too, and hold up the later messages of the key.
+      const reason = 'the message is too large for a job; raise outcomeBytesMax of createOnce and redrive it'
+      throw inOwnWords(unprocessable(reason, { cause }))
+    }
+  }
+}
+
+function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): Worker | undefined {
+  const { job, concurrency, pollMs } = listener
+  if (job === undefined) return undefined
+  return createWorker(host.engine, host.wakes, {
+    kinds: [job as WorkableKind<Tx>],
+    concurrency,
+    pollMs,
+    graceMs: host.stopTimeoutMs,
+    onEvent(event) {
+      if (event.type === 'completed' || event.type === 'released') host.worked()
+      if (event.type === 'released' && event.error !== undefined) reportError(host, name, event.error)
+      reportWorker(host.engine.reporter, name, job.name, event)
+    },
+  })
+}
+
+function reportError<Tx>({ onError, engine }: ListenerHost<Tx>, listener: string, error: unknown): void {
+  if (onError !== undefined) {
+    // Its queries through a guarded pool must not be rolled back with the handler.
+    withoutWork(() => tell(() => onError(error, { listener }), undefined))
+    return
+  }
+  const hint = 'The onError option of once.listen gets the error itself'
+  engine.reporter.report('listener-failed', `Listener "${listener}" failed: ${describeError(error)}. ${hint}`)
+}

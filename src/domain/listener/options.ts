@@ -1,0 +1,79 @@
+/**
+ * Options of `once.listen`, and the object that it returns.
+ *
+ * @module
+ */
+
+import type { Broker } from '../../contracts/broker/contract.ts'
+import type { ConsumerHealth, ConsumerOptions, Handler } from '../inbox/options.ts'
+import type { Job } from '../job/kind.ts'
+import type { DrainOptions, WorkerHealth } from '../job/worker.ts'
+import type { RelayHealth } from '../outbox/relay.ts'
+import type { RelayOptions } from '../outbox/relay-options.ts'
+
+/** The payload of a job that a listener starts. */
+export interface JobMessage<Body = unknown> {
+  /** The message id. It is also the key of the job. */
+  readonly id: string
+  readonly topic: string
+  /** The payload that was given to `outbox.add`. */
+  readonly body: Body
+}
+
+/** A kind from `once.define` whose payload is a `JobMessage`. */
+export interface ListenerJob<Tx> {
+  readonly name: string
+  readonly version: number
+  startIn(tx: Tx, job: Job<JobMessage>): Promise<unknown>
+}
+
+export interface Listener<Tx>
+  extends Pick<
+    ConsumerOptions<Tx>,
+    'decode' | 'attemptsMax' | 'backoff' | 'isolation' | 'handlerTimeoutMs' | 'leaseMs' | 'pollMs' | 'onEvent'
+  > {
+  /** The topics that the listener takes, by their full names. */
+  readonly topics?: readonly string[] | undefined
+  /** Processes a message in a transaction, which commits once. Give either `handle` or `job`. */
+  readonly handle?: Handler<Tx> | undefined
+  /** A kind from `once.define`, for calls to other services. The listener runs one job of it for each message. */
+  readonly job?: ListenerJob<Tx> | undefined
+  /** Topics that the listener no longer takes. Their subscriptions end, and messages that still wait are skipped. */
+  readonly retired?: readonly string[] | undefined
+  /** Messages or jobs that run at the same time in this process. Default 2 with `handle`, 10 with `job`; 1 to 1_000. */
+  readonly concurrency?: number | undefined
+}
+
+export interface ListenOptions {
+  /**
+   * A broker that gets every message too, in place of `once.relay`. The database remembers that there is one; `null`
+   * removes it.
+   */
+  readonly broker?: Broker | null | undefined
+  /** Options of the relay that takes the messages from the outbox, as for `once.relay`. */
+  readonly relay?: Omit<RelayOptions, 'broker'> | undefined
+  /** How long `stop` waits for running handlers and jobs, milliseconds. Default 10_000; 0 to 600_000. */
+  readonly stopTimeoutMs?: number | undefined
+  /** Called with each error that a handler or a job throws. Default: a warning, once for each cause. */
+  readonly onError?: ((error: unknown, about: { readonly listener: string }) => unknown) | undefined
+}
+
+export interface ListenersHealth {
+  readonly relay: RelayHealth
+  /** By name. `worker` is undefined for a listener without `job`. */
+  readonly listeners: Readonly<Record<string, ConsumerHealth & { readonly worker: WorkerHealth | undefined }>>
+}
+
+/** The running listeners of this process. */
+export interface Listeners {
+  /**
+   * Waits until the outbox is empty and these listeners have nothing to do, including the messages that they add
+   * themselves. It does not wait for a later attempt of a failed message, or for handlers in other processes.
+   *
+   * @throws After `timeoutMs` (default 60_000; 0 to 86_400_000), or the reason of the signal if that aborts first.
+   */
+  drain(options?: DrainOptions | AbortSignal): Promise<void>
+  /** Takes no new messages and waits up to `stopTimeoutMs` for running ones. The subscriptions stay. */
+  stop(): Promise<void>
+  health(): Promise<ListenersHealth>
+}

@@ -1,0 +1,49 @@
+/**
+ * Engine: what every flow of one `createOnce` shares.
+ *
+ * @module
+ */
+
+import type { Store } from '../../contracts/store/store.ts'
+import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import type { OutboxLimits } from '../outbox/message.ts'
+import type { InFlight } from './in-flight.ts'
+import type { RouteCounts } from './route-counts.ts'
+import type { Runs } from './runs.ts'
+
+export interface Engine<Tx> {
+  readonly store: Store<Tx>
+  readonly secrets: FingerprintSecrets | undefined
+  /** Largest encoded outcome, bytes. */
+  readonly outcomeBytesMax: number
+  readonly outboxLimits: OutboxLimits
+  readonly inFlight: InFlight
+  readonly runs: Runs
+  readonly reporter: Reporter
+  readonly routeCounts: Map<string, RouteCounts>
+  /** `checked`: a `migrate` or `check` has begun, so routes need not check the tables at their start. */
+  readonly tables: { checked: boolean }
+}
+
+const engines = /* @__PURE__ */ processWide('engines', () => new WeakMap<object, Engine<unknown>>())
+
+/** Remembers the engine behind an object that the application holds. */
+export function lendEngine<Tx>(once: object, engine: Engine<Tx>): void {
+  engines.set(once, engine)
+}
+
+/**
+ * The engine behind what `createOnce` made.
+ *
+ * @throws {TypeError} for anything else.
+ */
+export function engineOf<Tx>(where: string, once: object): Engine<Tx> {
+  const engine = typeof once === 'object' && once !== null ? engines.get(once) : undefined
+  if (engine === undefined) {
+    const hint = 'if createOnce made it, two releases are installed: npm ls effectively-once shows them'
+    throw new TypeError(`${where} takes the object from createOnce(); ${hint}`)
+  }
+  return engine as Engine<Tx>
+}

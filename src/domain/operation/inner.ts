@@ -1,0 +1,150 @@
+/**
+ * Inner: claims, outcomes and messages in a transaction that the caller already has.
+ *
+ * The caller owns BEGIN and COMMIT, so the caller also owns an answer to COMMIT that never came:
+ * `verifyCommit(claim)` decides it. Rejections are not offered here: they need a rollback in between.
+ *
+ * @module
+ */
+
+import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
+import type { Attempt, CommitVerdict } from '../../contracts/store/operation.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
+import type { Message } from '../outbox/message.ts'
+import type { Engine } from './engine.ts'
+import { newAttempt, newRecord, type Operation, type Outcome, outcomeOf, ownOutcome, reused } from './operation.ts'
+import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './retention.ts'
+import { refuseOwnClaim } from './running.ts'
+import type { StorableValue } from './storable.ts'
+
+/** A claim that this transaction holds until it ends. Pass it to `succeed` and `verifyCommit`. */
+export interface Claim {
+  readonly attempt: Attempt
+  readonly transactionId: string
+}
+
+/** The answer of `claim`. `busy`: roll back and try again later; `mismatch`: the key was used with another payload. */
+export type ClaimResult =
+  | { readonly kind: 'claimed'; readonly claim: Claim }
+  | { readonly kind: 'replay'; readonly outcome: Outcome<unknown, unknown> }
+  | { readonly kind: 'busy'; readonly retryAfterMs: number }
+  | { readonly kind: 'mismatch' }
+
+/** The functions of `once.in(tx)`. */
+export interface InTransaction {
+  /**
+   * Claims the operation for this transaction. Does not wait for other processes.
+   *
+   * @throws {OnceError} NOT_A_TRANSACTION, IDEMPOTENCY_KEY_MISSING, IDEMPOTENCY_KEY_INVALID, SCHEMA_MISSING;
+   *   NESTED_OPERATION if this runs inside the same operation; OUTCOME_UNKNOWN or OPERATION_PARKED if the key belongs
+   *   to an operation of `run` in that state.
+   */
+  claim(operation: Operation): Promise<ClaimResult>
+  /**
+   * Stores the outcome in this transaction. Commit the transaction afterwards.
+   *
+   * @returns The outcome as later calls get it.
+   * @throws {OnceError} NOT_A_TRANSACTION if another transaction made the claim; OPERATION_IN_PROGRESS if another
+   *   process was faster (roll back and try again); OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE.
+   */
+  succeed<T>(claim: Claim, value: StorableValue<T>, options?: SucceedOptions): Promise<Outcome<T>>
+  /**
+   * Adds messages to this transaction immediately. Relays find them at their next poll, or at once if you call
+   * `once.wake()` after the commit.
+   */
+  readonly outbox: Outbox
+  /** Finds out, on another connection, whether the transaction with this claim was committed. */
+  verifyCommit(claim: Claim, options?: { readonly boundMs?: number | undefined }): Promise<CommitVerdict>
+}
+
+export interface SucceedOptions {
+  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
+  readonly retentionMs?: number | undefined
+}
+
+const RETRY_AFTER_MS = 1_000
+const VERIFY = { min: 1, max: 60_000, default: 10_000 }
+
+/** The store's handle for a transaction of the caller. `assertTransaction` refuses an object that the store does not know. */
+export function handleOf<Tx>({ store }: Pick<Engine<Tx>, 'store'>, given: Tx | LibraryTransaction): Tx {
+  return store.operations.handleOf?.(given) ?? (given as Tx)
+}
+
+/** The API over `given`; every call first makes sure that a transaction is open on it. */
+export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransaction): InTransaction {
+  const tx = handleOf(engine, given)
+  const { operations } = engine.store
+  return {
+    async claim(operation) {
+      const attempt = newAttempt(operation, engine.reporter)
+      refuseOwnClaim(attempt.id)
+      await operations.assertTransaction(tx)
+      let answer = await operations.claimIn(tx, attempt)
+      // One refusal of the key's lock alone may be an accident of timing; a second one is not.
+      if (answer.verdict === 'otherPayload') answer = await operations.claimIn(tx, attempt)
+      if (answer.verdict === 'claimed' && answer.transactionId !== undefined) {
+        return { kind: 'claimed', claim: { attempt, transactionId: answer.transactionId } }
+      }
+      const record = await operations.lookupIn(tx, attempt.id)
+      if (record === undefined) {
+        return answer.verdict === 'otherPayload' ? { kind: 'mismatch' } : { kind: 'busy', retryAfterMs: RETRY_AFTER_MS }
+      }
+      try {
+        return { kind: 'replay', outcome: outcomeOf(record, attempt.fingerprint, engine.secrets) }
+      } catch (error) {
+        if (error instanceof OnceError && error.code === reused().code) return { kind: 'mismatch' }
+        if (error instanceof OnceError && error.code === 'OPERATION_IN_PROGRESS') {
+          return { kind: 'busy', retryAfterMs: error.retryAfterMs ?? RETRY_AFTER_MS }
+        }
+        throw error
+      }
+    },
+    async succeed<T>(claim: Claim, value: StorableValue<T>, options: SucceedOptions = {}) {
+      refuseUnknownOptions('succeed', options, ['retentionMs'])
+      const retentionMs = integerOption('retentionMs', options.retentionMs, {
+        min: 1,
+        max: RETENTION_MAX_MS,
+        default: RETENTION_DEFAULT_MS,
+      })
+      checkClaim('succeed', claim)
+      const { secrets, outcomeBytesMax } = engine
+      const record = newRecord(claim.attempt, 'succeeded', value, { secrets, retentionMs, bytesMax: outcomeBytesMax })
+      await operations.assertTransaction(tx)
+      switch (await operations.succeedIn(tx, record, claim.transactionId)) {
+        case 'stored':
+          return ownOutcome<T, never>(record)
+        case 'lost':
+          throw new OnceError('OPERATION_IN_PROGRESS', 'Another process stored its outcome first')
+        case 'fenced':
+          throw new OnceError('NOT_A_TRANSACTION', 'Another transaction claimed this operation')
+      }
+    },
+    outbox: { add: ((messages: Message) => addNow(engine, tx, messages)) as Outbox['add'] },
+    async verifyCommit(claim, options = {}) {
+      checkClaim('verifyCommit', claim)
+      refuseUnknownOptions('verifyCommit', options, ['boundMs'])
+      return await operations.verifyCommit(claim.attempt, integerOption('boundMs', options.boundMs, VERIFY))
+    },
+  }
+}
+
+/** It is easily taken for the answer that it lies in. */
+function checkClaim(where: string, claim: Claim): void {
+  if (typeof claim?.attempt?.id !== 'string' || typeof claim.transactionId !== 'string') {
+    throw new TypeError(`${where} takes the claim of an answer { kind: 'claimed', claim }`)
+  }
+}
+
+/** One insert for what one call adds; the caller's COMMIT makes it count. */
+async function addNow<Tx>(engine: Engine<Tx>, tx: Tx, messages: Message): Promise<string> {
+  const buffer = new OutboxBuffer(engine.outboxLimits)
+  const ids = await buffer.outbox.add(messages)
+  const rows = buffer.end()
+  if (rows.length > 0) {
+    await engine.store.operations.assertTransaction(tx)
+    await engine.store.operations.addIn(tx, rows)
+  }
+  return ids
+}

@@ -1,0 +1,226 @@
+/**
+ * Operation: what a caller hands in, and what comes back.
+ *
+ * @module
+ */
+
+import {
+  type Attempt,
+  type FoundRecord,
+  isFinished,
+  type NewRecord,
+  type OperationRecord,
+  type UnfinishedRecord,
+} from '../../contracts/store/operation.ts'
+import { type Fingerprint, fingerprint } from '../../fingerprint/fingerprint.ts'
+import { type FingerprintSecrets, matchesStored, storedFingerprint } from '../../fingerprint/stored.ts'
+import { randomUUID } from '../../shared/crypto.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { refuseUnknownOptions } from '../../shared/options.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import type { KeptResponse } from './ending.ts'
+import { identify, type ScopeInput } from './identity.ts'
+import { decodeOutcome, type EncodedOutcome, encodeOutcome, OUTCOME_VERSION } from './outcome.ts'
+import type { Rejected } from './rejected.ts'
+
+interface Intent {
+  /** Tenant and kind of operation. The same key in another scope is another operation. */
+  readonly scope: ScopeInput
+  /** Names the intent: the caller creates it once and sends it with every retry. 1 to 255 bytes. */
+  readonly key: string
+}
+
+/** An operation: scope, key and payload. */
+export type Operation = Intent &
+  (
+    | {
+        /** Every value that changes the effect, as plain JSON data; null if the key alone is enough. */
+        readonly payload: unknown
+        readonly fingerprint?: undefined
+      }
+    | {
+        readonly payload?: undefined
+        /** Instead of `payload`: a fingerprint from `fingerprint` or `requestFingerprint`. */
+        readonly fingerprint: Fingerprint
+      }
+  )
+
+/** The outcome of successful work. */
+export interface Succeeded<T> {
+  readonly state: 'succeeded'
+  readonly value: T
+  readonly rejection?: undefined
+  /** True if this call returned an outcome that was already stored. */
+  readonly replayed: boolean
+}
+
+/** The outcome of work that returned `rejected(...)`. */
+export interface RejectedOutcome<R> {
+  readonly state: 'rejected'
+  readonly value?: undefined
+  readonly rejection: R
+  readonly replayed: boolean
+}
+
+/** The outcome of an operation. The first caller and every retry get the same. */
+export type Outcome<T, R = never> = Succeeded<T> | ([R] extends [never] ? never : RejectedOutcome<R>)
+
+/** The rejections among the values that a work returns. */
+export type RejectionOf<W> = Awaited<W> extends infer V ? (V extends Rejected<infer R> ? R : never) : never
+
+/** The outcome of a work that returns `W`. */
+export type OutcomeOfWork<W> = Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RejectionOf<W>>
+
+/** What JavaScript makes of a missing value in a text: `user:${user?.id}`. */
+const MISSING = /(?<!\w)(?:undefined|null|NaN|\[object \w+\])(?!\w)/
+
+/** A new attempt of the operation: its identity, its fingerprint and a fresh token. */
+export function newAttempt(operation: Operation, reporter?: Reporter): Attempt {
+  if (typeof operation !== 'object' || operation === null) throw new TypeError('an operation is an object')
+  refuseUnknownOptions('operation', operation, ['scope', 'key', 'payload', 'fingerprint'])
+  const { id, scope } = identify(operation.scope, operation.key)
+  if (reporter !== undefined && MISSING.test(scope)) {
+    reporter.report(
+      'scope-of-nobody',
+      `The scope ${scope} contains a missing value, so different callers may get each other's results. ` +
+        'Correct the code that makes the scope.',
+    )
+  }
+  return { id, scope, token: randomUUID(), fingerprint: fingerprintOf(operation) }
+}
+
+function fingerprintOf(operation: Operation): Fingerprint {
+  const given: Fingerprint | undefined = operation.fingerprint
+  if (given === undefined) {
+    if (!('payload' in operation) || operation.payload === undefined) {
+      throw new TypeError('an operation needs payload (null if the key alone is enough) or fingerprint')
+    }
+    return fingerprint(operation.payload)
+  }
+  if (operation.payload !== undefined) throw new TypeError('give payload or fingerprint, not both')
+  if (typeof given !== 'object' || given === null || !isFingerprint(given)) {
+    throw new TypeError('operation.fingerprint must come from fingerprint() or requestFingerprint()')
+  }
+  return given
+}
+
+function isFingerprint({ value, mode }: Fingerprint): boolean {
+  return value instanceof Uint8Array && value.byteLength === 32 && ['canonical', 'raw', 'parsed'].includes(mode)
+}
+
+interface RecordOptions {
+  readonly secrets: FingerprintSecrets | undefined
+  readonly retentionMs: number
+  readonly response?: KeptResponse | undefined
+}
+
+/** The record that this attempt would leave behind. */
+export function newRecord(
+  attempt: Attempt,
+  state: OperationRecord['state'],
+  value: unknown,
+  options: RecordOptions & { readonly bytesMax: number },
+): NewRecord {
+  const encoded = { outcome: encodeOutcome(value, options.bytesMax), outcomeVersion: OUTCOME_VERSION }
+  return recordWith(attempt, state, encoded, options)
+}
+
+/** The same with an outcome that is encoded already. */
+export function recordWith(
+  attempt: Attempt,
+  state: OperationRecord['state'],
+  { outcome, outcomeVersion }: EncodedOutcome,
+  { secrets, retentionMs, response }: RecordOptions,
+): NewRecord {
+  return {
+    id: attempt.id,
+    scope: attempt.scope,
+    token: attempt.token,
+    state,
+    fingerprint: storedFingerprint(attempt.fingerprint, secrets),
+    outcomeVersion,
+    outcome,
+    retentionMs,
+    response: response?.bytes,
+    responseRetentionMs: response?.retentionMs,
+  }
+}
+
+/**
+ * The outcome of a stored record, for a caller with this fingerprint.
+ *
+ * @throws {OnceError} IDEMPOTENCY_KEY_REUSED for another payload (nothing of the outcome is told, I4);
+ *   RESULT_UNAVAILABLE when the record cannot be read, SECRET_MISSING when another process can; for a leased operation without an outcome
+ *   OPERATION_IN_PROGRESS, OUTCOME_UNKNOWN, OPERATION_PARKED; NOT_APPLIED when that was proven.
+ */
+export function outcomeOf<T, R>(
+  record: FoundRecord,
+  asked: Fingerprint,
+  secrets: FingerprintSecrets | undefined,
+): Outcome<T, R> {
+  refuseOther(record, asked, secrets)
+  if (!isFinished(record)) throw unfinished(record)
+  return decodedOutcome(record, true)
+}
+
+/** Refuses a caller whose payload is not the one that the record was made with. */
+export function refuseOther(
+  record: Pick<FoundRecord, 'fingerprint'>,
+  asked: Fingerprint,
+  secrets: FingerprintSecrets | undefined,
+): void {
+  switch (matchesStored(asked, record.fingerprint, secrets)) {
+    case 'other':
+      throw reused()
+    case 'unreadable':
+      // Another process may have the secret: in a rolling deploy, or after one was removed too early.
+      if (record.fingerprint.keyId !== null) {
+        throw new OnceError('SECRET_MISSING', 'The record needs a fingerprint secret that is not in `secrets.keys`')
+      }
+      throw new OnceError('RESULT_UNAVAILABLE', 'The stored fingerprint is damaged')
+    case 'same':
+  }
+}
+
+/** Refuses what was proven never to have been applied: there is no outcome, and there will be none. */
+export function refuseNotApplied(record: OperationRecord): void {
+  if (record.notApplied !== true) return
+  throw new OnceError('NOT_APPLIED', 'The operation was resolved as not applied')
+}
+
+/** Why a leased operation has no outcome to give. */
+export function unfinished({ state, leaseLeftMs }: Pick<UnfinishedRecord, 'state' | 'leaseLeftMs'>): OnceError {
+  switch (state) {
+    case 'processing': {
+      const retryAfterMs = Math.max(1, leaseLeftMs ?? 1_000)
+      return new OnceError('OPERATION_IN_PROGRESS', 'Another process is working on this operation', { retryAfterMs })
+    }
+    case 'unknown':
+      return new OnceError(
+        'OUTCOME_UNKNOWN',
+        'A call of this operation to another service may or may not have taken effect',
+      )
+    case 'parked':
+      return new OnceError('OPERATION_PARKED', 'The operation crashed or failed too often')
+  }
+}
+
+/** The outcome of a record that this caller has just written: nothing has to be compared. */
+export function ownOutcome<T, R>(record: OperationRecord): Outcome<T, R> {
+  return decodedOutcome(record, false)
+}
+
+function decodedOutcome<T, R>(record: OperationRecord, replayed: boolean): Outcome<T, R> {
+  refuseNotApplied(record)
+  const decoded = decodeOutcome(record)
+  return (
+    record.state === 'succeeded'
+      ? { state: 'succeeded', value: decoded, replayed }
+      : { state: 'rejected', rejection: decoded, replayed }
+  ) as Outcome<T, R>
+}
+
+/** Same scope and key, other payload. */
+export function reused(): OnceError {
+  return new OnceError('IDEMPOTENCY_KEY_REUSED', 'The key was already used with another payload in this scope')
+}

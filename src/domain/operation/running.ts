@@ -1,0 +1,205 @@
+/**
+ * Running: whose function runs in this async context, and what may not be started in it.
+ *
+ * @module
+ */
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { OnceError } from '../../shared/errors.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Outbox } from '../outbox/buffer.ts'
+
+/** A function of the user; `open` ends with it, for what it has left behind goes on in its context. */
+interface Running {
+  open: boolean
+  /** The operation whose transaction it works in; undefined for a message, and for a step that is no transaction. */
+  readonly id: string | undefined
+  /** The attempt whose step it is; undefined for the work of a transaction. */
+  readonly stepOf: object | undefined
+  /** What it was started in, as long as that runs. */
+  readonly around: Running | undefined
+  /** The transaction in which it works; undefined when it has none. */
+  readonly tx?: unknown
+  readonly outbox?: Outbox
+  /** Calls of `currentOutbox().add`. */
+  added?: number
+  /** Called before a work that has returned counts as ended. A pool sets it, to wait for statements still on their way. */
+  beforeEnd?: (() => Promise<void>) | undefined
+  /** Set by a pool. Resolves when the code of the work has stopped sending statements. */
+  untilIdle?: (() => Promise<void>) | undefined
+  /** Set by a route whose handler has given an answer that rolls back. */
+  reportLateWrite?: (() => void) | undefined
+  /** Set by a route whose handler has refused the request, and has neither failed nor timed out. */
+  allowsLateQueries?: boolean
+}
+
+/**
+ * The work of a transaction. A class for the reason told in ../../adapters/stores/postgres/transaction/user-handle.ts: it leads to the transaction and
+ * all that this holds.
+ */
+class Work implements Running {
+  open = true
+  readonly id: string | undefined
+  readonly stepOf: undefined
+  readonly around: Running | undefined
+  readonly tx: unknown
+  readonly outbox: Outbox
+  added = 0
+  beforeEnd: (() => Promise<void>) | undefined
+  untilIdle: (() => Promise<void>) | undefined
+  reportLateWrite: (() => void) | undefined
+
+  constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction) {
+    this.id = id
+    this.around = around
+    this.tx = tx
+    this.outbox = outbox
+  }
+}
+
+interface Transaction {
+  readonly tx: unknown
+  readonly outbox: Outbox
+}
+
+/** A work with a transaction. */
+export type WorkInTransaction = Omit<Running, 'id' | 'stepOf' | 'around'>
+
+const running = /* @__PURE__ */ processWide('running', () => new AsyncLocalStorage<Running | undefined>())
+
+/**
+ * Refuses an operation started inside the work of another one: it would wait for a second connection while the first
+ * is held, and commit on its own. (B107)
+ */
+export function refuseNesting(): void {
+  const work = running.getStore()
+  if (work?.open === true && work.stepOf === undefined) {
+    throw new OnceError('NESTED_OPERATION', 'An operation was started inside the callback of another one')
+  }
+}
+
+/**
+ * Refuses a claim, inside the work of an operation, of that same operation: its outcome would be stored twice, and the
+ * second time would undo the first and everything with it. (B107)
+ */
+export function refuseOwnClaim(id: string): void {
+  const work = running.getStore()
+  if (work?.open === true && work.id === id) {
+    throw new OnceError('NESTED_OPERATION', 'The callback of an operation claims the same operation again')
+  }
+}
+
+/** Refuses a job with the scope and key of the operation whose work starts it: the two would be one, and wait for each other. */
+export function refuseOwnJob(id: string, kind: string): void {
+  const work = running.getStore()
+  if (work?.open !== true || work.id !== id) return
+  throw new OnceError('NESTED_OPERATION', `The job "${kind}" has the scope and key of the operation that starts it`, {
+    hint: `Give the job a key of its own, such as the operation's key followed by ":${kind}".`,
+  })
+}
+
+/**
+ * Refuses a step started inside another one of its attempt: when the outer one is stored its function is not called again,
+ * and the inner one would be missed for ever.
+ */
+export function refuseNestedStep(attempt: object): void {
+  refuseNesting()
+  for (let around = running.getStore(); around !== undefined; around = around.around) {
+    if (around.open && around.stepOf === attempt) {
+      throw new OnceError('NESTED_OPERATION', 'A step was started inside another step')
+    }
+  }
+}
+
+/** The function that runs here, for `isInside`. Undefined outside of all. */
+export function currentWork(): object | undefined {
+  return running.getStore()
+}
+
+/** Whether this is called by what a function (`currentWork`) has started, directly or in a step. */
+export function isInside(work: object): boolean {
+  let around = running.getStore()
+  while (around !== undefined && around !== work) around = around.around
+  return around !== undefined
+}
+
+/** The work in whose transaction the caller runs, or ran before that work ended; undefined outside of all. */
+export function workInTransaction(): WorkInTransaction | undefined {
+  const work = running.getStore()
+  return work?.tx === undefined ? undefined : work
+}
+
+/** Runs `call` as a part of the work around it that does not belong to its transaction. */
+export function outsideTransaction<T>(call: () => T): T {
+  const around = running.getStore()
+  if (around?.tx === undefined) return call()
+  const { id, stepOf } = around
+  const own: Running = {
+    get open() {
+      return around.open
+    },
+    id,
+    stepOf,
+    around,
+  }
+  return running.run(own, call)
+}
+
+/** Runs `call` in the context of no work. What it opens, such as a socket, keeps that context for all who use it later. */
+export function withoutWork<T>(call: () => T): T {
+  return running.getStore() === undefined ? call() : running.run(undefined, call)
+}
+
+/** Only what is open: functions that leave each other behind would make an endless chain. */
+function openAround(): Running | undefined {
+  let around = running.getStore()
+  while (around?.open === false) around = around.around
+  return around
+}
+
+/**
+ * Runs a work so that operations started inside it are refused until it has ended. It answers by callbacks: its callers
+ * make promises of their own, and each one is felt on the hot path.
+ *
+ * @param id - Of the operation, when it is one.
+ */
+export function startWork<T>(
+  work: () => Promise<T> | T,
+  succeed: (value: T) => void,
+  failed: (error: Error) => void,
+  transaction: Transaction,
+  id?: string,
+): void {
+  const own = new Work(id, openAround(), transaction)
+  const fail = (error: unknown) => {
+    own.open = false
+    failed(error as Error)
+  }
+  try {
+    running.run(own, started<T>, work).then((value) => {
+      const end = () => {
+        own.open = false
+        succeed(value)
+      }
+      if (own.beforeEnd === undefined) end()
+      else own.beforeEnd().then(end, fail)
+    }, fail)
+  } catch (error) {
+    fail(error)
+  }
+}
+
+/** A query of Prisma, Knex or Drizzle that the work returns starts when it is resolved, so that happens in its context. */
+function started<T>(work: () => Promise<T> | T): Promise<T> {
+  return Promise.resolve(work())
+}
+
+/** Runs the function of a step that is no transaction, so that no other step of its attempt starts in it. */
+export async function runStep<T>(attempt: object, step: () => T): Promise<Awaited<T>> {
+  const own: Running = { open: true, id: undefined, stepOf: attempt, around: openAround() }
+  try {
+    return await running.run(own, step)
+  } finally {
+    own.open = false
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * Runs: the calls of `once.run` that are under way, and whether another handler may begin.
+ *
+ * A run counts from its call on, for one that still claims holds no lease by which it could be found, and its handler must
+ * not begin behind `stop()`.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../shared/errors.ts'
+
+export class Runs {
+  #size = 0
+  #stopping = false
+
+  /** How many are under way. */
+  get size(): number {
+    return this.#size
+  }
+
+  /** Whether the process ends its work: what is claimed now is given back. */
+  get isStopping(): boolean {
+    return this.#stopping
+  }
+
+  /** From now on no handler begins. */
+  stop(): void {
+    this.#stopping = true
+  }
+
+  /** @throws {OnceError} LEASE_LOST when the process ends its work. */
+  enter(): void {
+    if (this.#stopping) throw new OnceError('LEASE_LOST', 'once.stop() has stopped this process')
+    this.#size += 1
+  }
+
+  leave(): void {
+    this.#size -= 1
+  }
+}

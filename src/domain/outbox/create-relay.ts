@@ -1,0 +1,29 @@
+/**
+ * Makes a relay. Its code is loaded when it is first asked for something.
+ *
+ * @module
+ */
+
+import type { OutboxStore } from '../../contracts/store/outbox.ts'
+import { FirstUse } from '../../shared/first-use.ts'
+import type { Relay, Routing } from './relay.ts'
+import { type RelayOptions, relaySettings } from './relay-options.ts'
+
+/**
+ * Makes a relay over a store; `once.relay(options)` is the usual way.
+ *
+ * @throws {TypeError} An unknown option or one out of its bounds.
+ */
+export function createRelay(
+  options: RelayOptions & { readonly store: OutboxStore },
+  routing?: () => Promise<Routing>,
+): Relay {
+  const settings = relaySettings(options)
+  const relay = new FirstUse(async () => new (await import('./relay.ts')).RunningRelay(settings, await routing?.()))
+  return {
+    start: async (...given) => await (await relay.get()).start(...given),
+    drain: async (...given) => await (await relay.get()).drain(...given),
+    stop: async (...given) => await (await relay.get()).stop(...given),
+    health: async () => await (await relay.get()).health(),
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * Quarantine, from the seat of a person: what lies there, of both kinds, sending it back under its own id, and
+ * removing it.
+ *
+ * The stores write the audit row in the transaction of the act (R45, R46, I16); here it is seen to that an act has an
+ * author and a reason, and that what names a message is a name.
+ *
+ * @module
+ */
+
+import type { Act } from '../../contracts/store/act.ts'
+import type { InboxQuarantineEntry } from '../../contracts/store/inbox.ts'
+import type { QuarantinedView } from '../../contracts/store/outbox.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { checkAct } from './act.ts'
+
+export interface QuarantineFilter {
+  /** Which quarantine. Default: both. */
+  readonly of?: 'outbox' | 'inbox' | undefined
+  /** Number of entries in each list. Default 100; 1 to 1_000. */
+  readonly limit?: number | undefined
+  /** With `of: 'inbox'`: the last id of the previous page. */
+  readonly after?: string | undefined
+  /** With `of`: only these ids, at most 1_000. */
+  readonly ids?: readonly string[] | undefined
+}
+
+export interface Quarantined {
+  /** Messages that could not be published, oldest first. */
+  readonly outbox: readonly QuarantinedView[]
+  /** Messages that a consumer could not process, oldest first. */
+  readonly inbox: readonly InboxQuarantineEntry[]
+}
+
+/** Messages by their ids (outbox), or entries of the quarantine by theirs (inbox). At most 1_000. */
+export type QuarantineReference =
+  | { readonly outbox: readonly string[] }
+  /** `override`: a mark that is past its retention does not stop the message. Default false. */
+  | { readonly inbox: readonly string[]; readonly override?: boolean | undefined }
+
+/**
+ * - `redriven`: the message was sent back.
+ * - `notFound`: there is no such message.
+ * - `waiting`: a delivery with this message id is already waiting.
+ * - `no-identity`: the message has no id, so duplicates could not be detected.
+ * - `busy`: another process works on one of the messages; none was changed.
+ */
+export interface RedrivenMessage {
+  readonly id: string
+  readonly answer: 'redriven' | 'notFound' | 'waiting' | 'no-identity' | 'busy'
+}
+
+/** The messages to delete. At most 1_000. */
+export type DiscardReference = { readonly outbox: readonly string[] } | { readonly inbox: readonly string[] }
+
+/**
+ * `discarded`: deleted for good; `notFound`: there is no such message; `busy`: another process works on one of the
+ * messages, and none was changed.
+ */
+export interface DiscardedMessage {
+  readonly id: string
+  readonly answer: 'discarded' | 'notFound' | 'busy'
+}
+
+const MAX = 1_000
+
+export async function quarantined(store: Store<unknown>, filter: QuarantineFilter = {}): Promise<Quarantined> {
+  refuseUnknownOptions('once.quarantined', filter, ['of', 'limit', 'after', 'ids'])
+  const { of, after } = filter
+  if (of !== undefined && of !== 'outbox' && of !== 'inbox') {
+    throw new TypeError(`once.quarantined of takes outbox | inbox, got ${describe(of)}`)
+  }
+  const limit = integerOption('limit', filter.limit, { min: 1, max: MAX, default: 100 })
+  if (after !== undefined) {
+    if (of !== 'inbox') throw new TypeError("once.quarantined: after needs of: 'inbox'")
+    checkEntry(after)
+  }
+  if (filter.ids !== undefined && of === undefined)
+    throw new TypeError("once.quarantined: ids needs of: 'outbox' or of: 'inbox'")
+  const ids = filter.ids && checkIds('once.quarantined', filter.ids, of === 'inbox' ? checkEntry : checkMessage)
+  return {
+    outbox: of === 'inbox' ? [] : await store.outbox.quarantined(limit, ids),
+    inbox: of === 'outbox' ? [] : await store.inbox.listQuarantine({ limit, after, ids }),
+  }
+}
+
+export async function redriveMessages(
+  store: Store<unknown>,
+  reference: QuarantineReference,
+  act: Act,
+): Promise<readonly RedrivenMessage[]> {
+  checkAct(act)
+  if ('outbox' in reference) {
+    const ids = checkIds('once.redriveMessages', reference.outbox, checkMessage)
+    return answersOf(ids, ids.length === 0 ? [] : await store.outbox.redrive(ids, act), 'redriven')
+  }
+  const { inbox, override = false } = reference
+  if (typeof override !== 'boolean') throw new TypeError('once.redriveMessages override takes true or false')
+  const ids = checkIds('once.redriveMessages', inbox, checkEntry)
+  const answers = await store.inbox.redrive(ids, { override, actor: act.actor, reason: act.reason })
+  return ids.map((id, index) => {
+    const answer = answers === 'busy' ? answers : (answers[index] ?? 'absent')
+    return { id, answer: answer === 'absent' ? 'notFound' : answer }
+  })
+}
+
+/** Nothing else removes a quarantined message, whatever its age. */
+export async function discardMessages(
+  store: Store<unknown>,
+  reference: DiscardReference,
+  act: Act,
+): Promise<readonly DiscardedMessage[]> {
+  checkAct(act)
+  const ofOutbox = 'outbox' in reference
+  const ids = ofOutbox
+    ? checkIds('once.discardMessages', reference.outbox, checkMessage)
+    : checkIds('once.discardMessages', reference.inbox, checkEntry)
+  if (ids.length === 0) return []
+  const gone = ofOutbox ? await store.outbox.discard(ids, act) : await store.inbox.discardQuarantined(ids, act)
+  return answersOf(ids, gone, 'discarded')
+}
+
+function answersOf<Done extends string>(ids: readonly string[], changed: readonly string[] | 'busy', done: Done) {
+  const those = new Set(changed === 'busy' ? [] : changed)
+  const other = changed === 'busy' ? ('busy' as const) : ('notFound' as const)
+  return ids.map((id) => ({ id, answer: those.has(id) ? done : other }))
+}
+
+/** Each once, in the order given. */
+function checkIds(who: string, ids: unknown, check: (id: unknown) => string): readonly string[] {
+  if (!Array.isArray(ids) || ids.length > MAX) {
+    throw new TypeError(`${who} takes the ids of messages of the outbox or of the inbox, a list of at most ${MAX}`)
+  }
+  return [...new Set(ids.map(check))]
+}
+
+function checkMessage(id: unknown): string {
+  if (typeof id !== 'string' || !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(id)) {
+    throw new TypeError(`a message's id is a UUID in lower case, got ${describe(id)}`)
+  }
+  return id
+}
+
+function checkEntry(id: unknown): string {
+  if (typeof id !== 'string' || !/^[1-9]\d{0,17}$/.test(id)) {
+    throw new TypeError(`the id of a message in quarantine (inbox) is a number as text, got ${describe(id)}`)
+  }
+  return id
+}

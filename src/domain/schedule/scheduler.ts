@@ -1,0 +1,259 @@
+/**
+ * Scheduler: starts a job for each tick of a schedule, once, from any number of processes.
+ *
+ * A tick is a job whose key is the schedule's name and the tick's instant, and the jobs are stored in the transaction that
+ * moves the schedule on. Whoever is slow, starts again or runs beside another finds it moved. What is due is decided by the
+ * database's clock; a process only sleeps by its own. (R37, I14)
+ *
+ * @module
+ */
+
+import type { JobRecord } from '../../contracts/store/job.ts'
+import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import { tell } from '../../shared/listener.ts'
+import { Loop } from '../../shared/loop.ts'
+import { refuseBound } from '../../shared/options.ts'
+import { backoffMs, lookAgainMs } from '../../shared/waiting.ts'
+import type { Kind, Started } from '../job/kind.ts'
+import type { Engine } from '../operation/engine.ts'
+import type { ScopeInput } from '../operation/identity.ts'
+import { advance } from '../progress/progress.ts'
+import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
+import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
+import type { Schedule, Tick } from './schedule.ts'
+
+export interface SchedulerOptions<Tx, Payload> {
+  /** Five fields as in crontab(5). Give either `cron` or `everyMs`. */
+  readonly cron?: string | undefined
+  /** Interval in milliseconds. Ticks are multiples of it since 1970. 1_000 to 366 days. */
+  readonly everyMs?: number | undefined
+  /** Time zone of `cron`. Default `UTC`. */
+  readonly timeZone?: string | undefined
+  /** The kind of job to start, as `once.define` returns it. A worker has to run with this kind. */
+  readonly kind: Pick<Kind<Tx, Payload, unknown>, 'name' | 'startIn'>
+  /** The payload of the job, or a function that makes it from the tick. */
+  readonly payload: Payload | ((tick: Tick) => Payload)
+  /** Scope of the jobs. Default `schedule`. */
+  readonly scope?: ScopeInput | undefined
+  /**
+   * What to do with ticks that were missed because no process was running: `last` (default) starts a job for the
+   * latest, `all` for each, `none` only for a tick that is less than a minute late.
+   */
+  readonly catchUp?: CatchUp | undefined
+  /**
+   * If the job of the previous tick is unfinished: `beside` (default) starts the next one anyway, `skip` leaves it out,
+   * `replace` ends the previous job as rejected with `{ code: 'REPLACED', by }`. The last two need `catchUp` to be
+   * `last` or `none`.
+   */
+  readonly overlap?: Overlap | undefined
+  /** How far back to look for missed ticks, milliseconds. Default 86_400_000; 60_000 to 30 days. */
+  readonly catchUpMaxMs?: number | undefined
+  /** Longest pause between two looks at the clock, milliseconds. Default 30_000; 10 to 3_600_000. */
+  readonly pollMs?: number | undefined
+  /** Called with each event. Errors that it throws are ignored. */
+  readonly onEvent?: ((event: SchedulerEvent) => void) | undefined
+}
+
+export type SchedulerEvent =
+  /** This process started the jobs of these ticks. */
+  | { readonly type: 'ticked'; readonly name: string; readonly ticks: readonly Tick[] }
+  /** No job was started, because the previous one is unfinished (`overlap: 'skip'`). */
+  | { readonly type: 'skipped'; readonly name: string; readonly tick: Tick }
+  /**
+   * The previous job was unfinished (`overlap: 'replace'`). `ended`: it was ended. `kept`: it continues, because it is parked
+   * or one of its calls may have taken effect.
+   */
+  | { readonly type: 'replaced'; readonly name: string; readonly tick: Tick; readonly earlier: 'ended' | 'kept' }
+  /**
+   * The clock of the database was set back to a time before the last tick. The schedule continues from there and does not
+   * repeat ticks.
+   */
+  | { readonly type: 'clockSetBack'; readonly name: string; readonly byMs: number }
+  /** The job of this tick already exists with another payload. */
+  | { readonly type: 'mismatch'; readonly name: string; readonly tick: Tick }
+  /** The database is not available. The schedule tries again. */
+  | { readonly type: 'unavailable'; readonly name: string; readonly error: unknown; readonly retryInMs: number }
+
+export interface Scheduler {
+  readonly name: string
+  /**
+   * Starts the schedule. Ticks before the very first start are not due. If the database is not available, it tries
+   * again.
+   */
+  start(): Promise<void>
+  stop(): Promise<void>
+}
+
+const BUSY = { minMs: 20, maxMs: 500 }
+/** Processes that have slept for the same tick do not ask in the same instant. */
+const SPREAD_MS = 50
+
+/** Options that were checked. */
+export interface SchedulerSettings {
+  readonly scope: ScopeInput
+  readonly schedule: Schedule
+  readonly policy: { readonly catchUp: CatchUp; readonly catchUpMaxMs: number }
+  readonly overlap: Overlap
+  readonly pollMs: number
+  readonly identity: ProgressIdentity
+}
+
+export class TickLoop<Tx, Payload> implements Scheduler {
+  readonly name: string
+  readonly #engine: Engine<Tx>
+  readonly #workers: { ring(): void }
+  readonly #settings: SchedulerSettings
+  readonly #options: SchedulerOptions<Tx, Payload>
+  readonly #loop: Loop = new Loop('schedule')
+
+  constructor(
+    engine: Engine<Tx>,
+    workers: { ring(): void },
+    name: string,
+    settings: SchedulerSettings,
+    options: SchedulerOptions<Tx, Payload>,
+  ) {
+    this.name = name
+    this.#engine = engine
+    this.#workers = workers
+    this.#settings = settings
+    this.#options = options
+  }
+
+  async start(...given: readonly never[]): Promise<void> {
+    refuseBound('schedule.start', given, 'call schedule.stop() to stop it')
+    await this.#loop.start(
+      () => this.#engine.store.check(),
+      () => this.#work(),
+    )
+  }
+
+  async stop(...given: readonly never[]): Promise<void> {
+    refuseBound('schedule.stop', given, 'it only waits for the current tick')
+    await this.#loop.stop()
+  }
+
+  async #work(): Promise<void> {
+    let failures = 0
+    while (this.#loop.state === 'running') {
+      let sleepMs = 0
+      try {
+        sleepMs = await this.#turn()
+        failures = 0
+      } catch (error) {
+        failures += 1
+        // Another process is at it.
+        const busy = isOnceError(error, 'OPERATION_IN_PROGRESS')
+        sleepMs = busy ? backoffMs(failures, BUSY) : lookAgainMs(failures, this.#settings.pollMs)
+        if (!busy) this.#tell({ type: 'unavailable', name: this.name, error, retryInMs: sleepMs })
+      }
+      if (sleepMs > 0) await this.#loop.wake.sleep(sleepMs)
+    }
+  }
+
+  /** Starts what is due. @returns how long to sleep, milliseconds; 0 = there may be more. */
+  async #turn(): Promise<number> {
+    const at = await this.#engine.store.progress.read(this.#settings.identity.id)
+    const now = new Date(at.nowMs)
+    const { last, started } = positionOf(at)
+    if (last === undefined) {
+      await advance(this.#engine, this.#settings.identity, at, async () => ({ position: JSON.stringify({ at: now }) }))
+      return 0
+    }
+    const aheadMs = last.getTime() - at.nowMs
+    // Ticks are known by their instants, so none is done twice. Without this nothing would be due for as long as the clock was
+    // ahead: after a typing error in a year, for years.
+    if (aheadMs > LATE_MS) {
+      const position = JSON.stringify({ at: now, started })
+      const ended = await advance(this.#engine, this.#settings.identity, at, async () => ({ position }))
+      if (ended === 'advanced') this.#tell({ type: 'clockSetBack', name: this.name, byMs: Math.round(aheadMs) })
+      return 0
+    }
+    const ticks = dueTicks(this.#settings.schedule, last, now, this.#settings.policy)
+    const latest = ticks.at(-1)
+    if (latest !== undefined) {
+      if (!(await this.#skips(at, latest, started))) await this.#tick(at, ticks, latest, started)
+      return 0
+    }
+    const next = this.#settings.schedule.next(now)
+    const untilNextMs = next === undefined ? this.#settings.pollMs : next.at.getTime() - at.nowMs
+    return Math.max(1, Math.min(this.#settings.pollMs, untilNextMs)) + Math.random() * SPREAD_MS
+  }
+
+  /** Moves on without starting the tick, when the one before is not finished and that is the policy. */
+  async #skips(at: ProgressRecord, tick: Tick, started: string | undefined): Promise<boolean> {
+    if (this.#settings.overlap !== 'skip') return false
+    const earlier = await this.#earlier(started)
+    if (earlier === undefined || waitsForPerson(earlier)) return false
+    const position = JSON.stringify({ at: tick.at, started })
+    const ended = await advance(this.#engine, this.#settings.identity, at, async () => ({ position }))
+    if (ended === 'advanced') this.#tell({ type: 'skipped', name: this.name, tick })
+    return true
+  }
+
+  async #tick(at: ProgressRecord, ticks: readonly Tick[], latest: Tick, before: string | undefined): Promise<void> {
+    const earlier = this.#settings.overlap === 'replace' ? await this.#earlier(before) : undefined
+    // The work may run again in a fresh transaction: only what the last run has seen is told.
+    let events: SchedulerEvent[] = []
+    const ended = await advance(this.#engine, this.#settings.identity, at, async ({ tx }) => {
+      events = []
+      let started = before
+      for (const tick of ticks) {
+        const answer = await this.#startIn(tx, tick, events)
+        // A job that was there before, by hand or while the clock was ahead, takes no other's place.
+        if (answer === 'started' || (answer === 'exists' && earlier === undefined)) started = tick.at.toISOString()
+      }
+      if (earlier !== undefined && started !== before) {
+        const answer = await endEarlier(this.#engine, tx, earlier, this.#keyOf(latest.at.toISOString()))
+        if (answer === 'ended' || answer === 'kept') {
+          events.push({ type: 'replaced', name: this.name, tick: latest, earlier: answer })
+        }
+      }
+      return { position: JSON.stringify({ at: latest.at, started }) }
+    })
+    if (ended !== 'advanced') return
+    this.#workers.ring()
+    for (const event of events) this.#tell(event)
+    this.#tell({ type: 'ticked', name: this.name, ticks })
+  }
+
+  /** @returns `mismatch` when a job of other content lies there. */
+  async #startIn(tx: Tx, tick: Tick, events: SchedulerEvent[]): Promise<Started | 'mismatch'> {
+    const { kind, payload } = this.#options
+    const given = typeof payload === 'function' ? (payload as (tick: Tick) => Payload)(tick) : payload
+    try {
+      const key = this.#keyOf(tick.at.toISOString())
+      return await kind.startIn(tx, { scope: this.#settings.scope, key, payload: given })
+    } catch (error) {
+      // Somebody has started this tick by hand, with other content: it must not hold up the ticks to come.
+      if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) throw error
+      events.push({ type: 'mismatch', name: this.name, tick })
+      return 'mismatch'
+    }
+  }
+
+  async #earlier(started: string | undefined): Promise<JobRecord | undefined> {
+    return started === undefined
+      ? undefined
+      : await earlierTick(this.#engine, this.#settings.scope, this.#keyOf(started))
+  }
+
+  #keyOf(at: string): string {
+    return `${this.name}@${at}`
+  }
+
+  #tell(event: SchedulerEvent): void {
+    tell(this.#options.onEvent, event)
+  }
+}
+
+/** Up to which instant ticks were seen to, and the instant of the last one that was started. */
+function positionOf({ position }: ProgressRecord): {
+  readonly last?: Date | undefined
+  readonly started?: string | undefined
+} {
+  if (position === null) return {}
+  const { at, started } = JSON.parse(position) as { readonly at: string; readonly started?: string }
+  return { last: new Date(at), started }
+}

@@ -1,0 +1,47 @@
+/**
+ * `effectively-once redrive`: lets parked operations run again and sends messages back from quarantine.
+ *
+ * @module
+ */
+
+import type { Command } from 'commander'
+import type { QuarantineReference } from '../../../domain/repair/quarantine.ts'
+import { type ActFlags, actOptions, tellAct, tellAnswers } from '../act.ts'
+import { type CliIo, UsageError } from '../io.ts'
+import { withOnce } from '../with-once.ts'
+
+interface RedriveFlags extends ActFlags {
+  readonly outbox?: boolean
+  readonly inbox?: boolean
+  readonly override?: boolean
+}
+
+export function redrive(program: Command, io: CliIo): void {
+  const what = 'let a parked operation run again, or send messages back from quarantine'
+  actOptions(program.command('redrive <id...>').description(what))
+    .option('--outbox', 'the ids are messages that could not be published')
+    .option('--inbox', 'the ids are messages that a consumer could not process')
+    .option('--override', 'with --inbox: also if the consumer may have forgotten whether it processed the message')
+    .action(async (ids: readonly string[], flags: RedriveFlags) => {
+      const reference = quarantineReference(ids, flags)
+      const { actor, reason } = flags
+      if (reference !== undefined) {
+        const answers = await withOnce(flags, io, (once) => once.redriveMessages(reference, { actor, reason }))
+        tellAnswers(answers, 'redriven', flags, io)
+        return
+      }
+      const [id, another] = ids
+      if (id === undefined || another !== undefined) {
+        throw new UsageError('redrive takes one operation at a time; for messages add --outbox or --inbox')
+      }
+      tellAct(await withOnce(flags, io, (once) => once.redrive({ id }, { actor, reason })), flags, io)
+    })
+}
+
+function quarantineReference(ids: readonly string[], flags: RedriveFlags): QuarantineReference | undefined {
+  const { outbox = false, inbox = false, override } = flags
+  if (outbox && inbox) throw new UsageError('redrive takes --outbox or --inbox, not both')
+  if (override === true && !inbox) throw new UsageError('--override needs --inbox')
+  if (inbox) return { inbox: ids, override }
+  return outbox ? { outbox: ids } : undefined
+}

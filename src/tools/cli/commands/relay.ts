@@ -1,0 +1,141 @@
+/**
+ * `effectively-once relay`: runs a relay until the process gets a signal.
+ *
+ * The first SIGINT or SIGTERM lets it publish what is pending, for at most `--drain-ms`; a second one ends the process.
+ * Unpublished messages stay in the outbox for the next relay.
+ *
+ * @module
+ */
+
+import { type Command, InvalidArgumentError } from 'commander'
+import type { RelayEvent } from '../../../domain/outbox/events.ts'
+import type { Relay } from '../../../domain/outbox/relay.ts'
+import { type Bounded, bounded } from '../../../shared/waiting.ts'
+import { findConfig, loadConfig } from '../config.ts'
+import { type CliIo, UsageError } from '../io.ts'
+
+interface RelayFlags {
+  readonly config?: string
+  readonly untilDrained?: boolean
+  readonly drainMs: number
+  readonly json?: boolean
+}
+
+const DRAIN_MS = 10_000
+/** Longest wait for the relay's own stop, which waits for confirms at most `stopTimeoutMs`. */
+const STOP_MS = 30_000
+
+export function relay(program: Command, io: CliIo): void {
+  program
+    .command('relay')
+    .description('publish committed messages until SIGINT or SIGTERM')
+    .option('--config <file>', 'file that exports `once` and `relay` (default: effectively-once.config.{mjs,js,ts})')
+    .option('--until-drained', 'stop when no message is left that can be published now')
+    .option('--drain-ms <ms>', 'after a signal, publish pending messages for at most this long', milliseconds, DRAIN_MS)
+    .option('--json', 'print one line of JSON for each event')
+    .addHelpText(
+      'after',
+      '\nThe configuration file exports `relay`: the options of once.relay(), for example { broker }.',
+    )
+    .action((flags: RelayFlags) => run(flags, io))
+}
+
+async function run(flags: RelayFlags, io: CliIo): Promise<void> {
+  const path = findConfig(flags.config, io)
+  if (path === undefined)
+    throw new UsageError(
+      'relay needs a configuration file: create effectively-once.config.mjs (or .js, .ts), or use --config <file>',
+    )
+  const { once, relay: options } = await loadConfig(path)
+  if (options === undefined)
+    throw new UsageError(`${path} must export \`relay\`: the options of once.relay(), for example { broker }`)
+
+  await once.check()
+  let published = 0
+  let stopping = false
+  const running = once.relay({
+    ...options,
+    onEvent: (event) => {
+      options.onEvent?.(event)
+      if (event.kind === 'published') published += event.count
+      // The connection that the relay itself closes at its end is no news.
+      if (stopping && event.kind === 'disconnected') return
+      if (flags.json === true) io.out(JSON.stringify(event))
+      else if (event.kind !== 'published') io.err(inWords(event))
+    },
+  })
+  await running.start()
+  if (flags.json !== true) io.err(`Publishing to ${options.broker.name}. Stop with Ctrl+C.`)
+  let complete = false
+  let stop: Bounded<void>
+  try {
+    if (flags.untilDrained === true) complete = await drainedBefore(io.signal, running)
+    else await aborted(io.signal)
+    // Told to stop: what is committed by now still goes out, as far as there is time.
+    if (!complete && flags.drainMs > 0) complete = await drainedBefore(AbortSignal.timeout(flags.drainMs), running)
+  } finally {
+    stopping = true
+    stop = await bounded(running.stop(), STOP_MS)
+  }
+  if (stop.kind === 'timeout')
+    io.err(`The relay did not stop within ${STOP_MS} ms. Other relays take over when its leases end`)
+  if (!complete) io.err('Some messages were not published. They stay in the outbox for the next relay')
+  if (flags.json !== true) io.out(`published ${published} messages`)
+}
+
+/** Whether nothing was left to send before the signal; rejects when the store cannot be asked. */
+async function drainedBefore(signal: AbortSignal, running: Relay): Promise<boolean> {
+  try {
+    await running.drain(signal)
+    return true
+  } catch (error) {
+    if (signal.aborted) return false
+    throw error
+  }
+}
+
+function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve()
+    else signal.addEventListener('abort', () => resolve(), { once: true })
+  })
+}
+
+function milliseconds(text: string): number {
+  const value = Number(text)
+  if (!Number.isSafeInteger(value) || value < 0 || value > 600_000) {
+    throw new InvalidArgumentError('It must be a whole number of milliseconds from 0 to 600000.')
+  }
+  return value
+}
+
+function inWords(event: Exclude<RelayEvent, { kind: 'published' }>): string {
+  switch (event.kind) {
+    case 'laneAcquired':
+      return `lane ${event.lane}: this relay publishes it now${event.deaths > 0 ? ` (${event.deaths} relays crashed on it)` : ''}`
+    case 'laneLost':
+      return `lane ${event.lane}: another relay took it over`
+    case 'laneReleased':
+      return `lane ${event.lane}: released for other relays`
+    case 'laneForeign':
+      return `lane ${event.lane}: nothing is published, because its rows come from another database cluster. If the copy is meant to publish, call store.outbox.adoptCluster`
+    case 'parked':
+      return `message ${event.messageId} (${event.topic}): ${event.reason}, attempt ${event.attempt}; next attempt in ${event.delayMs} ms`
+    case 'quarantined':
+      return `message ${event.messageId} (${event.topic}) is in quarantine: ${event.reason}. See npx --no effectively-once list`
+    case 'disconnected':
+      return `no connection to the broker: ${event.reason}`
+    case 'connected':
+      return 'connected to the broker'
+    case 'slowRead':
+      return `lane ${event.lane}: reading messages took ${event.ms} ms. Look for long transactions in the database`
+    case 'storeUnavailable':
+      return `no connection to the database: ${event.reason}`
+    case 'storeAvailable':
+      return 'connected to the database'
+    case 'bell':
+      return event.hearing
+        ? 'listening for database notifications'
+        : `no database notifications, polling instead: ${event.reason ?? 'unknown reason'}`
+  }
+}

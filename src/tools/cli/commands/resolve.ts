@@ -1,0 +1,51 @@
+/**
+ * `effectively-once resolve`: records what really happened in a call or operation with an unknown result.
+ *
+ * @module
+ */
+
+import type { Command } from 'commander'
+import { found, notApplied } from '../../../domain/effect/options.ts'
+import type { ResolveReference } from '../../../domain/job/resolve.ts'
+import { type ActFlags, actOptions, tellAct } from '../act.ts'
+import { type CliIo, UsageError } from '../io.ts'
+import { withOnce } from '../with-once.ts'
+
+interface ResolveFlags extends ActFlags {
+  readonly effect?: string
+  readonly providerKey?: string
+  readonly found?: string
+  readonly notApplied?: boolean
+}
+
+export function resolve(program: Command, io: CliIo): void {
+  actOptions(program.command('resolve [id]').description('record the result that you found at the provider'))
+    .option('--effect <name>', 'the call of this operation; without it, the whole operation ends with this result')
+    .option('--provider-key <key>', 'the call that was made with this key, instead of an operation id')
+    .option('--found <json>', 'the call took effect; its result as JSON')
+    .option('--not-applied', 'the call did not take effect, and never will')
+    .action(async (id: string | undefined, flags: ResolveFlags) => {
+      const reference = referenceOf(id, flags)
+      const proof = proofOf(flags)
+      const { actor, reason } = flags
+      tellAct(await withOnce(flags, io, (once) => once.resolve(reference, proof, { actor, reason })), flags, io)
+    })
+}
+
+function referenceOf(id: string | undefined, { effect, providerKey }: ResolveFlags): ResolveReference {
+  if (providerKey !== undefined && id === undefined && effect === undefined) return { providerKey }
+  if (providerKey === undefined && id !== undefined) return { id, effect }
+  throw new UsageError('resolve takes either an operation id (with --effect NAME) or --provider-key KEY')
+}
+
+function proofOf(flags: ResolveFlags): ReturnType<typeof notApplied> | ReturnType<typeof found<unknown>> {
+  if ((flags.found === undefined) === (flags.notApplied !== true)) {
+    throw new UsageError('resolve needs either --found <json> or --not-applied')
+  }
+  if (flags.found === undefined) return notApplied()
+  try {
+    return found<unknown>(JSON.parse(flags.found))
+  } catch {
+    throw new UsageError('--found takes JSON, for example \'{"id":"ch_1"}\' or null')
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Database: the one that DATABASE_URL names, through the `pg` that the user's project has. `pglite:./data` names the embedded
+ * database of a folder.
+ *
+ * @module
+ */
+
+import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { PgPool } from '../../adapters/stores/postgres/connection/handle.ts'
+import { type CliIo, UsageError } from './io.ts'
+
+interface EndingPool extends PgPool {
+  on(event: 'error', listener: () => void): unknown
+  end(): Promise<void>
+}
+
+interface PgModule {
+  readonly Pool: new (options: Readonly<Record<string, unknown>>) => EndingPool
+}
+
+const CONNECT_MS = 10_000
+const EMBEDDED = 'pglite:'
+
+/** Runs `use` with a pool of one connection, and closes it. */
+export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<T>): Promise<T> {
+  const connectionString = io.env['DATABASE_URL']
+  if (connectionString === undefined || connectionString === '') {
+    throw new UsageError(
+      'No database: set DATABASE_URL, or create effectively-once.config.mjs (or .js, .ts) in this folder',
+    )
+  }
+  const pool = connectionString.startsWith(EMBEDDED)
+    ? await embedded(resolve(io.cwd, connectionString.slice(EMBEDDED.length)))
+    : await served(connectionString, io.cwd)
+  try {
+    return await use(pool)
+  } finally {
+    await pool.end()
+  }
+}
+
+async function served(connectionString: string, cwd: string): Promise<EndingPool> {
+  const pg = await pgOf(cwd)
+  const pool = new pg.Pool({
+    connectionString,
+    max: 1,
+    connectionTimeoutMillis: CONNECT_MS,
+    application_name: 'effectively-once',
+  })
+  pool.on('error', () => {})
+  return pool
+}
+
+/** A command makes no database: the folder may be a slip of the pen. */
+async function embedded(folder: string): Promise<EndingPool> {
+  if (!existsSync(join(folder, 'PG_VERSION'))) throw new UsageError(`${folder} has no embedded database in it`)
+  const { pglite } = await import('../../adapters/stores/pglite/index.ts')
+  return pglite(folder, { quiet: true })
+}
+
+async function pgOf(cwd: string): Promise<PgModule> {
+  let path: string
+  try {
+    path = createRequire(join(cwd, 'package.json')).resolve('pg')
+  } catch {
+    throw new UsageError(`The package pg is not installed in ${cwd}. Run: npm install pg`)
+  }
+  const module = (await import(pathToFileURL(path).href)) as { readonly default: PgModule }
+  return module.default
+}
