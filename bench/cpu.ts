@@ -1,6 +1,6 @@
 /**
- * CPU: microseconds spent by this process and by the processes of a server, from /proc. A secondary figure that other
- * load on the machine hardly moves. Where /proc is missing, the server's share reads 0.
+ * CPU: microseconds spent by this process and by the processes of a server, from /proc. Unlike a rate, it does not
+ * depend on the disk. Where /proc is missing, the server's share reads 0.
  *
  * @module
  */
@@ -32,6 +32,11 @@ export function cpuMeter(parentPid: number): CpuMeter {
       return { client: user + system, server }
     },
   }
+}
+
+/** Counts the process `pid` instead of this one, which then only generates the load. */
+export function withClient(meter: CpuMeter, pid: number): CpuMeter {
+  return { read: () => ({ client: usedBy(pid) ?? 0, server: meter.read().server }) }
 }
 
 function childrenOf(pid: number): number[] {

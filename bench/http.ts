@@ -9,13 +9,14 @@ import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once as event } from 'node:events'
 import http from 'node:http'
+import { withClient } from './cpu.ts'
 import { startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { fuzzGrowth } from './http-fuzz.ts'
 import { mismatchTiming } from './http-timing.ts'
 import { median, paired, quartiles } from './paired.ts'
 import { startProgram } from './program.ts'
-import { type Result, ratioResult, valueResult } from './report.ts'
+import { type RatioGoal, type Result, ratioResult, valueResult } from './report.ts'
 import { core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
 
@@ -60,18 +61,18 @@ export async function httpSuite({ say, pairs = 9, only }: SuiteOptions): Promise
     const one = await startServer(database.url)
     servers.push(one)
     const results: Result[] = []
-    const compare = async (name: string, candidate: Run, baseline: Run, limit: number) => {
+    const compare = async (name: string, candidate: Run, baseline: Run, goal: RatioGoal) => {
       if (!wanted(name)) return
       await database.settle()
-      const { cpu } = database
+      const cpu = withClient(database.cpu, one.child.pid ?? 0)
       const options = { candidate, baseline, callers: CALLERS, pairs, sliceMs: SLICE_MS, warmUp: WARM_UP, cpu }
-      results.push(ratioResult(name, await paired(options), { limit }, say))
+      results.push(ratioResult(name, await paired(options), goal, say))
     }
     for (const framework of ['hono', 'fastify'] as const) {
       const port = one[framework]
       const bare = () => post(agent, port, '/bare', undefined)
-      await compare(`http-${framework}`, () => post(agent, port, '/guarded', randomUUID()), bare, 0.75)
-      await compare(`http-${framework}-first`, () => post(agent, port, '/first', randomUUID()), bare, 0.75)
+      await compare(`http-${framework}`, () => post(agent, port, '/guarded', randomUUID()), bare, { cpuLimit: 1.5 })
+      await compare(`http-${framework}-first`, () => post(agent, port, '/first', randomUUID()), bare, { cpuLimit: 1.5 })
     }
     const key = randomUUID()
     await post(agent, one.hono, '/guarded', key)
@@ -79,7 +80,7 @@ export async function httpSuite({ say, pairs = 9, only }: SuiteOptions): Promise
       'http-replay',
       () => post(agent, one.hono, '/guarded', key),
       () => post(agent, one.hono, '/select', undefined),
-      0.85,
+      { limit: 0.85 },
     )
     if (wanted('http-hot-key')) {
       const two = await startServer(database.url)

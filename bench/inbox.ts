@@ -58,7 +58,7 @@ export async function inboxSuite(options: SuiteOptions): Promise<SuiteResult> {
       results.push(await compared(bench, options, 'inbox-batch-500', 60_000, inSmallBatches, acknowledgeAll, undefined))
     }
     if (wanted('inbox-each')) {
-      results.push(await compared(bench, options, 'inbox-each', 10_000, oneByOne, bareTransactions, 0.9))
+      results.push(await compared(bench, options, 'inbox-each', 10_000, oneByOne, bareTransactions, 0.95))
     }
     if (wanted('inbox-rss')) results.push(await memory(bench, options))
     return { durable: database.durable, versions: { postgresql: database.version, rabbitmq: broker.version }, results }

@@ -42,6 +42,8 @@ export interface Paired {
   readonly p50Ratio: number
   /** Median of the candidate's CPU for an operation / the baseline's; NaN without a meter. */
   readonly cpuRatio: CpuUsed
+  /** The same for both sides together, for each pair. */
+  readonly cpuRatios: readonly number[]
 }
 
 export interface Side {
@@ -86,7 +88,9 @@ export async function paired(options: PairedOptions): Promise<Paired> {
     const each = ({ cpu, operations }: Slice) => cpu[where] / operations
     return median(candidates.map((own, index) => each(own) / each(at(baselines, index))))
   }
+  const both = ({ cpu, operations }: Slice) => (cpu.client + cpu.server) / operations
   return {
+    cpuRatios: candidates.map((own, index) => both(own) / both(at(baselines, index))),
     cpuRatio: { client: cpuRatio('client'), server: cpuRatio('server') },
     candidate: sideOf(candidates),
     baseline: sideOf(baselines),

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Paired, Side } from './paired.ts'
+import { median, type Paired, quartiles as quartilesOf, type Side } from './paired.ts'
 
 /** One figure. `ratio`, `quartiles` and `controlRatio` are of the pairs; `limit` and `ok` judge what the goal is for. */
 export interface Result {
@@ -19,6 +19,10 @@ export interface Result {
   readonly pairs: number
   readonly controlRatio: number | null
   readonly p50Ratio?: number | undefined
+  /** CPU of an operation, Node.js and PostgreSQL together, over the baseline's. */
+  readonly cpuRatio?: number | undefined
+  /** The largest `cpuRatio` that meets the goal. A result has this or `limit`. */
+  readonly cpuLimit?: number | undefined
   /** The goal; absent = recorded only. */
   readonly limit?: number | undefined
   readonly ok?: boolean | undefined
@@ -36,7 +40,9 @@ export interface Report {
 export type Say = (line: string) => void
 
 export interface RatioGoal {
-  /** Least ratio. */
+  /** Largest ratio of CPU. */
+  readonly cpuLimit?: number | undefined
+  /** Least ratio of rates, where the baseline uses another server or waiting is the point. */
   readonly limit?: number | undefined
   /** Largest p50 ratio. */
   readonly p50Limit?: number | undefined
@@ -45,6 +51,7 @@ export interface RatioGoal {
 /** The result of paired slices, judged by its ratio. */
 export function ratioResult(name: string, figures: Paired, goal: RatioGoal, say: Say): Result {
   const { candidate, baseline, ratio, quartiles, pairs, controlRatio, p50Ratio } = figures
+  const cpuRatio = round(median(figures.cpuRatios))
   const result: Result = {
     name,
     value: round(candidate.perSecond, 1),
@@ -56,6 +63,8 @@ export function ratioResult(name: string, figures: Paired, goal: RatioGoal, say:
     pairs,
     controlRatio: round(controlRatio),
     p50Ratio: round(p50Ratio),
+    cpuRatio,
+    ...(goal.cpuLimit === undefined ? {} : { cpuLimit: goal.cpuLimit, ok: cpuRatio <= goal.cpuLimit }),
     ...(goal.limit === undefined
       ? {}
       : { limit: goal.limit, ok: ratio >= goal.limit && (goal.p50Limit === undefined || p50Ratio <= goal.p50Limit) }),
@@ -63,7 +72,8 @@ export function ratioResult(name: string, figures: Paired, goal: RatioGoal, say:
   say(line(result))
   say(`  candidate ${side(candidate)}`)
   say(`  baseline  ${side(baseline)}`)
-  say(`  CPU an operation, candidate / baseline: ${cpuRatio(candidate, baseline)}`)
+  const spread = quartilesOf(figures.cpuRatios).map((value) => round(value))
+  say(`  CPU an operation, candidate / baseline: ${cpuRatio}, quartiles [${spread.join(' .. ')}]`)
   return result
 }
 
@@ -95,17 +105,13 @@ function line(result: Result): string {
   parts.push(`quartiles [${quartiles.join(' .. ')}] of ${pairs}`)
   if (p50Ratio !== undefined) parts.push(`p50 ratio ${p50Ratio}`)
   if (controlRatio !== null) parts.push(`control ${controlRatio}`)
-  parts.push(limit === undefined ? 'recorded' : `goal ${limit} ${ok === true ? 'met' : 'MISSED'}`)
+  const goal = result.cpuLimit === undefined ? `goal ${limit}` : `CPU ${result.cpuRatio}, goal ${result.cpuLimit}`
+  parts.push(ok === undefined ? 'recorded' : `${goal} ${ok === true ? 'met' : 'MISSED'}`)
   return parts.join(', ')
 }
 
 function side({ perSecond, p50Ms, cpu }: Side): string {
-  return `${Math.round(perSecond)}/s, p50 ${p50Ms.toFixed(2)} ms, CPU ${cpu.client.toFixed(0)} us here + ${cpu.server.toFixed(0)} us server`
-}
-
-function cpuRatio(candidate: Side, baseline: Side): string {
-  const sum = ({ cpu }: Side) => cpu.client + cpu.server
-  return (sum(candidate) / sum(baseline)).toFixed(3)
+  return `${Math.round(perSecond)}/s, p50 ${p50Ms.toFixed(2)} ms, CPU ${cpu.client.toFixed(0)} us Node.js + ${cpu.server.toFixed(0)} us server`
 }
 
 function rounded(value: number | null | undefined): number | null {

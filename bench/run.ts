@@ -72,7 +72,7 @@ export async function runSuite({ say, pairs = 15, only }: SuiteOptions): Promise
     if (wanted('run-single')) await measure('run-single', empty, () => twoStatements(pool), 1, { limit: 0.9 })
     if (wanted('run-step')) {
       const step = () => once.run(operation(), (op) => op.transaction('step', ({ tx }) => insert(tx)))
-      await measure('run-step', step, () => bareTransaction(pool), 64, {})
+      await measure('run-step', step, () => bareTransaction(pool), 64, { cpuLimit: 2 })
     }
     if (wanted('run-vs-dbos')) await against('run-vs-dbos', oneStep, () => dbosPeer(database.url), { limit: 20 })
     if (wanted('run-vs-redis-guard')) await against('run-vs-redis-guard', empty, redisGuardPeer, { limit: 0.8 })
