@@ -1,27 +1,26 @@
 /**
- * Running one statement on leased operations: a connection for one trip, a bound, and what a lost answer means.
+ * Runs single statements: one connection for one round trip, a time limit, and the meaning of a lost answer.
  *
- * Every statement here is a transaction of its own and may be sent again: a write compares what it expects to find. So
- * one that the database rolled back (a deadlock, a serialization failure where the application has raised its default
- * isolation) is sent again, some times.
+ * Each statement is a transaction of its own. If the database rolls it back (a deadlock, or a serialization failure under a
+ * raised default isolation), it is sent again a few times.
  *
  * @module
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
-import { type PostgresSettings, withoutName } from '../operation/store.ts'
 import { classify } from './classify.ts'
 import type { Connections } from './connections.ts'
 import { actError, toStoreError } from './errors.ts'
 import type { PgClient, PgResult, PgStatement } from './handle.ts'
 import { unlessBusy } from './lock-limit.ts'
 import { owned } from './own-types.ts'
+import { type PostgresSettings, withoutName } from './settings.ts'
 import { batchPort, sendBatch } from './wire/batch.ts'
 
 /** Tries of a statement that the database has rolled back. */
 const TRIES_MAX = 3
 
-export class JobRunner<C extends PgClient> {
+export class StatementRunner<C extends PgClient> {
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
 

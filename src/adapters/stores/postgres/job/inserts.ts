@@ -8,8 +8,8 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
-import type { JobRunner } from '../connection/run.ts'
-import type { PostgresSettings } from '../operation/store.ts'
+import type { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import { Group } from './group.ts'
 import { flagsOf } from './sql.ts'
@@ -29,13 +29,13 @@ const CLAIMING = 'claiming operations'
 const REPEATS = 32
 
 export class JobInserts<C extends PgClient> {
-  readonly #runner: JobRunner<C>
+  readonly #runner: StatementRunner<C>
   readonly #settings: PostgresSettings
   readonly #sql: JobStatements
   readonly #group: Group<JobInsert, InsertAnswer | 'expired'>
   #repeats = 0
 
-  constructor(runner: JobRunner<C>, settings: PostgresSettings, sql: JobStatements) {
+  constructor(runner: StatementRunner<C>, settings: PostgresSettings, sql: JobStatements) {
     this.#runner = runner
     this.#settings = settings
     this.#sql = sql

@@ -21,7 +21,7 @@ import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import type { Overdue, OverdueKind } from '../../../../contracts/store/overdue.ts'
 import type { Unaccounted, UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import type { PgClient, PgStatement } from '../connection/handle.ts'
-import type { JobRunner } from '../connection/run.ts'
+import type { StatementRunner } from '../connection/run.ts'
 import { toEvent, toSummary, toUnaccounted } from './rows.ts'
 import { ageMs, CLOCK, prepared, RECORD, valued } from './sql.ts'
 
@@ -34,11 +34,11 @@ export interface UnfinishedFilter {
 }
 
 export class PostgresJobOperator implements Unaccounted, Overdue {
-  readonly #runner: JobRunner<PgClient>
+  readonly #runner: StatementRunner<PgClient>
   readonly #sql: JobOperatorStatements
 
   /** @param schema - The quoted identifier. */
-  constructor(runner: JobRunner<PgClient>, schema: string) {
+  constructor(runner: StatementRunner<PgClient>, schema: string) {
     this.#runner = runner
     this.#sql = jobOperatorStatements(schema)
   }

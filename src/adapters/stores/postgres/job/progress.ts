@@ -8,19 +8,19 @@ import type { ProgressIdentity, ProgressRecord, ProgressStore } from '../../../.
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
-import { JobRunner } from '../connection/run.ts'
-import type { PostgresSettings } from '../operation/store.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import { fromPrimary } from './rows.ts'
 import { ageMs, CLOCK, type Prepared, prepared, valued } from './sql.ts'
 
 export class PostgresProgress<C extends PgClient> implements ProgressStore<C> {
-  readonly #runner: JobRunner<C>
+  readonly #runner: StatementRunner<C>
   readonly #settings: PostgresSettings
   readonly #sql: ProgressStatements
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
-    this.#runner = new JobRunner(connections, settings)
+    this.#runner = new StatementRunner(connections, settings)
     this.#settings = settings
     this.#sql = progressStatements(settings.schema)
   }

@@ -18,7 +18,7 @@ import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
 import { serverAt } from '../connection/place.ts'
 import { repeated, sendOne } from '../connection/run.ts'
-import type { PostgresSettings } from '../operation/store.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 import { positionsOf } from './sql.ts'
 import type { JobStatements, Renewal } from './statements.ts'
 

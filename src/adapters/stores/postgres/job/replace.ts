@@ -13,15 +13,15 @@ import type { PgClient, PgStatement } from '../connection/handle.ts'
 import { SchemaLocks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import type { Place } from '../connection/place.ts'
-import type { JobRunner } from '../connection/run.ts'
+import type { StatementRunner } from '../connection/run.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 
 export class PostgresJobReplacing<C extends PgClient> implements JobReplacing<C> {
-  readonly #runner: JobRunner<C>
+  readonly #runner: StatementRunner<C>
   readonly #place: Place & { readonly schema: string }
   readonly #sql: JobReplaceStatements
 
-  constructor(runner: JobRunner<C>, place: Place & { readonly schema: string }) {
+  constructor(runner: StatementRunner<C>, place: Place & { readonly schema: string }) {
     this.#runner = runner
     this.#place = place
     this.#sql = jobReplaceStatements(place.schema)

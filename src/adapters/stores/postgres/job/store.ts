@@ -38,9 +38,9 @@ import type { OverdueKind } from '../../../../contracts/store/overdue.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
-import { JobRunner } from '../connection/run.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 import { LookupGroup } from '../operation/lookup.ts'
-import type { PostgresSettings } from '../operation/store.ts'
 import { GatedTransaction } from '../transaction/gated-transaction.ts'
 import { Group } from './group.ts'
 import { type InsertAnswer, JobInserts } from './inserts.ts'
@@ -63,7 +63,7 @@ export class PostgresJobs<C extends PgClient> implements JobStore<C> {
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
   readonly #sql: JobStatements & StepStatements
-  readonly #runner: JobRunner<C>
+  readonly #runner: StatementRunner<C>
   readonly #renewals: JobRenewals
   readonly #replacing: PostgresJobReplacing<C>
   readonly #finds: LookupGroup<JobRecord>
@@ -78,7 +78,7 @@ export class PostgresJobs<C extends PgClient> implements JobStore<C> {
     this.#settings = settings
     const { schema } = settings
     this.#sql = { ...jobStatements(schema), ...stepStatements(schema) }
-    this.#runner = new JobRunner(connections, settings)
+    this.#runner = new StatementRunner(connections, settings)
     this.#renewals = new JobRenewals(pool, poolMax, settings, this.#sql)
     this.#replacing = new PostgresJobReplacing(this.#runner, settings)
     this.#finds = new LookupGroup((ids) => this.#find(ids))

@@ -7,15 +7,15 @@
 import type { ReferenceStore } from '../../../../contracts/store/reference.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
-import { JobRunner } from '../connection/run.ts'
-import type { PostgresSettings } from './store.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 
 export class PostgresReferences<C extends PgClient> implements ReferenceStore {
-  readonly #runner: JobRunner<C>
+  readonly #runner: StatementRunner<C>
   readonly #schema: string
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
-    this.#runner = new JobRunner(connections, settings)
+    this.#runner = new StatementRunner(connections, settings)
     this.#schema = settings.schema
   }
 

@@ -7,16 +7,16 @@
 import type { RouteStore } from '../../../../contracts/store/route.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
-import { JobRunner } from '../connection/run.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 import { type Statements, statements } from './routes.sql.ts'
-import type { PostgresSettings } from './store.ts'
 
 export class PostgresRoutes<C extends PgClient> implements RouteStore {
-  readonly #runner: JobRunner<C>
+  readonly #runner: StatementRunner<C>
   readonly #sql: Statements
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
-    this.#runner = new JobRunner(connections, settings)
+    this.#runner = new StatementRunner(connections, settings)
     this.#sql = statements(settings.schema)
   }
 

@@ -30,6 +30,7 @@ import { type Connections, insideAnother } from '../connection/connections.ts'
 import { readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { asBytes, owned } from '../connection/own-types.ts'
+import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { batchPort, sendBatch } from '../connection/wire/batch.ts'
 import { isPlainValue } from '../connection/wire/wire.ts'
 import { causesOf } from '../libraries/causes.ts'
@@ -42,17 +43,6 @@ import { type HandledTransaction, transactionBehind } from '../transaction/user-
 import { LookupGroup } from './lookup.ts'
 import { OPERATION_CONSTRAINT, type OperationStatements, operationStatements } from './statements.ts'
 import { verifyCommit } from './verify-commit.ts'
-
-export interface PostgresSettings {
-  /** Quoted identifier. */
-  readonly schema: string
-  /** Named by errors. */
-  readonly pool?: object | undefined
-  /** Longest wait for an answer to one of our own trips, milliseconds. */
-  readonly answerTimeoutMs: number
-  /** Prepared statements by name; switched off for good when a pooler turns out not to know them. */
-  prepare: boolean
-}
 
 /** DEFERRABLE is refused by a transaction in which statements ran; it is rolled back with the attempt. */
 const INSIDE_ANOTHER = '25001'
@@ -420,10 +410,6 @@ function isOurConflict(error: unknown, settings: PostgresSettings): boolean {
 
 function transactionIdOf(gate: PgResult): string {
   return String(gate.rows[0]?.['xid'])
-}
-
-export function withoutName(statement: PgStatement): PgStatement {
-  return { text: statement.text, values: statement.values ?? [] }
 }
 
 /** One row without an id says that there is no record; a standby is refused whatever it has. */

@@ -1,0 +1,23 @@
+/**
+ * Settings that all parts of one store share.
+ *
+ * @module
+ */
+
+import type { PgStatement } from './handle.ts'
+
+export interface PostgresSettings {
+  /** Quoted identifier. */
+  readonly schema: string
+  /** Error messages take the server's address from it. */
+  readonly pool?: object | undefined
+  /** Longest wait for the answer to one of our own round trips, milliseconds. */
+  readonly answerTimeoutMs: number
+  /** Use named prepared statements. Switched off for good if a pooler turns out not to support them. */
+  prepare: boolean
+}
+
+/** The statement in a form that the driver does not prepare. */
+export function withoutName(statement: PgStatement): PgStatement {
+  return { text: statement.text, values: statement.values ?? [] }
+}
