@@ -69,7 +69,7 @@ export const httpMutants: readonly Mutant[] = [
       'T6: what waits to be stored is bounded',
     ],
   }),
-  ...inFile('src/http/response.ts', {
+  ...inFile('src/http/response/response.ts', {
     'set-cookie-replayed': [
       'const KEPT: ReadonlySet<string> = new Set([',
       "const KEPT: ReadonlySet<string> = new Set([\n  'set-cookie',",
@@ -77,7 +77,7 @@ export const httpMutants: readonly Mutant[] = [
       on('SC15, T2: cookies and headers of one moment are sent once and not replayed'),
     ],
   }),
-  ...inFile('src/http/replay.ts', {
+  ...inFile('src/http/response/replay.ts', {
     'decrypted-before-authorised': [
       "  if (decision !== true) return { kind: 'forbidden' }",
       '',
@@ -91,7 +91,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R03, I4, SC10: the key with another body, query or path parameter is refused'),
     ],
   }),
-  ...inFile('src/http/outcome.ts', {
+  ...inFile('src/http/response/outcome.ts', {
     'server-error-stored-for-ever': [
       'if (status >= 500 || RELEASED.has(status)) return',
       'if (RELEASED.has(status)) return',
@@ -111,7 +111,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R13, SC14: 409 is final: stored and replayed, its writes rolled back'),
     ],
   }),
-  ...inFile('src/http/atomic-flow.ts', {
+  ...inFile('src/http/flows/atomic.ts', {
     'key-from-before-the-retention-runs': [
       'if ((await now()).getTime() - madeAt > windowMs) {',
       'if (false) {',
@@ -127,7 +127,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R02, SC12: the key on another route is another operation'),
     ],
   }),
-  ...inFile('src/http/route-names.ts', {
+  ...inFile('src/http/routes/names.ts', {
     'renamed-route-forgets-its-keys': [
       '(names[0] ?? operation)',
       'operation',
@@ -149,7 +149,7 @@ export const httpMutants: readonly Mutant[] = [
       'the client stays in doubt after an error handler',
     ],
   }),
-  ...inFile('src/http/double-submit.ts', {
+  ...inFile('src/http/request/double-submit.ts', {
     'refusal-of-a-double-submit-stored': [
       'storeIf: () => false',
       'storeIf: () => true',
@@ -157,7 +157,7 @@ export const httpMutants: readonly Mutant[] = [
       'a refused request without a key may be sent again at once',
     ],
   }),
-  ...inFile('src/http/unprotected-writes.ts', {
+  ...inFile('src/http/handler/unprotected-writes.ts', {
     'late-write-after-a-timeout-answer-commits': [
       'status < 500 && status !== 408',
       'true',
@@ -165,7 +165,7 @@ export const httpMutants: readonly Mutant[] = [
       'cannot write what its retry writes',
     ],
   }),
-  ...inFile('src/http/stored.ts', {
+  ...inFile('src/http/response/stored.ts', {
     'unknown-format-guessed-at': [
       'READERS.get(buffer[0] ?? 0)',
       'READERS.get(1)',

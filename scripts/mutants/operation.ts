@@ -61,7 +61,7 @@ export const operationMutants: readonly Mutant[] = [
       'a handler that is cut off by a lost connection cannot write after its answer',
     ],
   }),
-  ...inFile('src/http/unprotected-writes.ts', {
+  ...inFile('src/http/handler/unprotected-writes.ts', {
     'late-write-of-a-branch-is-not-awaited': [
       'await work.untilIdle?.()',
       '',

@@ -7,7 +7,7 @@
 import type { Op } from '../domain/job/op.ts'
 import type { WorkContext } from '../domain/operation/attempt.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
-import type { HeaderList, Produced, WholeResponse } from './response.ts'
+import type { HeaderList, Produced, WholeResponse } from './response/response.ts'
 
 /**
  * The context of a guarded handler. With `mode: 'run'` it has `op`, and `tx`, `outbox` and `now` throw; otherwise `op`

@@ -1,8 +1,8 @@
 /**
  * Guard: one guarded route. It finds the operation of a request, hands it to a flow, and turns errors into refusals.
  *
- * Reading order of one POST with a key: this file, ./request.ts (tenant and fingerprint), ./atomic-flow.ts (the transaction),
- * ./outcome.ts (what the handler's answer means), ./replay.ts (what a repeat gets).
+ * Reading order of one POST with a key: this file, ./request/intent.ts (tenant and fingerprint), ./flows/atomic.ts (the transaction),
+ * ./response/outcome.ts (what the handler's answer means), ./response/replay.ts (what a repeat gets).
  *
  * @module
  */
@@ -14,26 +14,26 @@ import type { RouteCounts } from '../domain/operation/route-counts.ts'
 import { refuseNesting } from '../domain/operation/running.ts'
 import type { Once } from '../once.ts'
 import { isOnceError, OnceError } from '../shared/errors.ts'
-import { AtomicFlow } from './atomic-flow.ts'
-import { countRefusal, countRequest } from './counts.ts'
-import { doubleSubmitIntent, doubleSubmitPolicy } from './double-submit.ts'
 import { type Answer, type Exchange, type Instead, instead } from './exchange.ts'
-import { parseKey } from './key.ts'
-import { LeasedFlow } from './leased-flow.ts'
-import { Observer } from './observer.ts'
+import { AtomicFlow } from './flows/atomic.ts'
+import { LeasedFlow } from './flows/leased.ts'
+import { Observer } from './flows/observer.ts'
 import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'
-import { isProblem, type ProblemResponse, plainProblem, problemOf, unresolvedWithoutKey } from './problem.ts'
-import type { References } from './ref.ts'
-import { refusalOf } from './refusal.ts'
-import { inTime } from './replay.ts'
-import { asSetupError, fingerprintOf, type Intent, operationOf, tenantIfAny, tenantOf } from './request.ts'
-import { headerOf } from './response.ts'
-import type { RouteName } from './route-names.ts'
-import { type Routes, routesOf } from './routes.ts'
-import { SetupError } from './setup-error.ts'
-import { type Shares, sharesOf } from './share.ts'
-import { checkTablesSoon } from './start-check.ts'
+import { doubleSubmitIntent, doubleSubmitPolicy } from './request/double-submit.ts'
+import { asSetupError, fingerprintOf, type Intent, operationOf, tenantIfAny, tenantOf } from './request/intent.ts'
+import { parseKey } from './request/key.ts'
+import { type Shares, sharesOf } from './request/share.ts'
+import { isProblem, type ProblemResponse, plainProblem, problemOf, unresolvedWithoutKey } from './response/problem.ts'
+import { refusalOf } from './response/refusal.ts'
+import { inTime } from './response/replay.ts'
+import { headerOf } from './response/response.ts'
+import { countRefusal, countRequest } from './routes/counts.ts'
+import type { RouteName } from './routes/names.ts'
+import type { References } from './routes/references.ts'
+import { type Routes, routesOf } from './routes/registry.ts'
+import { SetupError } from './routes/setup-error.ts'
+import { checkTablesSoon } from './routes/start-check.ts'
 
 export class Guard<Tx, Req> {
   readonly policy: Policy<Req>

@@ -8,7 +8,7 @@ import type { Isolation } from '../contracts/store/operation.ts'
 import type { LeaseOptions } from '../domain/job/settings.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { EncryptionKeys } from '../encryption/key-ring.ts'
-import type { WholeResponse } from './response.ts'
+import type { WholeResponse } from './response/response.ts'
 
 /**
  * Returns the authenticated tenant or user. Keys of different scopes never conflict. If it returns nothing, the request

@@ -13,8 +13,8 @@ import { describeError } from '../shared/error-name.ts'
 import { booleanOption, choiceOption, describe, integerOption, refuseUnknownOptions } from '../shared/options.ts'
 import type { Reporter } from '../shared/reporter.ts'
 import type { RouteOptions } from './options.ts'
-import { PROBLEM_TYPE_BASE, type ProblemSettings } from './problem.ts'
-import { mayBeKept } from './response.ts'
+import { PROBLEM_TYPE_BASE, type ProblemSettings } from './response/problem.ts'
+import { mayBeKept } from './response/response.ts'
 
 const KNOWN: readonly (keyof RouteOptions<unknown>)[] = [
   'scope',

@@ -1,7 +1,7 @@
 /** The header: every vector in both profiles, the published structured-field cases, and linear time on hostile values. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { parseKey } from '../../src/http/key.ts'
+import { parseKey } from '../../src/http/request/key.ts'
 
 const load = <T>(path: string): T[] => JSON.parse(readFileSync(`test/vectors/${path}`, 'utf8')) as T[]
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { addPiece } from '../../src/http/pieces.ts'
+import { addPiece } from '../../src/http/request/pieces.ts'
 
 test.each([1, 7, 1_000, 5_000])('T6, B03: bytes in pieces of %i are held in few objects, in their order', (size) => {
   const whole = Buffer.from(Uint8Array.from({ length: 300_000 }, (_, at) => (at * 7) % 251))

@@ -7,7 +7,7 @@ import { idempotency, onceOf, operationStatus } from '../../src/adapters/framewo
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
-import { References } from '../../src/http/ref.ts'
+import { References } from '../../src/http/routes/references.ts'
 import { createOnce, type Once, type Warning } from '../../src/index.ts'
 import { createDatabase } from '../database.ts'
 

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { keyRing } from '../../src/encryption/key-ring.ts'
-import type { WholeResponse } from '../../src/http/response.ts'
-import { decodeResponse, encodeResponse, lacksKey } from '../../src/http/stored.ts'
+import type { WholeResponse } from '../../src/http/response/response.ts'
+import { decodeResponse, encodeResponse, lacksKey } from '../../src/http/response/stored.ts'
 import { fc } from '../seeded-fast-check.ts'
 
 const key = (fill: number) => new Uint8Array(32).fill(fill)

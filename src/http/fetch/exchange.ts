@@ -6,9 +6,16 @@
 
 import type { Answer, Exchange, HandlerContext, Raised, RequestBody } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
-import { addPiece } from '../pieces.ts'
-import { type HeaderList, NO_BODY, type Produced, RECORDED, sharedHeaders, type WholeResponse } from '../response.ts'
-import { SetupError } from '../setup-error.ts'
+import { addPiece } from '../request/pieces.ts'
+import {
+  type HeaderList,
+  NO_BODY,
+  type Produced,
+  RECORDED,
+  sharedHeaders,
+  type WholeResponse,
+} from '../response/response.ts'
+import { SetupError } from '../routes/setup-error.ts'
 import { textOf } from './light-response.ts'
 
 export interface FetchExchange<Req> {

@@ -12,9 +12,9 @@ import { Readable } from 'node:stream'
 import { isJson, parseMediaType } from '../../fingerprint/media-type.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
 import type { ReadBody, RequestBody } from '../exchange.ts'
-import { addPiece } from '../pieces.ts'
-import { NO_BODY } from '../response.ts'
-import { SetupError } from '../setup-error.ts'
+import { addPiece } from '../request/pieces.ts'
+import { NO_BODY } from '../response/response.ts'
+import { SetupError } from '../routes/setup-error.ts'
 
 /** What body parsers leave on a request. */
 export interface ParsedRequest {

@@ -5,7 +5,7 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { groupedHeaders, headerOf, type WholeResponse } from '../response.ts'
+import { groupedHeaders, headerOf, type WholeResponse } from '../response/response.ts'
 import { sendWhole } from './whole.ts'
 
 /** The part of Fastify's reply that is used. */

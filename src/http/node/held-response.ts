@@ -15,8 +15,8 @@
 
 import { type ServerResponse, STATUS_CODES } from 'node:http'
 import { currentWork, isInside } from '../../domain/operation/running.ts'
-import { addPiece } from '../pieces.ts'
-import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse } from '../response.ts'
+import { addPiece } from '../request/pieces.ts'
+import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse } from '../response/response.ts'
 import { catchUpOnCuts, putOffCuts, watchConnection } from './connection.ts'
 import { HangUp } from './hang-up.ts'
 import { type Holder, layOver, layOverHeaders, type Trailers } from './overlay.ts'

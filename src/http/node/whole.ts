@@ -5,7 +5,7 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { groupedHeaders, type HeaderList, type WholeResponse } from '../response.ts'
+import { groupedHeaders, type HeaderList, type WholeResponse } from '../response/response.ts'
 
 /** A header as node keeps it. */
 export type HeaderEntry = readonly [name: string, value: number | string | string[]]

@@ -12,7 +12,7 @@ import {
   onceOf,
   operationStatus,
 } from '../../../src/adapters/frameworks/nestjs/index.ts'
-import { groupedHeaders } from '../../../src/http/response.ts'
+import { groupedHeaders } from '../../../src/http/response/response.ts'
 import type { Once } from '../../../src/index.ts'
 import { type Adapter, isUnguarded, optionsFor, type Route, type ScenarioStatus } from '../adapter.ts'
 import { streamOf } from './node.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { lendContext } from '../../../http/context.ts'
 import { Guard } from '../../../http/guard.ts'
+import { lendContext } from '../../../http/handler/context.ts'
 import type { ParsedRequest } from '../../../http/node/body.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
@@ -16,10 +16,10 @@ import type { Once } from '../../../once.ts'
 import { templateOf } from './template.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export { onceOf } from '../../../http/context.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
+export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 
 /** The part of Express's request that this package uses. */

@@ -6,9 +6,9 @@
 
 import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
-import { lendContext } from '../../../http/context.ts'
 import type { Instead } from '../../../http/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
+import { lendContext } from '../../../http/handler/context.ts'
 import { readBody, readInstead } from '../../../http/node/body.ts'
 import { guardNode, keyLines, raisedOn } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
@@ -17,11 +17,11 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export { onceOf } from '../../../http/context.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
+export { onceOf } from '../../../http/handler/context.ts'
 export type { FastifyReply } from '../../../http/node/fastify-reply.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 
 /** The part of Fastify's request that this package uses. */

@@ -8,9 +8,9 @@
  */
 
 import { engineOf } from '../../../domain/operation/engine.ts'
-import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/marked-routes.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { readPolicy } from '../../../http/policy.ts'
+import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/routes/marked.ts'
 import type { Once } from '../../../once.ts'
 import { describe } from '../../../shared/options.ts'
 import { type FastifyRequest, idempotency } from './index.ts'

@@ -15,7 +15,7 @@ import type { Once } from '../../../once.ts'
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 
 /** Options of a route. `operation` is required, because there is no router that knows the path. */

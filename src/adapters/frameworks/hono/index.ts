@@ -4,21 +4,21 @@
  * @module
  */
 
-import { lendContext } from '../../../http/context.ts'
 import type { Raised, RequestBody } from '../../../http/exchange.ts'
 import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
+import { lendContext } from '../../../http/handler/context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
-import type { WholeResponse } from '../../../http/response.ts'
+import type { WholeResponse } from '../../../http/response/response.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 import { type LentRequest, lendRequest } from './request.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export { onceOf } from '../../../http/context.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
+export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 
 /** The part of Hono's context that this package uses. */

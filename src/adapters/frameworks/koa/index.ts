@@ -5,8 +5,8 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { lendContext } from '../../../http/context.ts'
 import { Guard } from '../../../http/guard.ts'
+import { lendContext } from '../../../http/handler/context.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
@@ -14,10 +14,10 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export { onceOf } from '../../../http/context.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
+export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 
 /** The part of Koa's context that this package uses. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { onceOf } from '../../../http/context.ts'
+import { onceOf } from '../../../http/handler/context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { describe } from '../../../shared/options.ts'
 import { addCheck } from './controller-check.ts'

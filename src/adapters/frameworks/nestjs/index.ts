@@ -17,10 +17,10 @@ import { interceptor, type NestInterceptor, type NestRequest, send } from './int
 import { guardsByMark } from './marks.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export { onceOf } from '../../../http/context.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
+export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 export { Idempotent, OnceContext } from './decorators.ts'
 export type { NestContext, NestInterceptor, NestRequest } from './interceptor.ts'

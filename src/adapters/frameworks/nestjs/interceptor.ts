@@ -6,12 +6,12 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Observable, type Subscription, type Unsubscribable } from 'rxjs'
-import { lendContext } from '../../../http/context.ts'
 import type { Guard } from '../../../http/guard.ts'
+import { lendContext } from '../../../http/handler/context.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
-import type { WholeResponse } from '../../../http/response.ts'
+import type { WholeResponse } from '../../../http/response/response.ts'
 
 /** The part of the request that this package uses, on both platforms. */
 export interface NestRequest {

@@ -12,14 +12,14 @@ import { guardNode } from '../../../http/node/exchange.ts'
 import type { HeldResponse } from '../../../http/node/held-response.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
-import { failureProblem } from '../../../http/problem.ts'
+import { failureProblem } from '../../../http/response/problem.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type { HandlerContext } from '../../../http/exchange.ts'
 export type * from '../../../http/options.ts'
-export type { HeaderList, WholeResponse } from '../../../http/response.ts'
+export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
 
 /** Options of a route. `operation` is required, because there is no router that knows the path. */

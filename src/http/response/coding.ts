@@ -9,7 +9,7 @@
 
 import { promisify } from 'node:util'
 import { brotliDecompress, gunzip, inflate } from 'node:zlib'
-import { isFetchHeaders, type RequestHeaders } from '../fingerprint/request.ts'
+import { isFetchHeaders, type RequestHeaders } from '../../fingerprint/request.ts'
 import { headerOf, type WholeResponse } from './response.ts'
 
 type Decode = (bytes: Uint8Array, options: { readonly maxOutputLength: number }) => Promise<Buffer>

@@ -2,7 +2,7 @@
  * Stored: an answer as bytes for the database, plain or encrypted, and back.
  *
  *   version 1 | form 0 | headers and body                                plain
- *   version 1 | form 1 | key id | nonce | headers and body | tag         ../encryption/cipher.ts
+ *   version 1 | form 1 | key id | nonce | headers and body | tag         ../../encryption/cipher.ts
  *
  * Whatever cannot be read, for whatever reason, is `undefined`: the caller then says that the result is unavailable, and
  * never invents an empty answer.
@@ -10,8 +10,8 @@
  * @module
  */
 
-import { decrypt, encrypt, type Format, keyIdOf } from '../encryption/cipher.ts'
-import type { KeyRing } from '../encryption/key-ring.ts'
+import { decrypt, encrypt, type Format, keyIdOf } from '../../encryption/cipher.ts'
+import type { KeyRing } from '../../encryption/key-ring.ts'
 import type { HeaderList, WholeResponse } from './response.ts'
 
 /** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */

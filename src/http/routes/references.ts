@@ -9,9 +9,9 @@
  */
 
 import { createCipheriv, createDecipheriv } from 'node:crypto'
-import type { ReferenceStore } from '../contracts/store/reference.ts'
-import type { Engine } from '../domain/operation/engine.ts'
-import { isOnceError } from '../shared/errors.ts'
+import type { ReferenceStore } from '../../contracts/store/reference.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { isOnceError } from '../../shared/errors.ts'
 
 /** Encrypted ones are longer by their first character. */
 const REF = /^op_(2?)([A-Za-z0-9_-]{22})$/

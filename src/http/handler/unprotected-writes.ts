@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { workInTransaction } from '../domain/operation/running.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { workInTransaction } from '../../domain/operation/running.ts'
+import type { Policy } from '../policy.ts'
 import type { AtomicContext } from './atomic-context.ts'
-import type { Policy } from './policy.ts'
 
 const BESIDE = {
   unguarded:

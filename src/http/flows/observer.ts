@@ -7,20 +7,20 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { identify } from '../domain/operation/identity.ts'
-import type { RouteCounts } from '../domain/operation/route-counts.ts'
-import { processWide } from '../shared/process-wide.ts'
-import { countRefusal, reportCount } from './counts.ts'
-import { doubleSubmitIntent, doubleSubmitPolicy } from './double-submit.ts'
-import type { Answer, Exchange } from './exchange.ts'
-import { parseKey } from './key.ts'
-import { fateOf } from './outcome.ts'
-import type { Policy } from './policy.ts'
-import { PLAIN_CODES } from './problem.ts'
-import { inTime } from './replay.ts'
-import { fingerprintOf, type Intent, operationOf, tenantIfAny, tenantOf } from './request.ts'
-import { type HeaderList, headerOf } from './response.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { identify } from '../../domain/operation/identity.ts'
+import type { RouteCounts } from '../../domain/operation/route-counts.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Answer, Exchange } from '../exchange.ts'
+import type { Policy } from '../policy.ts'
+import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
+import { fingerprintOf, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/intent.ts'
+import { parseKey } from '../request/key.ts'
+import { fateOf } from '../response/outcome.ts'
+import { PLAIN_CODES } from '../response/problem.ts'
+import { inTime } from '../response/replay.ts'
+import { type HeaderList, headerOf } from '../response/response.ts'
+import { countRefusal, reportCount } from '../routes/counts.ts'
 
 /** Operations that one process remembers; the oldest is forgotten first. */
 const OBSERVED_MAX = 50_000

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { describe } from '../shared/options.ts'
-import type { Instead } from './exchange.ts'
-import type { RouteRefusal } from './options.ts'
-import type { Policy } from './policy.ts'
+import { describe } from '../../shared/options.ts'
+import type { Instead } from '../exchange.ts'
+import type { RouteRefusal } from '../options.ts'
+import type { Policy } from '../policy.ts'
 import { jsonResponse, type ProblemResponse } from './problem.ts'
 import type { HeaderList } from './response.ts'
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Once } from '../once.ts'
-import type { HandlerContext } from './exchange.ts'
+import type { Once } from '../../once.ts'
+import type { HandlerContext } from '../exchange.ts'
 
 /** A member and no WeakMap: entries of one for each request are work for the garbage collector. */
 const CONTEXT = Symbol.for('effectively-once context')
@@ -31,7 +31,7 @@ function callable(inherited: object, context: object): object {
 
 const NAMES = ['tx', 'outbox', 'now', 'signal', 'key', 'operationRef', 'op'] as const
 
-/** The same functions for all requests: see ../domain/operation/context.ts. */
+/** The same functions for all requests: see ../../domain/operation/context.ts. */
 const MEMBERS: PropertyDescriptorMap = Object.fromEntries(
   NAMES.map((name) => [
     name,

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { engineOf } from '../domain/operation/engine.ts'
-import type { Once } from '../once.ts'
-import { isOnceError } from '../shared/errors.ts'
-import type { Policy } from './policy.ts'
+import { engineOf } from '../../domain/operation/engine.ts'
+import type { Once } from '../../once.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import type { Policy } from '../policy.ts'
 
 /** The default of `methods` for a marked route: a mark on a PUT or DELETE route asks for a guard too. */
 export const WRITING_METHODS = ['POST', 'PATCH', 'PUT', 'DELETE'] as const

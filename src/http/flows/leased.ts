@@ -4,22 +4,22 @@
  * @module
  */
 
-import type { Attempt } from '../contracts/store/operation.ts'
-import { Suspended } from '../domain/effect/failure.ts'
-import { rememberRing } from '../domain/job/known-rings.ts'
-import type { Op } from '../domain/job/op.ts'
-import { settleWanted } from '../domain/job/run.ts'
-import type { RunSettings } from '../domain/job/settings.ts'
-import type { Engine } from '../domain/operation/engine.ts'
-import { runStep } from '../domain/operation/running.ts'
-import { isOnceError, OnceError } from '../shared/errors.ts'
-import { type Answer, type Exchange, type HandlerContext, instead } from './exchange.ts'
-import { endingOf, notStorable } from './outcome.ts'
-import type { Policy } from './policy.ts'
-import { acceptedResponse, problemOf } from './problem.ts'
-import type { References } from './ref.ts'
-import { replayOf } from './replay.ts'
-import { type HeaderList, headerOf, type Produced, sharedHeaders, type WholeResponse } from './response.ts'
+import type { Attempt } from '../../contracts/store/operation.ts'
+import { Suspended } from '../../domain/effect/failure.ts'
+import { rememberRing } from '../../domain/job/known-rings.ts'
+import type { Op } from '../../domain/job/op.ts'
+import { settleWanted } from '../../domain/job/run.ts'
+import type { RunSettings } from '../../domain/job/settings.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { runStep } from '../../domain/operation/running.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { type Answer, type Exchange, type HandlerContext, instead } from '../exchange.ts'
+import type { Policy } from '../policy.ts'
+import { endingOf, notStorable } from '../response/outcome.ts'
+import { acceptedResponse, problemOf } from '../response/problem.ts'
+import { replayOf } from '../response/replay.ts'
+import { type HeaderList, headerOf, type Produced, sharedHeaders, type WholeResponse } from '../response/response.ts'
+import type { References } from '../routes/references.ts'
 
 export class LeasedFlow<Tx, Req> {
   readonly #engine: Engine<Tx>

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { withoutWork } from '../domain/operation/running.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { withoutWork } from '../../domain/operation/running.ts'
 
 /** Applications often define their routes first and call `migrate` a moment later. Milliseconds. */
 const CHECK_AFTER_MS = 500

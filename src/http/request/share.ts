@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { OnceError } from '../shared/errors.ts'
-import { processWide } from '../shared/process-wide.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { processWide } from '../../shared/process-wide.ts'
 
 export class Shares {
   /** Only tenants that are being worked for. */

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { Ending } from '../domain/operation/ending.ts'
-import { OnceError } from '../shared/errors.ts'
-import { describe } from '../shared/options.ts'
-import type { Policy } from './policy.ts'
+import { Ending } from '../../domain/operation/ending.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { describe } from '../../shared/options.ts'
+import type { Policy } from '../policy.ts'
 import { headerOf, keptHeaders, type Produced, type UnstorableReason } from './response.ts'
 import { encodeResponse } from './stored.ts'
 

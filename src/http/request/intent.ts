@@ -4,14 +4,14 @@
  * @module
  */
 
-import { type ScopeInput, scopeParts } from '../domain/operation/identity.ts'
-import type { Fingerprint } from '../fingerprint/fingerprint.ts'
-import { requestFingerprint } from '../fingerprint/request.ts'
-import { describe } from '../shared/options.ts'
-import type { Exchange, RequestBody } from './exchange.ts'
-import type { Policy } from './policy.ts'
-import { inTime } from './replay.ts'
-import { SetupError } from './setup-error.ts'
+import { type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
+import type { Fingerprint } from '../../fingerprint/fingerprint.ts'
+import { requestFingerprint } from '../../fingerprint/request.ts'
+import { describe } from '../../shared/options.ts'
+import type { Exchange, RequestBody } from '../exchange.ts'
+import type { Policy } from '../policy.ts'
+import { inTime } from '../response/replay.ts'
+import { SetupError } from '../routes/setup-error.ts'
 
 /** A request's operation, apart from its route. */
 export interface Intent {

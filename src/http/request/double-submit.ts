@@ -7,11 +7,11 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { storedFingerprint } from '../fingerprint/stored.ts'
-import type { Exchange } from './exchange.ts'
-import type { Policy } from './policy.ts'
-import { fingerprintOf, type Intent, routeOf } from './request.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { storedFingerprint } from '../../fingerprint/stored.ts'
+import type { Exchange } from '../exchange.ts'
+import type { Policy } from '../policy.ts'
+import { fingerprintOf, type Intent, routeOf } from './intent.ts'
 
 /** The rules of a route for requests that have such a key. */
 export function doubleSubmitPolicy<Req>(policy: Policy<Req>, windowMs: number): Policy<Req> {

@@ -1,6 +1,6 @@
 /**
  * Route names: under which name the operations of a route are stored. The database keeps the first name of each identity
- * (./route-identity.ts), and every later spelling of the route uses that one.
+ * (./identity.ts), and every later spelling of the route uses that one.
  *
  * The identity itself is not put into the scope. Releases before table file 0015 use the spelling, so during a rolling deploy
  * they would neither meet the locks nor find the records of newer processes, and would run a retry again.
@@ -8,9 +8,9 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { isOnceError } from '../shared/errors.ts'
-import { routeIdentity } from './route-identity.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import { routeIdentity } from './identity.ts'
 
 /** New operations use `name`. `former` is empty unless the route was renamed before table file 0015. */
 export interface RouteName {

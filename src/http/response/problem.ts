@@ -7,7 +7,7 @@
  * @module
  */
 
-import { ERRORS, type ErrorCode, type OnceError } from '../shared/errors.ts'
+import { ERRORS, type ErrorCode, type OnceError } from '../../shared/errors.ts'
 import { type HeaderList, NO_BODY, type WholeResponse } from './response.ts'
 
 /** Where problems come from and are explained. */

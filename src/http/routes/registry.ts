@@ -5,12 +5,12 @@
  * @module
  */
 
-import type { Engine } from '../domain/operation/engine.ts'
-import { processWide } from '../shared/process-wide.ts'
-import type { Policy } from './policy.ts'
-import { References } from './ref.ts'
-import { routeIdentity } from './route-identity.ts'
-import { ROUTES_MAX, RouteNames } from './route-names.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Policy } from '../policy.ts'
+import { routeIdentity } from './identity.ts'
+import { ROUTES_MAX, RouteNames } from './names.ts'
+import { References } from './references.ts'
 
 /** How soon references are read again that had no secret, milliseconds. */
 const READ_AGAIN_MS = 10_000
