@@ -126,7 +126,7 @@ export const messageMutants: readonly Mutant[] = [
       'R25, I5: a relay whose lane was taken over publishes no more of it, and its late answers change nothing',
     ],
   }),
-  ...inFile('src/domain/inbox/flow.ts', {
+  ...inFile('src/domain/inbox/dispatcher.ts', {
     'acknowledged-before-the-commit': [
       '    const disposition = await this.#runner.one(',
       '    if (item.delivery !== undefined) this.#acks.add([item.delivery])\n    const disposition = await this.#runner.one(',
@@ -140,11 +140,11 @@ export const messageMutants: readonly Mutant[] = [
       'I15: redelivered messages run alone, each written down before it runs',
     ],
   }),
-  ...inFile('src/domain/inbox/hand.ts', {
+  ...inFile('src/domain/inbox/local-queue.ts', {
     'message-that-is-let-go-holds-up-its-next-delivery': [
       '      this.letGo([item])\n    }\n    return undefined',
       '    }\n    return undefined',
-      'test/inbox/hand.test.ts',
+      'test/inbox/local-queue.test.ts',
       'R31: a message whose channel is lost while it waits for another try holds up no later delivery of it',
     ],
   }),
@@ -164,7 +164,7 @@ export const messageMutants: readonly Mutant[] = [
       inbox('I16: a discarded delivery is gone with an audit row'),
     ],
   }),
-  ...inFile('src/domain/inbox/run.ts', {
+  ...inFile('src/domain/inbox/processor.ts', {
     'acknowledged-although-the-claim-is-lost': [
       'return item.delivery === undefined ? DONE :',
       'return item.delivery !== null ? DONE :',

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import type { Delivery } from '../../src/contracts/broker/contract.ts'
+import { type Envelope, type EnvelopeSettings, examine, type Refusal } from '../../src/domain/inbox/envelope.ts'
 import { identityOf, idsOf, markId, normalisedId } from '../../src/domain/inbox/identity.ts'
-import { examine, type Item, type ItemSettings, type Refusal } from '../../src/domain/inbox/item.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { delivered } from './delivered.ts'
 
 const GUID = '0f8fad5b-d9cb-469f-a165-70867728950e'
 
-const settings: ItemSettings = {
+const settings: EnvelopeSettings = {
   consumer: 'billing',
   decode: 'json',
   identify: undefined,
@@ -16,13 +16,13 @@ const settings: ItemSettings = {
   orderBy: undefined,
 }
 
-function item(parts: Partial<Delivery>, own: Partial<ItemSettings> = {}): Item {
+function item(parts: Partial<Delivery>, own: Partial<EnvelopeSettings> = {}): Envelope {
   const examined = examine(delivered(parts), { ...settings, ...own })
   if ('reason' in examined) throw new Error(`refused: ${examined.reason}`)
   return examined
 }
 
-function refused(parts: Partial<Delivery>, own: Partial<ItemSettings> = {}): Refusal {
+function refused(parts: Partial<Delivery>, own: Partial<EnvelopeSettings> = {}): Refusal {
   const examined = examine(delivered(parts), { ...settings, ...own })
   if (!('reason' in examined)) throw new Error('not refused')
   return examined
@@ -96,12 +96,12 @@ describe("a user's identify", () => {
   })
 
   test('R05: it may read the body', () => {
-    const own: Partial<ItemSettings> = { identify: (_, body) => (body() as { no: string }).no }
+    const own: Partial<EnvelopeSettings> = { identify: (_, body) => (body() as { no: string }).no }
     expect(item({ body: Buffer.from('{"no":"A-7"}') }, own).mark.messageId).toBe('A-7')
   })
 
   test('R34: a body that it cannot read makes the message undecodable', () => {
-    const own: Partial<ItemSettings> = { identify: (_, body) => String(body()) }
+    const own: Partial<EnvelopeSettings> = { identify: (_, body) => String(body()) }
     expect(refused({ body: Buffer.from('{') }, own).reason).toBe('undecodable')
   })
 
@@ -212,7 +212,7 @@ describe('the id of a mark', () => {
 })
 
 describe('content', () => {
-  const print = (parts: Partial<Delivery>, own: Partial<ItemSettings> = {}) =>
+  const print = (parts: Partial<Delivery>, own: Partial<EnvelopeSettings> = {}) =>
     Buffer.from(item(parts, own).mark.fingerprint).toString('hex')
 
   test('R33: body and type count, the way of the message does not', () => {
@@ -234,7 +234,7 @@ describe('content', () => {
   })
 
   test('R33: a user says what content is', () => {
-    const own: Partial<ItemSettings> = { contentOf: (message) => String((message.body as { a: number }).a) }
+    const own: Partial<EnvelopeSettings> = { contentOf: (message) => String((message.body as { a: number }).a) }
     const [one, two] = [
       print({ body: Buffer.from('{"a":1,"at":1}') }, own),
       print({ body: Buffer.from('{"a":1,"at":2}') }, own),

@@ -12,7 +12,7 @@ import { type ErrorCode, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'
 import { startWork } from '../operation/running.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
-import type { Item } from './item.ts'
+import type { Envelope } from './envelope.ts'
 import type { BatchContext, ConsumerHost } from './options.ts'
 
 /**
@@ -55,7 +55,7 @@ export interface AttemptSettings {
 }
 
 /** The user's code, given the messages that are new. */
-export type Work<Tx> = (context: WorkContext<Tx>, fresh: readonly Item[]) => unknown
+export type Work<Tx> = (context: WorkContext<Tx>, fresh: readonly Envelope[]) => unknown
 export type WorkContext<Tx> = Omit<BatchContext<Tx>, 'messages'>
 
 /** Attempts under way, so that `stop` can cut them off. */
@@ -98,7 +98,7 @@ function stopError(): OnceError {
  */
 export function attempt<Tx>(
   host: ConsumerHost<Tx>,
-  items: readonly Item[],
+  items: readonly Envelope[],
   work: Work<Tx>,
   settings: AttemptSettings,
   running: Running,
@@ -123,7 +123,7 @@ export function attempt<Tx>(
 class Attempt<Tx> {
   readonly #host: ConsumerHost<Tx>
   readonly #opened: OpenInbox<Tx>
-  readonly #items: readonly Item[]
+  readonly #items: readonly Envelope[]
   readonly #work: Work<Tx>
   readonly #settings: AttemptSettings
   readonly #marksFirst: boolean
@@ -140,7 +140,7 @@ class Attempt<Tx> {
   constructor(
     host: ConsumerHost<Tx>,
     opened: OpenInbox<Tx>,
-    items: readonly Item[],
+    items: readonly Envelope[],
     work: Work<Tx>,
     settings: AttemptSettings,
     marksFirst: boolean,
@@ -210,7 +210,7 @@ class Attempt<Tx> {
   }
 
   /** @param verdicts - undefined = the marks travel with the work's first statement. */
-  #runWork(fresh: readonly Item[], verdicts: readonly InboxVerdict[] | undefined): void {
+  #runWork(fresh: readonly Envelope[], verdicts: readonly InboxVerdict[] | undefined): void {
     startWork(
       () => this.#work(this.#context, fresh),
       () => {

@@ -1,28 +1,28 @@
 /**
  * Batch: many messages in one transaction. When that does not work out, fewer are tried together, down to one; then it is
- * a message like any other (./run.ts). (SC41, SC46)
+ * a message like any other (./processor.ts). (SC41, SC46)
  *
  * @module
  */
 
 import type { InboxStore } from '../../contracts/store/inbox.ts'
 import { isTrouble, type Work } from './attempt.ts'
-import type { Item } from './item.ts'
-import { type Disposition, LOSSES_MAX, type Runner, type Tried, waitingRow } from './run.ts'
-import type { Teller } from './teller.ts'
+import type { Envelope } from './envelope.ts'
+import type { MessageEvents } from './message-events.ts'
+import { type Disposition, LOSSES_MAX, type Processor, type Tried, waitingRow } from './processor.ts'
 
 export interface BatchHost<Tx> {
   readonly store: Pick<InboxStore<Tx>, 'wait'>
-  readonly runner: Runner<Tx>
-  readonly tell: Teller
+  readonly runner: Processor<Tx>
+  readonly tell: MessageEvents
   readonly consumer: string
   /** How soon a message that stands behind another is looked at again, milliseconds. */
   readonly pollMs: number
 }
 
-type Dispositions = Map<Item, Disposition>
+type Dispositions = Map<Envelope, Disposition>
 
-export class BatchRunner<Tx> {
+export class BatchProcessor<Tx> {
   readonly #host: BatchHost<Tx>
 
   constructor(host: BatchHost<Tx>) {
@@ -30,13 +30,13 @@ export class BatchRunner<Tx> {
   }
 
   /** Never throws. None of the messages is claimed: such a one runs in a transaction of its own. */
-  async run(items: readonly Item[], work: Work<Tx>): Promise<Dispositions> {
+  async run(items: readonly Envelope[], work: Work<Tx>): Promise<Dispositions> {
     const into: Dispositions = new Map()
     await this.#together(items, work, into)
     return into
   }
 
-  async #together(items: readonly Item[], work: Work<Tx>, into: Dispositions): Promise<void> {
+  async #together(items: readonly Envelope[], work: Work<Tx>, into: Dispositions): Promise<void> {
     const [first] = items
     if (first === undefined) return
     const startedMs = performance.now()
@@ -66,7 +66,7 @@ export class BatchRunner<Tx> {
     for (const item of items) into.set(item, await this.#host.runner.settle(item, result))
   }
 
-  async #each(items: readonly Item[], work: Work<Tx>, into: Dispositions): Promise<void> {
+  async #each(items: readonly Envelope[], work: Work<Tx>, into: Dispositions): Promise<void> {
     for (const item of items) {
       item.marksFirst = true
       into.set(item, await this.#host.runner.one(item, work))
@@ -77,10 +77,10 @@ export class BatchRunner<Tx> {
    * Messages whose bodies could not be read need no halving; the others are tried in two halves, in order, so that what
    * stands behind a failing message of its key still does.
    */
-  async #split(items: readonly Item[], work: Work<Tx>, error: unknown, into: Dispositions): Promise<void> {
+  async #split(items: readonly Envelope[], work: Work<Tx>, error: unknown, into: Dispositions): Promise<void> {
     const { runner, tell, consumer } = this.#host
     tell.split(consumer, items.length, error)
-    const readable: Item[] = []
+    const readable: Envelope[] = []
     for (const item of items) {
       const { undecodable } = item.message
       if (undecodable === undefined) readable.push(item)
@@ -93,13 +93,13 @@ export class BatchRunner<Tx> {
   }
 
   async #settle(
-    items: readonly Item[],
+    items: readonly Envelope[],
     result: Extract<Tried, { kind: 'committed' | 'refused' }>,
     startedMs: number,
     into: Dispositions,
   ): Promise<void> {
     const { runner, tell } = this.#host
-    const behind: Item[] = []
+    const behind: Envelope[] = []
     for (const [index, item] of items.entries()) {
       const verdict = result.verdicts[index] ?? 'busy'
       if (verdict === 'new' && result.kind === 'committed') {
@@ -115,7 +115,7 @@ export class BatchRunner<Tx> {
   }
 
   /** Many messages that stand behind others of their keys: one statement, in their order. */
-  async #waitTogether(items: readonly Item[], into: Dispositions): Promise<void> {
+  async #waitTogether(items: readonly Envelope[], into: Dispositions): Promise<void> {
     const { store, runner, tell, pollMs } = this.#host
     const next = { reason: 'behind', dueInMs: pollMs } as const
     try {

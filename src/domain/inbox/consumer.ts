@@ -1,7 +1,7 @@
 /**
  * Consumer: its life. It starts, pauses while the store cannot be asked, tells how it is, and stops.
  *
- * A message's way through it is in ./flow.ts.
+ * A message's way through it is in ./dispatcher.ts.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { tell } from '../../shared/listener.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { kindOfError } from './envelope.ts'
 import type { ConsumerEvent } from './events.ts'
-import { Flow } from './flow.ts'
-import { kindOfError } from './item.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import type { ConsumerSettings } from './settings.ts'
 
@@ -26,7 +26,7 @@ const CLOSE_BOUND_MS = 10_000
 export class ConsumerShell<Tx> implements Consumer {
   readonly #settings: ConsumerSettings<Tx>
   readonly #store: ConsumerHost<Tx>['store']
-  readonly #flow: Flow<Tx>
+  readonly #flow: Dispatcher<Tx>
   /** Aborts waits of our own. */
   readonly #stopping = new AbortController()
   #state: ConsumerHealth['state'] = 'idle'
@@ -41,7 +41,7 @@ export class ConsumerShell<Tx> implements Consumer {
     setMaxListeners(0, this.#stopping.signal)
     this.#settings = settings
     this.#store = host.store
-    this.#flow = new Flow(settings, host, {
+    this.#flow = new Dispatcher(settings, host, {
       emit: (event) => this.#emit(event),
       acknowledge: (deliveries) => this.#subscription?.ack(deliveries) ?? 0,
       trouble: (error) => this.#onTrouble(error),

@@ -18,11 +18,11 @@ import {
 } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import type { Work } from './attempt.ts'
-import type { DueSettings } from './due.ts'
+import type { DueSettings } from './due-claimer.ts'
+import type { EnvelopeSettings } from './envelope.ts'
 import type { ConsumerEvent } from './events.ts'
-import type { ItemSettings } from './item.ts'
 import type { ConsumerOptions } from './options.ts'
-import type { RunSettings } from './run.ts'
+import type { ProcessorSettings } from './processor.ts'
 import { batchWorkOf, workOf } from './work.ts'
 
 export interface ConsumerSettings<Tx> {
@@ -32,8 +32,8 @@ export interface ConsumerSettings<Tx> {
   readonly concurrency: number
   readonly stopTimeoutMs: number
   readonly onEvent: ((event: ConsumerEvent) => void) | undefined
-  readonly item: ItemSettings
-  readonly run: RunSettings
+  readonly item: EnvelopeSettings
+  readonly run: ProcessorSettings
   readonly due: DueSettings
   /** Set when messages are handled in batches. */
   readonly batch: { readonly max: number; readonly work: Work<Tx> } | undefined

@@ -6,7 +6,7 @@
 
 import type { Outbox } from '../outbox/buffer.ts'
 import type { Work, WorkContext } from './attempt.ts'
-import type { Item } from './item.ts'
+import type { Envelope } from './envelope.ts'
 import type { BatchContext, BatchHandler, Handler, HandlerContext } from './options.ts'
 
 /** A handler for single messages as the work of an attempt. */
@@ -43,7 +43,7 @@ class Given<Tx> implements WorkContext<Tx> {
 class MessageContext<Tx> extends Given<Tx> implements HandlerContext<Tx> {
   readonly message: HandlerContext<Tx>['message']
 
-  constructor(context: WorkContext<Tx>, { message }: Item) {
+  constructor(context: WorkContext<Tx>, { message }: Envelope) {
     super(context)
     this.message = message
   }
@@ -52,7 +52,7 @@ class MessageContext<Tx> extends Given<Tx> implements HandlerContext<Tx> {
 class MessagesContext<Tx> extends Given<Tx> implements BatchContext<Tx> {
   readonly messages: BatchContext<Tx>['messages']
 
-  constructor(context: WorkContext<Tx>, items: readonly Item[]) {
+  constructor(context: WorkContext<Tx>, items: readonly Envelope[]) {
     super(context)
     this.messages = items.map((item) => item.message)
   }

@@ -6,9 +6,9 @@
 
 import type { Delivery, OutgoingMessage } from '../../contracts/broker/contract.ts'
 import type { NewWaiting } from '../../contracts/store/inbox.ts'
+import { contentFingerprint } from '../inbox/envelope.ts'
 import { markId } from '../inbox/identity.ts'
-import { contentFingerprint } from '../inbox/item.ts'
-import { keep } from '../inbox/kept.ts'
+import { toStored } from '../inbox/stored-delivery.ts'
 import { consumerOf } from './subscriptions.ts'
 
 /** One row for each listener, due at once. The id and the topic of the outbox decide, whatever the headers say. */
@@ -29,7 +29,7 @@ export function waitingRows(message: OutgoingMessage, listeners: readonly string
     sentAtMs: message.createdAtMs,
     orderingKey,
   }
-  const delivery = keep(received, { type: topic, orderingKey, ids: {} })
+  const delivery = toStored(received, { type: topic, orderingKey, ids: {} })
   const fingerprint = contentFingerprint(received)
   return listeners.map(consumerOf).map((consumer) => ({
     mark: { id: markId(consumer, '', id), consumer, source: '', messageId: id, fingerprint },

@@ -11,9 +11,9 @@ import { OnceError } from '../../shared/errors.ts'
 import { pause } from '../../shared/waiting.ts'
 import { type AttemptResult, type AttemptSettings, attempt, isTrouble, type Running, type Work } from './attempt.ts'
 import { afterFailure, afterVerdict, type Limits, type Next } from './decide.ts'
-import type { Item, Refusal } from './item.ts'
+import type { Envelope, Refusal } from './envelope.ts'
+import type { MessageEvents } from './message-events.ts'
 import type { ConsumerHost } from './options.ts'
-import type { Teller } from './teller.ts'
 
 /**
  * What the caller does with an item.
@@ -27,7 +27,7 @@ export type Disposition =
   | { readonly kind: 'again'; readonly afterMs: number; readonly reclaim?: boolean }
   | { readonly kind: 'trouble'; readonly error: unknown }
 
-export interface RunSettings extends AttemptSettings, Limits {
+export interface ProcessorSettings extends AttemptSettings, Limits {
   /** How soon a message that stands behind another is looked at again, milliseconds. */
   readonly pollMs: number
 }
@@ -48,16 +48,16 @@ export const LOSSES_MAX = 3
 /** Longest pause of a message that the store refuses for a reason of its own. */
 const REFUSED_PAUSE_MS_MAX = 5_000
 
-export class Runner<Tx> {
+export class Processor<Tx> {
   readonly #host: ConsumerHost<Tx>
-  readonly #settings: RunSettings
-  readonly #tell: Teller
+  readonly #settings: ProcessorSettings
+  readonly #tell: MessageEvents
   readonly #running: Running
   readonly #refusedPauseMs: number
   /** Batches left that wait for their marks before the handler starts. */
   #careful = 0
 
-  constructor(host: ConsumerHost<Tx>, settings: RunSettings, tell: Teller, running: Running) {
+  constructor(host: ConsumerHost<Tx>, settings: ProcessorSettings, tell: MessageEvents, running: Running) {
     this.#host = host
     this.#settings = settings
     this.#refusedPauseMs = Math.min(REFUSED_PAUSE_MS_MAX, settings.backoff.maxMs)
@@ -66,7 +66,7 @@ export class Runner<Tx> {
   }
 
   /** One message in a transaction of its own; `handler` undefined = none for its type. Never throws. */
-  async one(item: Item, work: Work<Tx> | undefined): Promise<Disposition> {
+  async one(item: Envelope, work: Work<Tx> | undefined): Promise<Disposition> {
     try {
       // Its last permitted run ended without a word: the process died.
       if (item.claim !== undefined && item.claim.attempts > this.#settings.attemptsMax) {
@@ -113,7 +113,7 @@ export class Runner<Tx> {
    * A redelivered message is written down before it runs, so that a message that ends its process is counted when
    * claimed (I15). undefined = it is claimed and may run.
    */
-  async claim(item: Item, owner: string, leaseMs: number): Promise<Disposition | undefined> {
+  async claim(item: Envelope, owner: string, leaseMs: number): Promise<Disposition | undefined> {
     return await this.#guarded(item, async () => {
       const answer = await this.#host.store.claimDelivery(item.mark, item.kept(), { owner, leaseMs })
       switch (answer.kind) {
@@ -134,8 +134,8 @@ export class Runner<Tx> {
   }
 
   /** Which of these were applied before; the others are for `claim`. Saves a trip each when many come again. */
-  async recognise(items: readonly Item[]): Promise<Map<Item, Disposition>> {
-    const dispositions = new Map<Item, Disposition>()
+  async recognise(items: readonly Envelope[]): Promise<Map<Envelope, Disposition>> {
+    const dispositions = new Map<Envelope, Disposition>()
     try {
       const verdicts = await this.#host.store.lookup(items.map((item) => item.mark))
       items.forEach((item, index) => {
@@ -149,7 +149,7 @@ export class Runner<Tx> {
     return dispositions
   }
 
-  async #guarded<T extends Disposition | undefined>(item: Item, act: () => Promise<T>): Promise<T | Disposition> {
+  async #guarded<T extends Disposition | undefined>(item: Envelope, act: () => Promise<T>): Promise<T | Disposition> {
     try {
       return await act()
     } catch (error) {
@@ -158,14 +158,14 @@ export class Runner<Tx> {
   }
 
   /** A store that refuses one message for a reason of its own holds up that message only. */
-  #refusedByStore(item: Item, error: unknown): Disposition {
+  #refusedByStore(item: Envelope, error: unknown): Disposition {
     if (isTrouble(error)) return { kind: 'trouble', error }
     this.#tell.error(item, error)
     return { kind: 'again', afterMs: this.#refusedPauseMs }
   }
 
   /** An attempt, repeated at once when the database asks for a fresh transaction, or the marks have to be asked first. */
-  async attempted(items: readonly Item[], work: Work<Tx>): Promise<Tried> {
+  async attempted(items: readonly Envelope[], work: Work<Tx>): Promise<Tried> {
     if (this.#running.stopped) return { kind: 'stopped' }
     let careful = this.#isCareful(items)
     for (let round = 1; ; ) {
@@ -186,18 +186,18 @@ export class Runner<Tx> {
     }
   }
 
-  #isCareful(items: readonly Item[]): boolean {
+  #isCareful(items: readonly Envelope[]): boolean {
     if (items.length === 1 || this.#careful === 0) return false
     this.#careful -= 1
     return true
   }
 
   /** Does what follows from an attempt that did not apply the message. Never throws. */
-  async settle(item: Item, result: Exclude<Tried, { kind: 'committed' }>): Promise<Disposition> {
+  async settle(item: Envelope, result: Exclude<Tried, { kind: 'committed' }>): Promise<Disposition> {
     return await this.#guarded(item, () => this.#follow(item, result))
   }
 
-  async #follow(item: Item, result: Exclude<Tried, { kind: 'committed' }>): Promise<Disposition> {
+  async #follow(item: Envelope, result: Exclude<Tried, { kind: 'committed' }>): Promise<Disposition> {
     switch (result.kind) {
       case 'refused':
         return await this.#verdict(item, result.verdicts[0] ?? 'busy')
@@ -218,7 +218,7 @@ export class Runner<Tx> {
     }
   }
 
-  async #unresolved(item: Item): Promise<Disposition> {
+  async #unresolved(item: Envelope): Promise<Disposition> {
     this.#tell.met('unresolved', item)
     item.marksFirst = true
     item.losses += 1
@@ -229,12 +229,12 @@ export class Runner<Tx> {
     return await this.#failed(item, new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit'))
   }
 
-  async #lost(item: Item, error: unknown): Promise<Disposition> {
+  async #lost(item: Envelope, error: unknown): Promise<Disposition> {
     item.losses += 1
     return item.losses <= LOSSES_MAX ? { kind: 'trouble', error } : await this.#failed(item, error)
   }
 
-  async #verdict(item: Item, verdict: InboxVerdict): Promise<Disposition> {
+  async #verdict(item: Envelope, verdict: InboxVerdict): Promise<Disposition> {
     if (verdict === 'new') return DONE
     if (verdict === 'busy') item.busy += 1
     if (verdict === 'mismatch') this.#tell.met('mismatch', item)
@@ -247,17 +247,17 @@ export class Runner<Tx> {
    * lost the claim, which was written without waiting for the disk; then the broker's copy is the only one. So with a
    * delivery in hand the store is asked again before anything is acknowledged.
    */
-  #fenced(item: Item): Disposition {
+  #fenced(item: Envelope): Disposition {
     this.#tell.met('fenced', item)
     return item.delivery === undefined ? DONE : { kind: 'again', afterMs: UNRESOLVED_PAUSE_MS, reclaim: true }
   }
 
-  async #failed(item: Item, error: unknown): Promise<Disposition> {
+  async #failed(item: Envelope, error: unknown): Promise<Disposition> {
     const undecodable = item.message.undecodable !== undefined
     return await this.#carryOut(item, afterFailure(error, undecodable, item.message.attempt, this.#settings), error)
   }
 
-  async #carryOut(item: Item, next: Next, error: unknown): Promise<Disposition> {
+  async #carryOut(item: Envelope, next: Next, error: unknown): Promise<Disposition> {
     switch (next.kind) {
       case 'settle':
         if (item.claim !== undefined) await this.#host.store.discard(item.claim)
@@ -272,7 +272,7 @@ export class Runner<Tx> {
     }
   }
 
-  async #wait(item: Item, next: Extract<Next, { kind: 'wait' }>, error: unknown): Promise<Disposition> {
+  async #wait(item: Envelope, next: Extract<Next, { kind: 'wait' }>, error: unknown): Promise<Disposition> {
     const { store } = this.#host
     if (item.claim === undefined) {
       const row = waitingRow(item, next, next.reason === 'failed' ? item.message.attempt : 0, error)
@@ -291,7 +291,7 @@ export class Runner<Tx> {
     return DONE
   }
 
-  async #quarantine(item: Item, reason: InboxQuarantineReason, error: unknown): Promise<Disposition> {
+  async #quarantine(item: Envelope, reason: InboxQuarantineReason, error: unknown): Promise<Disposition> {
     const { store } = this.#host
     const text = error === undefined ? undefined : describeError(error)
     const attempts = item.claim?.attempts ?? (reason === 'exhausted' || error !== undefined ? item.message.attempt : 0)
@@ -309,7 +309,7 @@ export class Runner<Tx> {
 
 /** A message as it is put into waiting. */
 export function waitingRow(
-  item: Item,
+  item: Envelope,
   next: { readonly reason: NewWaiting['reason']; readonly dueInMs: number },
   attempts: number,
   error: unknown,

@@ -1,5 +1,5 @@
 /**
- * Teller: what the listener of a consumer hears about messages. Names and numbers, never content. (T7)
+ * MessageEvents: what the listener of a consumer hears about messages. Names and numbers, never content. (T7)
  *
  * @module
  */
@@ -7,10 +7,10 @@
 import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
 import type { AttemptResult } from './attempt.ts'
 import type { Next } from './decide.ts'
+import { type Envelope, kindOfError, type Refusal } from './envelope.ts'
 import type { ConsumerEvent } from './events.ts'
-import { type Item, kindOfError, type Refusal } from './item.ts'
 
-export class Teller {
+export class MessageEvents {
   readonly #emit: ((event: ConsumerEvent) => void) | undefined
 
   /** @param emit - undefined = nobody listens, and nothing is made for nobody. */
@@ -18,7 +18,7 @@ export class Teller {
     this.#emit = emit
   }
 
-  applied(item: Item, result: Extract<AttemptResult, { kind: 'committed' }>, startedMs: number): void {
+  applied(item: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, startedMs: number): void {
     this.#emit?.({
       kind: 'applied',
       ...about(item),
@@ -30,11 +30,11 @@ export class Teller {
   }
 
   /** What is told with the message's name alone. */
-  met(kind: 'duplicate' | 'mismatch' | 'fenced' | 'unresolved', item: Item): void {
+  met(kind: 'duplicate' | 'mismatch' | 'fenced' | 'unresolved', item: Envelope): void {
     this.#emit?.({ kind, ...about(item) })
   }
 
-  waiting(item: Item, next: Pick<Extract<Next, { kind: 'wait' }>, 'reason' | 'dueInMs'>, error: unknown): void {
+  waiting(item: Envelope, next: Pick<Extract<Next, { kind: 'wait' }>, 'reason' | 'dueInMs'>, error: unknown): void {
     const { reason, dueInMs } = next
     this.#emit?.({
       kind: 'waiting',
@@ -46,7 +46,7 @@ export class Teller {
     })
   }
 
-  quarantined(item: Item, reason: InboxQuarantineReason, attempts: number, error: unknown): void {
+  quarantined(item: Envelope, reason: InboxQuarantineReason, attempts: number, error: unknown): void {
     this.#emit?.({ kind: 'quarantined', ...about(item), reason, attempts, error: kind(error) })
   }
 
@@ -56,7 +56,7 @@ export class Teller {
   }
 
   /** The store will not take this message, for a reason of its own. */
-  error(item: Item, error: unknown): void {
+  error(item: Envelope, error: unknown): void {
     this.#emit?.({ kind: 'error', ...about(item), error: kindOfError(error) })
   }
 
@@ -65,7 +65,7 @@ export class Teller {
   }
 }
 
-function about(item: Item): { consumer: string; id: string; source: string; type: string } {
+function about(item: Envelope): { consumer: string; id: string; source: string; type: string } {
   const { consumer, messageId, source } = item.mark
   return { consumer, id: messageId, source, type: item.message.type }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { keep, restore } from '../../src/domain/inbox/kept.ts'
+import { retoStored, toStored } from '../../src/domain/inbox/stored-delivery.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { delivered } from './delivered.ts'
 
@@ -26,9 +26,9 @@ const headerValue = fc.letrec<{ value: unknown }>((tie) => ({
 test('R34: headers of every kind come back from the database as they were', () => {
   fc.assert(
     fc.property(fc.dictionary(fc.string(), headerValue, { noNullPrototype: true }), (headers) => {
-      const kept = keep(delivered({ headers }), about)
+      const kept = toStored(delivered({ headers }), about)
       expect(kept.transport).not.toContain('\0')
-      expect(restore(kept).headers).toStrictEqual(headers)
+      expect(retoStored(kept).headers).toStrictEqual(headers)
     }),
     { numRuns: 500 },
   )
@@ -36,7 +36,7 @@ test('R34: headers of every kind come back from the database as they were', () =
 
 test('T10: a header called __proto__ changes no prototype', () => {
   const headers = JSON.parse('{"__proto__":{"admin":true}}') as Record<string, unknown>
-  const { headers: restored } = restore(keep(delivered({ headers }), about))
+  const { headers: restored } = retoStored(toStored(delivered({ headers }), about))
   expect(Object.getPrototypeOf(restored)).toBe(Object.prototype)
   expect(Object.hasOwn(restored, '__proto__')).toBe(true)
   expect(({} as Record<string, unknown>)['admin']).toBeUndefined()
@@ -52,31 +52,31 @@ test('R34: the delivery comes back whole, marked as redelivered', () => {
     sentAtMs: 1_700_000_000_123,
     contentType: undefined,
   })
-  expect(restore(keep(delivery, about))).toEqual({ ...delivery, redelivered: true })
+  expect(retoStored(toStored(delivery, about))).toEqual({ ...delivery, redelivered: true })
 })
 
 test('R34: a time that no calendar has does not stop the message from being kept', () => {
   for (const sentAtMs of [Number.NaN, Number.POSITIVE_INFINITY, -1, 1e300]) {
-    expect(keep(delivered({ sentAtMs }), about).sentAtMs).toBeUndefined()
+    expect(toStored(delivered({ sentAtMs }), about).sentAtMs).toBeUndefined()
   }
 })
 
 test('R34: routing facts that a database cannot hold are made storable; body and headers are not touched', () => {
-  const kept = keep(delivered({ topic: 'a\0b', source: 'q\ud800' }), { ...about, type: 't\0' })
+  const kept = toStored(delivered({ topic: 'a\0b', source: 'q\ud800' }), { ...about, type: 't\0' })
   expect([kept.topic, kept.queue, kept.type]).toEqual(['a\ufffdb', 'q\ufffd', 't\ufffd'])
 })
 
 test('R34: a kept delivery that was damaged comes back without headers instead of ending its consumer', () => {
-  const kept = keep(delivered({ headers: { a: 1 } }), about)
+  const kept = toStored(delivered({ headers: { a: 1 } }), about)
   for (const transport of ['', 'null', '{', '{"headers":{"a":1}}', '{"headers":{"$":"bigint","v":"x"}}']) {
-    expect(restore({ ...kept, transport })).toMatchObject({ headers: {}, body: kept.body, topic: kept.topic })
+    expect(retoStored({ ...kept, transport })).toMatchObject({ headers: {}, body: kept.body, topic: kept.topic })
   }
 })
 
 test('R34: a header nested deeper than any stack is kept down to a bound', () => {
   let deep: unknown = []
   for (let depth = 0; depth < 100_000; depth += 1) deep = [deep]
-  const { headers } = restore(keep(delivered({ headers: { deep, a: 1 } }), about))
+  const { headers } = retoStored(toStored(delivered({ headers: { deep, a: 1 } }), about))
   expect(headers['a']).toBe(1)
   expect(JSON.stringify(headers['deep'])).toMatch(/^\[{200}/)
 })

@@ -1,5 +1,5 @@
 /**
- * Item: one message in a consumer's hands, from the broker or from the waiting table.
+ * Envelope: one message in a consumer's hands, from the broker or from the waiting table.
  *
  * @module
  */
@@ -17,11 +17,11 @@ import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { readJson, UndecodableBody } from './body.ts'
 import { type StructuredEvent, structuredEvent } from './cloud-event.ts'
 import { headersMatter, type Identify, identityOf, idsOf, type MessageIdentity, markId, shortened } from './identity.ts'
-import { keep, restore, storable } from './kept.ts'
 import { type Decode, DeliveredMessage, type ReceivedMessage } from './message.ts'
+import { retoStored, storable, toStored } from './stored-delivery.ts'
 
 /** A message that can be handled. */
-export interface Item {
+export interface Envelope {
   readonly mark: InboxMark
   readonly message: DeliveredMessage
   /** Orders messages within this process; undefined = no order. */
@@ -56,7 +56,7 @@ export interface Refusal {
   readonly kept: KeptDelivery
 }
 
-export interface ItemSettings {
+export interface EnvelopeSettings {
   readonly consumer: string
   readonly decode: Decode
   readonly identify: Identify | undefined
@@ -68,7 +68,7 @@ export interface ItemSettings {
 const NAMELESS = 'nothing names the message'
 
 /** What a delivery is: an item to handle, or a refusal to quarantine. Never throws. */
-export function examine(delivery: Delivery, settings: ItemSettings): Item | Refusal {
+export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelope | Refusal {
   let event: StructuredEvent | undefined
   let identity: MessageIdentity | undefined
   let identified = false
@@ -92,7 +92,7 @@ export function examine(delivery: Delivery, settings: ItemSettings): Item | Refu
       key: keyOf(message, settings.orderBy),
       delivery,
       kept: () =>
-        keep(delivery, {
+        toStored(delivery, {
           type: message.type,
           orderingKey: keyOf(message, settings.orderBy) ?? message.orderingKey,
           ids: idsOf(delivery, event),
@@ -115,8 +115,8 @@ export function examine(delivery: Delivery, settings: ItemSettings): Item | Refu
 }
 
 /** A claimed row of the waiting table as an item; its identity is the stored one, whatever the settings say now. */
-export function itemOfClaimed(claimed: ClaimedWaiting, settings: ItemSettings): Item {
-  const delivery = restore(claimed.delivery)
+export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSettings): Envelope {
+  const delivery = retoStored(claimed.delivery)
   const { mark, claim } = claimed
   const event = structuredOrNone(delivery)
   const message = new DeliveredMessage(delivery, event, { id: mark.messageId, source: mark.source }, settings.decode)
@@ -150,7 +150,7 @@ function structuredOrNone(delivery: Delivery): StructuredEvent | undefined {
 }
 
 /** A message that was refused before it had a type gets the one of today: what refused it may have been mended. */
-function typeOrNone(message: DeliveredMessage, { typeOf }: ItemSettings): string | undefined {
+function typeOrNone(message: DeliveredMessage, { typeOf }: EnvelopeSettings): string | undefined {
   try {
     return typeOf === undefined ? undefined : textOf('typeOf', typeOf(message))
   } catch {
@@ -161,7 +161,7 @@ function typeOrNone(message: DeliveredMessage, { typeOf }: ItemSettings): string
 function refusal(
   delivery: Delivery,
   event: StructuredEvent | undefined,
-  settings: ItemSettings,
+  settings: EnvelopeSettings,
   identity: MessageIdentity | undefined,
   reason: Refusal['reason'],
   error: string,
@@ -181,7 +181,7 @@ function refusal(
       messageId: identity?.id,
       fingerprint: Buffer.from(digest, 'hex'),
     },
-    kept: keep(delivery, { type: undefined, orderingKey: delivery.orderingKey, ids: idsOf(delivery, event) }),
+    kept: toStored(delivery, { type: undefined, orderingKey: delivery.orderingKey, ids: idsOf(delivery, event) }),
   }
 }
 
@@ -189,7 +189,7 @@ function refusal(
 function fingerprintOf(
   message: DeliveredMessage,
   delivery: Delivery,
-  contentOf: ItemSettings['contentOf'],
+  contentOf: EnvelopeSettings['contentOf'],
 ): Uint8Array {
   if (contentOf !== undefined) return hash('sha256', contentOf(message), 'buffer')
   return contentFingerprint(delivery)
@@ -203,7 +203,7 @@ export function contentFingerprint(delivery: Delivery): Uint8Array {
   return hash('sha256', bytes, 'buffer')
 }
 
-function keyOf(message: DeliveredMessage, orderBy: ItemSettings['orderBy']): string | undefined {
+function keyOf(message: DeliveredMessage, orderBy: EnvelopeSettings['orderBy']): string | undefined {
   if (orderBy === undefined) return undefined
   const key = orderBy === true ? message.orderingKey : orderBy(message)
   return key === undefined || key === null ? undefined : shortened(storable(textOf('orderBy', key)))

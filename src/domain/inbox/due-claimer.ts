@@ -16,7 +16,7 @@ import type {
 } from '../../contracts/store/inbox.ts'
 import { backoffMs, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { Wake } from '../../shared/wake.ts'
-import { type Item, type ItemSettings, itemOfClaimed } from './item.ts'
+import { type Envelope, type EnvelopeSettings, envelopeOfClaimed } from './envelope.ts'
 
 /** A purge that failed is repeated after so long, then less and less often: nothing depends on it. */
 const PURGE_AGAIN_MIN_MS = 1_000
@@ -42,12 +42,12 @@ export interface DueSettings {
 
 export interface DueHost extends DueSettings {
   readonly owner: string
-  readonly item: ItemSettings
+  readonly item: EnvelopeSettings
   /** Most claims to hold at once now; 0 = do not look. */
   readonly room: () => number
   /** Marks that are in hand. */
   readonly except: () => readonly string[]
-  readonly take: (items: readonly Item[]) => void
+  readonly take: (items: readonly Envelope[]) => void
   /** There are due rows whose consumer vanished: to be claimed one by one, each when it runs alone. */
   readonly suspects: () => void
   readonly purged: (count: number) => void
@@ -59,7 +59,7 @@ export class Due {
   readonly #host: DueHost
   readonly #stopping = new AbortController()
   /** Items whose claim is ours, by mark. */
-  readonly #held = new Map<string, Item>()
+  readonly #held = new Map<string, Envelope>()
   readonly #wake = new Wake()
   #looking: Promise<number | undefined> | undefined
   #loops: Promise<unknown> = Promise.resolve()
@@ -91,22 +91,22 @@ export class Due {
   }
 
   /** The item's claim is renewed until it is let go. */
-  hold(item: Item): void {
+  hold(item: Envelope): void {
     if (item.claim !== undefined) this.#held.set(item.mark.id, item)
   }
 
-  letGo(item: Item): void {
+  letGo(item: Envelope): void {
     if (this.#held.get(item.mark.id) === item) this.#held.delete(item.mark.id)
   }
 
   /** Claims the next row whose consumer vanished; undefined = there is none, or the store cannot be asked. */
-  async suspect(): Promise<Item | undefined> {
+  async suspect(): Promise<Envelope | undefined> {
     const { consumer, owner, leaseMs, types, headsOnly } = this.#host
     try {
       const except = this.#host.except()
       const claimed = await this.#store.claimSuspect({ consumer, owner, leaseMs, types, headsOnly, except })
       if (claimed === undefined) return undefined
-      const item = itemOfClaimed(claimed, this.#host.item)
+      const item = envelopeOfClaimed(claimed, this.#host.item)
       this.hold(item)
       return item
     } catch (error) {
@@ -155,7 +155,7 @@ export class Due {
       this.#host.failed(error)
       return undefined
     }
-    const items = claimed.map((row) => itemOfClaimed(row, this.#host.item))
+    const items = claimed.map((row) => envelopeOfClaimed(row, this.#host.item))
     for (const item of items) this.hold(item)
     if (items.length > 0) this.#host.take(items)
     return items.length

@@ -1,8 +1,8 @@
 /**
- * Flow: the way of a message from its delivery to its acknowledgement. (I9, R30, R31)
+ * Dispatcher: the way of a message from its delivery to its acknowledgement. (I9, R30, R31)
  *
- * Here it is decided what starts next, and done what an ended message asks for. What happens in between is in ./run.ts
- * and ./attempt.ts. ./hand.ts keeps the books of what is in hand; ./due.ts fetches what waits in the store.
+ * Here it is decided what starts next, and done what an ended message asks for. What happens in between is in ./processor.ts
+ * and ./attempt.ts. ./local-queue.ts keeps the books of what is in hand; ./due-claimer.ts fetches what waits in the store.
  *
  * @module
  */
@@ -12,17 +12,17 @@ import { randomUUID } from '../../shared/crypto.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
 import { AckBuffer } from './ack-buffer.ts'
 import { Running, type Work } from './attempt.ts'
-import { BatchRunner } from './batch.ts'
-import { Due } from './due.ts'
+import { BatchProcessor } from './batch.ts'
+import { Due } from './due-claimer.ts'
+import { type Envelope, examine, type Refusal } from './envelope.ts'
 import type { ConsumerEvent } from './events.ts'
-import { Hand } from './hand.ts'
-import { examine, type Item, type Refusal } from './item.ts'
+import { LocalQueue } from './local-queue.ts'
+import { MessageEvents } from './message-events.ts'
 import type { ConsumerHost } from './options.ts'
-import { type Disposition, Runner } from './run.ts'
+import { type Disposition, Processor } from './processor.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { Teller } from './teller.ts'
 
-export interface FlowHost {
+export interface DispatcherHost {
   readonly emit: (event: ConsumerEvent) => void
   /** Tells the broker; returns how many were in time. */
   readonly acknowledge: (deliveries: readonly Delivery[]) => number
@@ -43,15 +43,15 @@ const LINGER_MS = 5
 const CUT_BOUND_MS = 10_000
 const NO_DELIVERIES: readonly Delivery[] = []
 
-export class Flow<Tx> {
+export class Dispatcher<Tx> {
   readonly #settings: ConsumerSettings<Tx>
   readonly #store: ConsumerHost<Tx>['store']
-  readonly #host: FlowHost
+  readonly #host: DispatcherHost
   readonly #owner: string = randomUUID()
   readonly #attempts = new Running()
-  readonly #runner: Runner<Tx>
-  readonly #batches: BatchRunner<Tx>
-  readonly #hand: Hand
+  readonly #runner: Processor<Tx>
+  readonly #batches: BatchProcessor<Tx>
+  readonly #hand: LocalQueue
   readonly #due: Due
   readonly #acks: AckBuffer
   #refusals: Refusal[] = []
@@ -68,17 +68,17 @@ export class Flow<Tx> {
   #lastSettledMs: number | undefined
   readonly #idle = new Set<() => void>()
 
-  constructor(settings: ConsumerSettings<Tx>, consumer: ConsumerHost<Tx>, host: FlowHost) {
+  constructor(settings: ConsumerSettings<Tx>, consumer: ConsumerHost<Tx>, host: DispatcherHost) {
     this.#settings = settings
     this.#store = consumer.store
     this.#host = host
-    const tell = new Teller(settings.onEvent === undefined ? undefined : host.emit)
-    const runner = new Runner(consumer, settings.run, tell, this.#attempts)
+    const tell = new MessageEvents(settings.onEvent === undefined ? undefined : host.emit)
+    const runner = new Processor(consumer, settings.run, tell, this.#attempts)
     this.#runner = runner
     const { pollMs } = settings.run
-    this.#batches = new BatchRunner({ store: consumer.store, runner, tell, consumer: settings.name, pollMs })
+    this.#batches = new BatchProcessor({ store: consumer.store, runner, tell, consumer: settings.name, pollMs })
     this.#acks = new AckBuffer(Math.ceil(settings.prefetch / ACK_SHARE), (deliveries) => this.#acknowledge(deliveries))
-    this.#hand = new Hand({ changed: () => this.#schedule(), unheld: (item) => this.#due.letGo(item) })
+    this.#hand = new LocalQueue({ changed: () => this.#schedule(), unheld: (item) => this.#due.letGo(item) })
     this.#due = new Due(consumer.store, {
       ...settings.due,
       owner: this.#owner,
@@ -231,14 +231,14 @@ export class Flow<Tx> {
     return true
   }
 
-  #takeNext(): readonly Item[] {
+  #takeNext(): readonly Envelope[] {
     clearTimeout(this.#linger)
     this.#linger = undefined
     this.#lingered = false
     return this.#hand.take(this.#settings.batch?.max ?? 1)
   }
 
-  async #run(items: readonly Item[]): Promise<void> {
+  async #run(items: readonly Envelope[]): Promise<void> {
     const { batch } = this.#settings
     const [only] = items
     if (only === undefined) return
@@ -246,12 +246,12 @@ export class Flow<Tx> {
     this.#finish(items, await this.#batches.run(items, batch.work))
   }
 
-  async #runOne(item: Item): Promise<void> {
+  async #runOne(item: Envelope): Promise<void> {
     const disposition = await this.#runner.one(item, this.#workFor(item))
     this.#finish([item], new Map([[item, disposition]]))
   }
 
-  #workFor(item: Item): Work<Tx> | undefined {
+  #workFor(item: Envelope): Work<Tx> | undefined {
     return this.#settings.batch?.work ?? this.#settings.workFor(item.message.type)
   }
 
@@ -305,7 +305,7 @@ export class Flow<Tx> {
     for (const disposition of known.values()) if (disposition.kind === 'trouble') this.#host.trouble(disposition.error)
   }
 
-  async #runSuspect(item: Item): Promise<void> {
+  async #runSuspect(item: Envelope): Promise<void> {
     this.#hand.startAlone(item)
     if (item.claim === undefined) {
       const refused = await this.#runner.claim(item, this.#owner, this.#settings.due.leaseMs)
@@ -317,9 +317,9 @@ export class Flow<Tx> {
 
   // ---- what becomes of it
 
-  #finish(items: readonly Item[], dispositions: ReadonlyMap<Item, Disposition>): void {
-    const done: Item[] = []
-    const kept: Item[] = []
+  #finish(items: readonly Envelope[], dispositions: ReadonlyMap<Envelope, Disposition>): void {
+    const done: Envelope[] = []
+    const kept: Envelope[] = []
     let trouble: unknown
     for (const item of items) {
       const disposition = dispositions.get(item)
@@ -346,7 +346,7 @@ export class Flow<Tx> {
     if (trouble !== undefined) this.#host.trouble(trouble)
   }
 
-  #settled(items: readonly Item[]): void {
+  #settled(items: readonly Envelope[]): void {
     this.#lastSettledMs = performance.now()
     this.#acks.add(items.flatMap(({ delivery, lost }) => (delivery === undefined || lost ? NO_DELIVERIES : delivery)))
     const claimed = items.filter((item) => item.claim !== undefined)
@@ -390,7 +390,7 @@ export class Flow<Tx> {
     this.#wakeIdle()
   }
 
-  #handBack(): readonly Item[] {
+  #handBack(): readonly Envelope[] {
     this.#refusals = []
     return this.#hand.clear()
   }

@@ -1,8 +1,8 @@
 /** The books of what a consumer holds, where the order of rare events matters. */
 import { expect, test } from 'vitest'
 import type { Delivery } from '../../src/contracts/broker/contract.ts'
-import { Hand } from '../../src/domain/inbox/hand.ts'
-import { examine, type Item } from '../../src/domain/inbox/item.ts'
+import { type Envelope, examine } from '../../src/domain/inbox/envelope.ts'
+import { LocalQueue } from '../../src/domain/inbox/local-queue.ts'
 import { eventually } from '../eventually.ts'
 import { delivered } from './delivered.ts'
 
@@ -15,7 +15,10 @@ const SETTINGS = {
   orderBy: undefined,
 }
 
-function arriving(hand: Hand, parts: Partial<Delivery>): { readonly delivery: Delivery; readonly item: Item } {
+function arriving(
+  hand: LocalQueue,
+  parts: Partial<Delivery>,
+): { readonly delivery: Delivery; readonly item: Envelope } {
   const delivery = delivered({ messageId: 'm', ...parts })
   const item = examine(delivery, SETTINGS)
   if ('reason' in item) throw new Error(item.error)
@@ -24,7 +27,7 @@ function arriving(hand: Hand, parts: Partial<Delivery>): { readonly delivery: De
 }
 
 test('R31: a message whose channel is lost while it waits for another try holds up no later delivery of it', async () => {
-  const hand = new Hand({ changed: () => {}, unheld: () => {} })
+  const hand = new LocalQueue({ changed: () => {}, unheld: () => {} })
   const first = arriving(hand, { redelivered: true })
   expect(hand.takeSuspect()).toBe(first.item)
   hand.startAlone(first.item)

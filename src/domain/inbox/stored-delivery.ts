@@ -19,7 +19,7 @@ interface Transport {
 }
 
 /** What is stored. `type` and `orderingKey` are those the consumer works with; the sender's own go with the rest. */
-export function keep(
+export function toStored(
   delivery: Delivery,
   about: {
     readonly type: string | undefined
@@ -49,7 +49,7 @@ export function keep(
 }
 
 /** The delivery as the broker gave it, marked as redelivered. */
-export function restore(kept: KeptDelivery): Delivery {
+export function retoStored(kept: KeptDelivery): Delivery {
   const { headers, ...transport } = readTransport(kept.transport)
   return {
     body: kept.body,

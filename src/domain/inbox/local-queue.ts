@@ -1,5 +1,5 @@
 /**
- * Hand: the messages that a consumer holds, and which of them may start.
+ * LocalQueue: the messages that a consumer holds, and which of them may start.
  *
  * Each is in one place: it waits for its turn, it waits to be handled alone, it has started, or it pauses before the next
  * try. Of several deliveries of one message one is started; the others follow when it has been let go.
@@ -8,32 +8,32 @@
  */
 
 import type { Delivery } from '../../contracts/broker/contract.ts'
-import type { Item } from './item.ts'
+import type { Envelope } from './envelope.ts'
 import { KeyQueue } from './key-queue.ts'
 
 export interface HandHost {
   /** Something may be able to start. */
   readonly changed: () => void
   /** The claim of an item is no longer ours to renew. */
-  readonly unheld: (item: Item) => void
+  readonly unheld: (item: Envelope) => void
 }
 
-const NOBODY: readonly Item[] = []
+const NOBODY: readonly Envelope[] = []
 
-export class Hand {
+export class LocalQueue {
   readonly #host: HandHost
   /** A claimed message runs in a transaction of its own, also beside batches. */
-  readonly #queue = new KeyQueue<Item>((item) => item.claim !== undefined)
+  readonly #queue = new KeyQueue<Envelope>((item) => item.claim !== undefined)
   /** To be handled alone: redelivered by the broker, or claimed by a consumer that vanished. */
-  readonly #suspects: Item[] = []
+  readonly #suspects: Envelope[] = []
   /** Tried before and still holding their keys; next in line. */
-  readonly #resumed: Item[] = []
-  readonly #pauses = new Map<Item, NodeJS.Timeout>()
+  readonly #resumed: Envelope[] = []
+  readonly #pauses = new Map<Envelope, NodeJS.Timeout>()
   /** What has started, by mark, and later deliveries of the same message. */
-  readonly #started = new Map<string, readonly Item[]>()
+  readonly #started = new Map<string, readonly Envelope[]>()
   #followers = 0
   /** Deliveries that can still be acknowledged. */
-  readonly #deliveries = new Map<Delivery, Item>()
+  readonly #deliveries = new Map<Delivery, Envelope>()
 
   constructor(host: HandHost) {
     this.#host = host
@@ -58,12 +58,12 @@ export class Hand {
     return [...this.#started.keys()]
   }
 
-  deliver(delivery: Delivery, item: Item): void {
+  deliver(delivery: Delivery, item: Envelope): void {
     this.#deliveries.set(delivery, item)
     this.arrive([item])
   }
 
-  arrive(items: readonly Item[]): void {
+  arrive(items: readonly Envelope[]): void {
     for (const item of items) {
       if (item.suspect) this.#suspects.push(item)
       else this.#queue.push(item)
@@ -85,17 +85,17 @@ export class Hand {
   }
 
   /** One that was tried before, and whose pause is over. */
-  takeResumed(): Item | undefined {
+  takeResumed(): Envelope | undefined {
     return this.#resumed.shift()
   }
 
   /** Up to `count` messages that may start now; none when nobody may. */
-  take(count: number): readonly Item[] {
+  take(count: number): readonly Envelope[] {
     for (;;) {
       const taken = this.#queue.take(count)
       if (taken.length === 0) return NOBODY
-      const items: Item[] = []
-      let aside: Item[] | undefined
+      const items: Envelope[] = []
+      let aside: Envelope[] | undefined
       for (const item of taken) {
         if (this.#mayStart(item)) items.push(item)
         else (aside ??= []).push(item)
@@ -109,18 +109,18 @@ export class Hand {
   }
 
   /** Up to `count` suspects that nobody has claimed, to be looked up together; they stay where they are. */
-  unclaimedSuspects(count: number): readonly Item[] {
+  unclaimedSuspects(count: number): readonly Envelope[] {
     return this.#suspects.slice(0, count).filter((item) => item.claim === undefined && !item.lost)
   }
 
   /** Takes out suspects that need not be handled. */
-  dropSuspects(items: readonly Item[]): void {
+  dropSuspects(items: readonly Envelope[]): void {
     const gone = new Set(items)
     this.#suspects.splice(0, this.#suspects.length, ...this.#suspects.filter((item) => !gone.has(item)))
   }
 
   /** The next message to be handled alone. */
-  takeSuspect(): Item | undefined {
+  takeSuspect(): Envelope | undefined {
     for (let item = this.#suspects.shift(); item !== undefined; item = this.#suspects.shift()) {
       if (this.#isOurs(item)) return item
       // It may have started before; whoever stands behind it must not wait for it.
@@ -129,24 +129,24 @@ export class Hand {
     return undefined
   }
 
-  startAlone(item: Item): void {
+  startAlone(item: Envelope): void {
     const { id } = item.mark
     if (!this.#started.has(id)) this.#started.set(id, NOBODY)
   }
 
   /** It is settled: its delivery is on the way to be acknowledged. */
-  settled(items: readonly Item[]): void {
+  settled(items: readonly Envelope[]): void {
     for (const { delivery } of items) if (delivery !== undefined) this.#deliveries.delete(delivery)
     this.letGo(items)
   }
 
-  letGo(items: readonly Item[]): void {
+  letGo(items: readonly Envelope[]): void {
     this.#followUp(items)
     this.#queue.done(items)
   }
 
   /** Puts started items back, in front. */
-  putBack(items: readonly Item[]): void {
+  putBack(items: readonly Envelope[]): void {
     const alone = items.filter((item) => item.suspect)
     this.#followUp(items)
     this.#suspects.unshift(...alone)
@@ -155,7 +155,7 @@ export class Hand {
   }
 
   /** It is tried again after a pause, and keeps its key meanwhile. */
-  pause(item: Item, ms: number): void {
+  pause(item: Envelope, ms: number): void {
     const timer = setTimeout(() => {
       this.#pauses.delete(item)
       if (item.lost && item.claim === undefined) this.letGo([item])
@@ -167,7 +167,7 @@ export class Hand {
   }
 
   /** Its claim is gone; its delivery may be there. */
-  unclaim(item: Item): void {
+  unclaim(item: Envelope): void {
     this.#host.unheld(item)
     item.claim = undefined
     item.claimLost = false
@@ -176,7 +176,7 @@ export class Hand {
   }
 
   /** Takes out everything that is not being worked on. */
-  clear(): readonly Item[] {
+  clear(): readonly Envelope[] {
     for (const timer of this.#pauses.values()) clearTimeout(timer)
     const items = [
       ...this.#queue.clear(),
@@ -198,7 +198,7 @@ export class Hand {
   }
 
   /** Marks the item as started, or puts it behind the one that is. */
-  #mayStart(item: Item): boolean {
+  #mayStart(item: Envelope): boolean {
     if (!this.#isOurs(item)) return false
     if (item.suspect) {
       // Its claim was lost and its delivery was not: alone, and claimed anew.
@@ -218,13 +218,13 @@ export class Hand {
   }
 
   /** Whether it is to be worked on here: by its claim, or else by its delivery. */
-  #isOurs(item: Item): boolean {
+  #isOurs(item: Envelope): boolean {
     if (item.claim !== undefined && item.claimLost) this.unclaim(item)
     return item.claim !== undefined || !item.lost
   }
 
   /** Later deliveries of the same messages may go on. */
-  #followUp(items: readonly Item[]): void {
+  #followUp(items: readonly Envelope[]): void {
     for (const { mark } of items) {
       const followers = this.#started.get(mark.id)
       this.#started.delete(mark.id)
