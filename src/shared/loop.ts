@@ -1,58 +1,97 @@
 /**
- * Loop: what goes on by itself between start() and stop(), and ends as the last of the two calls says.
+ * Loop: the life cycle of a relay, consumer, worker or schedule. `stop` may be called at any time, also during `start`.
+ *
+ * ```text
+ * idle -> running -> stopping -> stopped      A start that fails goes back to idle.
+ * ```
  *
  * @module
  */
 
+import { setMaxListeners } from 'node:events'
 import { isOnceError } from './errors.ts'
 import { Wake } from './wake.ts'
 
-export class Loop {
-  readonly wake: Wake = new Wake()
-  readonly #name: string
-  #state: 'idle' | 'running' | 'stopping' | 'stopped' = 'idle'
-  #work: Promise<void> | undefined
+type LoopState = 'idle' | 'running' | 'stopping' | 'stopped'
 
-  /** @param name - Names it in errors: `worker`. */
+export class Loop {
+  /** Rung by `stop`. */
+  readonly wake: Wake = new Wake()
+  /** Aborted by `stop`. */
+  readonly signal: AbortSignal
+  readonly #name: string
+  readonly #abort = new AbortController()
+  #state: LoopState = 'idle'
+  #work: Promise<void> | undefined
+  #stopped: Promise<void> | undefined
+
+  /** @param name - Names the owner in errors: `worker`. */
   constructor(name: string) {
     this.#name = name
+    this.signal = this.#abort.signal
+    // Every concurrent handler may wait on the signal, which is not a leak.
+    setMaxListeners(0, this.signal)
   }
 
-  get state(): 'idle' | 'running' | 'stopping' | 'stopped' {
+  get state(): LoopState {
     return this.#state
   }
 
   /**
-   * Begins `work` when `check` has passed; when it has failed, start() can be called again. A store that is away for the
-   * moment is no failure: `work` asks it again and again anyway. `work` ends by itself when `state` is no longer `running`;
-   * `wake` is rung then.
+   * Starts an owner that polls: runs `check`, then `work` in the background. `work` must end when `signal` is aborted, and
+   * `stop` waits for both. A retryable error of `check` is ignored, because `work` keeps asking the store.
    *
-   * @throws {TypeError} when it runs or has been stopped; else what `check` rejects with.
+   * @throws {TypeError} The loop is not idle.
+   * @throws Any other error of `check`, or one that `work` throws synchronously.
    */
-  async start(check: () => Promise<unknown>, work: () => Promise<void>): Promise<void> {
+  start(check: () => Promise<unknown>, work: () => Promise<void>): Promise<void> {
+    return this.open(async () => {
+      const begun = check()
+        .catch(throwUnlessRetryable)
+        .then(() => ({ ended: work() }))
+      this.#work = begun.then(
+        ({ ended }) => ended,
+        () => {},
+      )
+      await begun
+    })
+  }
+
+  /**
+   * Starts an owner that is driven by callbacks. `stop` does not wait for `connect`, so `connect` must close its own
+   * connection if `signal` was aborted meanwhile.
+   *
+   * @throws {TypeError} The loop is not idle.
+   * @throws Any error of `connect`.
+   */
+  async open(connect: () => Promise<void>): Promise<void> {
     if (this.#state !== 'idle') throw new TypeError(`this ${this.#name} is ${this.#state}; create a new one`)
     this.#state = 'running'
-    const checked = check().catch((error: unknown) => {
-      if (!isOnceError(error) || !error.retryable) throw error
-    })
-    // Begun here, so that a stop meanwhile waits for it and ends it.
-    this.#work = checked.then(work, () => {})
     try {
-      await checked
+      await connect()
     } catch (error) {
-      if (this.#state === 'running') this.#state = 'idle'
+      if (!this.signal.aborted) this.#state = 'idle'
       throw error
     }
   }
 
-  /** Waits for the end of `work`, then for `after`, what is left to be ended. */
-  async stop(after: () => Promise<void> = async () => {}): Promise<void> {
+  /** Waits for the end of the work, then for `close`. Only the first call runs its `close`, and only on a running loop. */
+  async stop(close?: () => Promise<void>): Promise<void> {
     if (this.#state === 'idle') this.#state = 'stopped'
-    if (this.#state === 'stopped') return
+    if (this.#state === 'running') this.#stopped = this.#end(close)
+    await this.#stopped
+  }
+
+  async #end(close?: () => Promise<void>): Promise<void> {
     this.#state = 'stopping'
+    this.#abort.abort()
     this.wake.ring()
-    await this.#work
-    await after()
+    if (this.#work !== undefined) await this.#work
+    await close?.()
     this.#state = 'stopped'
   }
+}
+
+function throwUnlessRetryable(error: unknown): void {
+  if (!isOnceError(error) || !error.retryable) throw error
 }

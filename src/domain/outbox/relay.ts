@@ -1,18 +1,16 @@
 /**
- * Relay: publishes what was committed, lane by lane, each lane by one fenced owner at a time.
- *
- * Reading order: this file (which lanes are ours), ./lane.ts (one ownership), ./window.ts (its decisions), the store.
+ * Relay: takes its share of the outbox's lanes and runs ./lane.ts for each. A lane has one fenced owner at a time.
  *
  * @module
  */
 
 import type { ConnectionState, Publisher } from '../../contracts/broker/contract.ts'
-import type { BellListener, PendingView } from '../../contracts/store/outbox.ts'
+import type { BellState, PendingView } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { Loop } from '../../shared/loop.ts'
 import { refuseBound, waitOptions } from '../../shared/options.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
-import { Wake } from '../../shared/wake.ts'
 import type { RelayEvent } from './events.ts'
 import { Lane } from './lane.ts'
 import type { RelaySettings } from './relay-options.ts'
@@ -59,7 +57,7 @@ export interface Routing {
 
 const DIRECT: Routing = { check: async () => {}, publisherFor: async (publisher) => publisher }
 
-/** How often a drain looks whether it is over, milliseconds. */
+/** How often `drain` checks the outbox, milliseconds. */
 const DRAIN_POLL_MS = 20
 /** A takeover is tried this long after the lease of the other owner ends, milliseconds. */
 const TAKEOVER_LAG_MS = 20
@@ -69,19 +67,14 @@ export class RunningRelay implements Relay {
   readonly #routing: Routing
   readonly #owner: string = randomUUID()
   readonly #lanes: Map<number, { readonly lane: Lane; readonly ended: Promise<void> }> = new Map()
-  readonly #manager = new Wake()
-  #publisher: Publisher | undefined
-  #bell: BellListener | undefined
-  #starting: Promise<void> | undefined
-  #managing: Promise<void> | undefined
-  #stopping: Promise<void> | undefined
-  /** What the last of `start` and `stop` has asked for: they may come while the one before is under way. */
-  #wanted = false
-  #stop = new AbortController()
+  /** A relay can be started again after a stop, so every start makes a new loop. This is the newest. */
+  #loop = new Loop('relay')
+  #started: Promise<void> | undefined
+  /** The loop whose publisher is open: the previous one, while that is still stopping. */
+  #active: Loop | undefined
   #storeReason: string | undefined
-  #storeToldAway = false
-  /** The last state that an event told. */
-  #told: ConnectionState['kind'] | undefined
+  #hasReportedOutage = false
+  #reportedConnection: ConnectionState['kind'] | undefined
   #connection: ConnectionState = { kind: 'closed', reason: 'not started' }
 
   constructor(settings: RelaySettings, routing: Routing = DIRECT) {
@@ -91,35 +84,19 @@ export class RunningRelay implements Relay {
 
   async start(...given: readonly never[]): Promise<void> {
     refuseBound('relay.start', given, 'call relay.stop() to stop it')
-    this.#wanted = true
-    this.#starting ??= this.#begin().finally(() => {
-      this.#starting = undefined
-    })
-    await this.#starting
-  }
-
-  async #begin(): Promise<void> {
-    do {
-      if (this.#stopping !== undefined) await this.#stopping
-      if (!this.#wanted || this.#managing !== undefined) return
-      this.#stop = new AbortController()
-      this.#stopping = undefined
-      await this.#refuseUnusableStore()
-    } while (this.#stop.signal.aborted)
-    const { broker, publishTimeoutMs, store, emit } = this.#settings
-    this.#publisher = broker.openPublisher({ publishTimeoutMs, onState: (state) => this.#onState(state) })
-    this.#connection = this.#publisher.state
-    this.#told = undefined
-    this.#bell = store.bell.listen(
-      () => this.#ringLanes(),
-      (state) =>
-        emit({
-          kind: 'bell',
-          hearing: state.kind === 'hearing',
-          ...(state.kind === 'deaf' ? { reason: state.reason } : {}),
-        }),
-    )
-    this.#managing = this.#manage(this.#publisher)
+    if (this.#loop.state !== 'running') {
+      const previous = this.#loop
+      const loop = new Loop('relay')
+      this.#loop = loop
+      this.#started = loop.start(
+        async () => {
+          await previous.stop()
+          if (!loop.signal.aborted) await this.#refuseUnusableStore()
+        },
+        () => (loop.signal.aborted ? Promise.resolve() : this.#run(loop)),
+      )
+    }
+    await this.#started
   }
 
   async drain(bound?: AbortSignal | { readonly signal?: AbortSignal | undefined }): Promise<void> {
@@ -137,9 +114,8 @@ export class RunningRelay implements Relay {
 
   async stop(...given: readonly never[]): Promise<void> {
     refuseBound('relay.stop', given, 'set stopTimeoutMs of once.relay instead')
-    this.#wanted = false
-    this.#stopping ??= this.#end()
-    await this.#stopping
+    for (const { lane } of this.#lanes.values()) lane.stop()
+    await this.#loop.stop()
   }
 
   async health(): Promise<RelayHealth> {
@@ -148,14 +124,14 @@ export class RunningRelay implements Relay {
   }
 
   #state(): Pick<RelayHealth, 'state' | 'reason'> {
-    if (this.#stopping !== undefined && this.#managing !== undefined) return { state: 'stopping', reason: undefined }
-    if (this.#managing === undefined) return { state: 'stopped', reason: undefined }
+    if (this.#active === undefined) return { state: 'stopped', reason: undefined }
+    if (this.#active.signal.aborted) return { state: 'stopping', reason: undefined }
     if (this.#storeReason !== undefined) return { state: 'storeUnavailable', reason: this.#storeReason }
     if (this.#connection.kind !== 'open') return { state: 'disconnected', reason: this.#connection.reason }
     return { state: 'running', reason: undefined }
   }
 
-  /** A database without our tables is told to whoever starts the relay, not to an `onEvent` that may not be there. */
+  /** Missing tables reject `start`, because there may be no `onEvent` to report them to. */
   async #refuseUnusableStore(): Promise<void> {
     try {
       await this.#settings.store.lanes()
@@ -165,27 +141,32 @@ export class RunningRelay implements Relay {
     }
   }
 
-  async #end(): Promise<void> {
-    this.#stop.abort()
-    this.#manager.ring()
-    for (const { lane } of this.#lanes.values()) lane.stop()
-    await this.#managing
-    await Promise.all([...this.#lanes.values()].map(({ ended }) => ended))
-    await this.#bell?.close()
-    await this.#publisher?.close()
-    this.#publisher = undefined
-    this.#bell = undefined
-    this.#managing = undefined
+  /** Not `async`: an error while opening must reject `start`. */
+  #run(loop: Loop): Promise<void> {
+    const { broker, publishTimeoutMs, store, emit } = this.#settings
+    const publisher = broker.openPublisher({ publishTimeoutMs, onState: (state) => this.#onState(state) })
+    this.#connection = publisher.state
+    this.#reportedConnection = undefined
+    const bell = store.bell.listen(
+      () => this.#ringLanes(),
+      (state) => emit(bellEvent(state)),
+    )
+    this.#active = loop
+    return this.#manage(publisher, loop).then(async () => {
+      await Promise.all([...this.#lanes.values()].map(({ ended }) => ended))
+      await bell.close()
+      await publisher.close()
+      this.#active = undefined
+    })
   }
 
-  /** Takes lanes that are free, asks for one when others have more than their share, until stopped. */
-  async #manage(publisher: Publisher): Promise<void> {
-    const { signal } = this.#stop
+  /** Until the stop: takes free lanes, and asks for one if other relays have more than their share. */
+  async #manage(publisher: Publisher, { signal, wake }: Loop): Promise<void> {
     let failures = 0
     while (!signal.aborted) {
       let sleepMs: number
       try {
-        sleepMs = await this.#takeLanes(publisher)
+        sleepMs = await this.#takeLanes(publisher, signal)
         failures = 0
         this.#storeReason = undefined
       } catch (error) {
@@ -194,21 +175,21 @@ export class RunningRelay implements Relay {
         this.#storeReason = isOnceError(error) ? error.code : 'unknown'
         this.#settings.emit({ kind: 'storeUnavailable', reason: this.#storeReason })
       }
-      if (!signal.aborted) await this.#manager.sleep(sleepMs)
+      if (!signal.aborted) await wake.sleep(sleepMs)
     }
   }
 
   /** @returns when to look again, milliseconds. */
-  async #takeLanes(publisher: Publisher): Promise<number> {
+  async #takeLanes(publisher: Publisher, stopping: AbortSignal): Promise<number> {
     const { store, leaseMs, pollMs } = this.#settings
     let nextMs = pollMs * (0.75 + Math.random() / 2)
-    // A relay that cannot publish owns nothing: somebody else may reach the broker (B63). Its opening rings us.
+    // A relay that cannot publish takes no lane, because another may reach the broker (B63). `#onState` wakes us.
     if (publisher.state.kind !== 'open') return nextMs
     const route = () => this.#routing.publisherFor(publisher, this.#settings.publishTimeoutMs)
     const lanes = await store.lanes()
     this.#settings.emit({ kind: 'storeAvailable' })
     for (const { lane, leaseLeftMs } of lanes) {
-      if (this.#stop.signal.aborted) return 0
+      if (stopping.aborted) return 0
       if (this.#lanes.has(lane)) continue
       if (leaseLeftMs > 0) {
         nextMs = Math.min(nextMs, leaseLeftMs + TAKEOVER_LAG_MS)
@@ -236,18 +217,18 @@ export class RunningRelay implements Relay {
     const ended = lane.run().then((end) => {
       this.#lanes.delete(number)
       emit({ kind: end === 'lost' ? 'laneLost' : 'laneReleased', lane: number, fence })
-      this.#manager.ring()
+      this.#active?.wake.ring()
     })
     this.#lanes.set(number, { lane, ended })
-    if (this.#stop.signal.aborted) lane.stop()
+    if (this.#active?.signal.aborted === true) lane.stop()
   }
 
-  /** The lanes and this loop meet the same outage of the store: it is told once, and its end once. */
+  /** The lanes and this loop meet the same outage of the store: its start and its end are reported once. */
   #emit(event: RelayEvent, emit: RelaySettings['emit']): void {
     if (event.kind === 'storeUnavailable' || event.kind === 'storeAvailable') {
       const isAway = event.kind === 'storeUnavailable'
-      if (this.#storeToldAway === isAway) return
-      this.#storeToldAway = isAway
+      if (this.#hasReportedOutage === isAway) return
+      this.#hasReportedOutage = isAway
     }
     emit(event)
   }
@@ -257,13 +238,17 @@ export class RunningRelay implements Relay {
   }
 
   #onState(state: ConnectionState): void {
-    const before = this.#told
+    const before = this.#reportedConnection
     this.#connection = state
-    this.#told = state.kind
-    // The first failure counts as news too: a relay that never got through must say so (B63).
+    this.#reportedConnection = state.kind
+    // The first failure is reported too, or a relay that never connects would stay silent (B63).
     if (state.kind === before) return
     this.#settings.emit(state.kind === 'open' ? { kind: 'connected' } : { kind: 'disconnected', reason: state.reason })
     this.#ringLanes()
-    this.#manager.ring()
+    this.#active?.wake.ring()
   }
+}
+
+function bellEvent(state: BellState): RelayEvent {
+  return { kind: 'bell', hearing: state.kind === 'hearing', ...(state.kind === 'deaf' ? { reason: state.reason } : {}) }
 }
