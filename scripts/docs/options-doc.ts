@@ -34,22 +34,22 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'once.worker',
     options: ['src/domain/job/worker.ts', 'WorkerOptions'],
-    events: ['src/domain/job/events.ts', 'WorkerEvent'],
+    events: ['src/domain/job/events.ts', 'WorkerReport'],
   },
   {
     title: 'once.schedule',
     options: ['src/domain/schedule/scheduler.ts', 'SchedulerOptions'],
-    events: ['src/domain/schedule/scheduler.ts', 'SchedulerEvent'],
+    events: ['src/domain/schedule/events.ts', 'SchedulerReport'],
   },
   {
     title: 'once.relay',
     options: ['src/domain/outbox/relay-options.ts', 'RelayOptions'],
-    events: ['src/domain/outbox/events.ts', 'RelayEvent'],
+    events: ['src/domain/outbox/events.ts', 'RelayReport'],
   },
   {
     title: 'once.consumer',
     options: ['src/domain/inbox/options.ts', 'ConsumerOptions'],
-    events: ['src/domain/inbox/events.ts', 'ConsumerEvent'],
+    events: ['src/domain/inbox/events.ts', 'ConsumerReport'],
   },
   { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions'] },
   { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },
@@ -129,7 +129,7 @@ function eventRows([file, name]: readonly [string, string]): string {
     const properties = checker.getPropertiesOfType(checker.getTypeFromTypeNode(member))
     const named = properties.map((property) => ({ property, names: literalsOf(checker.getTypeOfSymbol(property)) }))
     const { property, names } =
-      named.find(({ property: { name: one }, names: all }) => ['kind', 'type'].includes(one) && all.length > 0) ?? {}
+      named.find(({ property: { name: one }, names: all }) => one === 'event' && all.length > 0) ?? {}
     if (property === undefined || names === undefined) throw new Error(`${file}: a member of ${name} has no name`)
     if (comment === undefined) throw new Error(`${file}: the event ${names.join(', ')} of ${name} has no comment`)
     heading = `event.${property.name}`

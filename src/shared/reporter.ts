@@ -11,6 +11,8 @@ import { tell } from './listener.ts'
 
 /** A mistake of set-up or use that no error can show, because the call itself went well. */
 export interface Warning {
+  readonly event: 'warning'
+  /** @deprecated Use `event`. */
   readonly kind: 'warning'
   /** Stable between majors, for instance `scope-of-nobody`. */
   readonly code: string
@@ -51,7 +53,7 @@ export class Reporter {
     const cause = `${code} ${about}`
     if (this.#reported.has(cause) || this.#reported.size >= CAUSES_MAX) return
     this.#reported.add(cause)
-    if (this.#onEvent !== undefined) tell(this.#onEvent, { kind: 'warning', code, message })
+    if (this.#onEvent !== undefined) tell(this.#onEvent, { event: 'warning', kind: 'warning', code, message })
     else if (!this.#quiet) print(message)
   }
 }

@@ -14,7 +14,7 @@ import { integerOption, refuseBound, signalOption, waitOptions } from '../../sha
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { kindOfError } from './envelope.ts'
-import type { ConsumerEvent } from './events.ts'
+import type { ConsumerReport } from './events.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import type { ConsumerSettings } from './settings.ts'
 
@@ -203,10 +203,10 @@ export class ConsumerShell<Tx> implements Consumer {
     if (this.#state === state && this.#reason === reason) return
     this.#state = state
     this.#reason = reason
-    this.#emit({ kind: 'state', consumer: this.#settings.name, state, reason })
+    this.#emit({ event: 'state', consumer: this.#settings.name, state, reason })
   }
 
-  #emit(event: ConsumerEvent): void {
+  #emit(event: ConsumerReport): void {
     tell(this.#settings.onEvent, event)
   }
 }

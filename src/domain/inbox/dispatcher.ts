@@ -15,7 +15,7 @@ import { Running, type Work } from './attempt.ts'
 import { BatchProcessor } from './batch.ts'
 import { Due } from './due-claimer.ts'
 import { type Envelope, examine, type Refusal } from './envelope.ts'
-import type { ConsumerEvent } from './events.ts'
+import type { ConsumerReport } from './events.ts'
 import { LocalQueue } from './local-queue.ts'
 import { MessageEvents } from './message-events.ts'
 import type { ConsumerHost } from './options.ts'
@@ -23,7 +23,7 @@ import { type Disposition, Processor } from './processor.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface DispatcherHost {
-  readonly emit: (event: ConsumerEvent) => void
+  readonly emit: (event: ConsumerReport) => void
   /** Tells the broker; returns how many were in time. */
   readonly acknowledge: (deliveries: readonly Delivery[]) => number
   /** The store cannot be asked: `hold` until it can. */
@@ -89,7 +89,7 @@ export class Dispatcher<Tx> {
         this.#suspectsDue = true
         this.#schedule()
       },
-      purged: (count) => host.emit({ kind: 'purged', consumer: settings.name, count }),
+      purged: (count) => host.emit({ event: 'purged', consumer: settings.name, count }),
       failed: (error) => host.trouble(error),
       item: settings.item,
     })
@@ -150,7 +150,7 @@ export class Dispatcher<Tx> {
     const lost = new Set(deliveries)
     this.#refusals = this.#refusals.filter((refusal) => !lost.has(refusal.delivery))
     if (deliveries.length > 0) {
-      this.#host.emit({ kind: 'lost', consumer: this.#settings.name, count: deliveries.length, started })
+      this.#host.emit({ event: 'lost', consumer: this.#settings.name, count: deliveries.length, started })
     }
     this.#schedule()
   }
@@ -359,7 +359,7 @@ export class Dispatcher<Tx> {
   /** After the commit; what comes too late comes again and is recognised. */
   #acknowledge(deliveries: readonly Delivery[]): void {
     const late = deliveries.length - this.#host.acknowledge(deliveries)
-    if (late > 0) this.#host.emit({ kind: 'late-ack', consumer: this.#settings.name, count: late })
+    if (late > 0) this.#host.emit({ event: 'lateAck', consumer: this.#settings.name, count: late })
   }
 
   // ---- the end

@@ -5,6 +5,7 @@
  */
 
 import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
+import { type FormerName, formerName } from '../../shared/former-name.ts'
 import type { ConsumerHealth } from './options.ts'
 
 /** The message of an event. */
@@ -15,56 +16,86 @@ interface About {
   readonly type: string
 }
 
-export type ConsumerEvent =
+export type ConsumerReport =
   /** The message was processed and committed. `stale`: `ifNewer` returned false. */
   | (About & {
-      readonly kind: 'applied'
+      readonly event: 'applied'
       readonly attempt: number
       readonly outputs: number
       readonly stale: boolean
       readonly durationMs: number
     })
   /** The message was processed before and is skipped. */
-  | (About & { readonly kind: 'duplicate' })
+  | (About & { readonly event: 'duplicate' })
   /** The id was used before with other content, so the sender has a fault. The message is in quarantine. Set an alert on this. */
-  | (About & { readonly kind: 'mismatch' })
+  | (About & { readonly event: 'mismatch' })
   /**
    * The message waits in the database for its next attempt. `behind`: an earlier message of its key waits, or another
-   * process works on this one. `error` is the name or code of the error.
+   * process works on this one. `errorName` is the name or code of the error.
    */
   | (About & {
-      readonly kind: 'waiting'
+      readonly event: 'waiting'
       readonly reason: 'failed' | 'no-handler' | 'behind'
       readonly attempt: number
       readonly dueInMs: number
-      readonly error?: string | undefined
+      readonly errorName?: string | undefined
     })
   /** The message is in quarantine and waits for a person. `id` is undefined if the message has none. */
   | (Omit<About, 'id'> & {
-      readonly kind: 'quarantined'
+      readonly event: 'quarantined'
       readonly id: string | undefined
       readonly reason: InboxQuarantineReason
       readonly attempts: number
-      readonly error?: string | undefined
+      readonly errorName?: string | undefined
     })
   /** The database did not confirm the commit. If the commit failed, the message is processed again. */
-  | (About & { readonly kind: 'unresolved' })
+  | (About & { readonly event: 'unresolved' })
   /** Another process took the message over during the work. This attempt was rolled back. */
-  | (About & { readonly kind: 'fenced' })
+  | (About & { readonly event: 'leaseLost' })
   /** The database could not store the message. It is tried again. */
-  | (About & { readonly kind: 'error'; readonly error: string })
+  | (About & { readonly event: 'error'; readonly errorName: string })
   /** A batch failed and is split, to find the failing message. */
-  | { readonly kind: 'split'; readonly consumer: string; readonly size: number; readonly error: string }
+  | { readonly event: 'split'; readonly consumer: string; readonly size: number; readonly errorName: string }
   /** The connection was lost. The broker delivers these messages again; `started` of them were being processed. */
-  | { readonly kind: 'lost'; readonly consumer: string; readonly count: number; readonly started: number }
+  | { readonly event: 'lost'; readonly consumer: string; readonly count: number; readonly started: number }
   /** Messages were committed but could not be acknowledged. They are delivered again and skipped. */
-  | { readonly kind: 'late-ack'; readonly consumer: string; readonly count: number }
+  | { readonly event: 'lateAck'; readonly consumer: string; readonly count: number }
   /** Expired message ids were deleted. */
-  | { readonly kind: 'purged'; readonly consumer: string; readonly count: number }
+  | { readonly event: 'purged'; readonly consumer: string; readonly count: number }
   /** The consumer's state changed. */
   | {
-      readonly kind: 'state'
+      readonly event: 'state'
       readonly consumer: string
       readonly state: ConsumerHealth['state']
       readonly reason: string | undefined
     }
+
+const RENAMED = { lateAck: 'late-ack', leaseLost: 'fenced' } as const
+
+type WithDeprecated<Report> = Report extends ConsumerReport
+  ? Report & {
+      /** @deprecated Use `event`, where `late-ack` is called `lateAck` and `fenced` is called `leaseLost`. */
+      readonly kind: FormerName<Report['event'], typeof RENAMED>
+    } & DeprecatedError<Report>
+  : never
+
+type DeprecatedError<Report> = Report extends { readonly errorName: string }
+  ? {
+      /** @deprecated Use `errorName`. */
+      readonly error: string
+    }
+  : 'errorName' extends keyof Report
+    ? {
+        /** @deprecated Use `errorName`. */
+        readonly error?: string | undefined
+      }
+    : unknown
+
+/** An event of a consumer. `event` is its name. */
+export type ConsumerEvent = WithDeprecated<ConsumerReport>
+
+/** Adds the deprecated members. */
+export function consumerEvent(report: ConsumerReport): ConsumerEvent {
+  const kind = formerName(report.event, RENAMED)
+  return ('errorName' in report ? { kind, ...report, error: report.errorName } : { kind, ...report }) as ConsumerEvent
+}

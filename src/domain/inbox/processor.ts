@@ -248,7 +248,7 @@ export class Processor<Tx> {
    * delivery in hand the store is asked again before anything is acknowledged.
    */
   #fenced(item: Envelope): Disposition {
-    this.#tell.met('fenced', item)
+    this.#tell.met('leaseLost', item)
     return item.delivery === undefined ? DONE : { kind: 'again', afterMs: UNRESOLVED_PAUSE_MS, reclaim: true }
   }
 

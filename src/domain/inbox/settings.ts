@@ -20,7 +20,7 @@ import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import type { Work } from './attempt.ts'
 import type { DueSettings } from './due-claimer.ts'
 import type { EnvelopeSettings } from './envelope.ts'
-import type { ConsumerEvent } from './events.ts'
+import { type ConsumerReport, consumerEvent } from './events.ts'
 import type { ConsumerOptions } from './options.ts'
 import type { ProcessorSettings } from './processor.ts'
 import { batchWorkOf, workOf } from './work.ts'
@@ -31,7 +31,7 @@ export interface ConsumerSettings<Tx> {
   readonly prefetch: number
   readonly concurrency: number
   readonly stopTimeoutMs: number
-  readonly onEvent: ((event: ConsumerEvent) => void) | undefined
+  readonly onEvent: ((event: ConsumerReport) => void) | undefined
   readonly item: EnvelopeSettings
   readonly run: ProcessorSettings
   readonly due: DueSettings
@@ -132,7 +132,7 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
   })
   refuseShortRetention(retentionMs, horizonMs, attemptsMax * (backoff.maxMs + handlerTimeoutMs) + leaseMs)
 
-  const { handleBatch } = options
+  const { handleBatch, onEvent } = options
   return {
     name,
     source,
@@ -143,7 +143,7 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
     }),
     concurrency,
     stopTimeoutMs: integerOption('stopTimeoutMs', options.stopTimeoutMs, { min: 0, max: 3_600_000, default: 30_000 }),
-    onEvent: options.onEvent,
+    onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
     item: {
       consumer: name,
       decode: choiceOption('decode', options.decode, ['json', 'text', 'bytes'], 'json'),

@@ -4,12 +4,16 @@
  * @module
  */
 
-export type WorkerEvent =
-  /** `completed`: the outcome is stored. `leaseLost`: another process took the job over, and this attempt stores nothing more. */
-  | { readonly type: 'completed' | 'leaseLost'; readonly id: string; readonly kind: string; readonly fence: bigint }
+import { type FormerName, formerName } from '../../shared/former-name.ts'
+
+export type WorkerReport =
+  /** The outcome is stored. */
+  | { readonly event: 'completed'; readonly id: string; readonly kind: string; readonly fence: bigint }
+  /** Another process took the job over, and this attempt stores nothing more. */
+  | { readonly event: 'leaseLost'; readonly id: string; readonly kind: string; readonly fence: bigint }
   /** The attempt ended without an outcome. `processing`: the job is tried again. `unknown` and `parked`: it waits for a person. */
   | {
-      readonly type: 'released'
+      readonly event: 'released'
       readonly id: string
       readonly kind: string
       readonly fence: bigint
@@ -19,11 +23,28 @@ export type WorkerEvent =
       readonly error: unknown
     }
   /** The job was parked, because its process crashed too often. */
-  | { readonly type: 'parked'; readonly id: string; readonly kind: string | null; readonly claims: number }
+  | { readonly event: 'parked'; readonly id: string; readonly kind: string | null; readonly claims: number }
   /**
    * Jobs of this kind and version are overdue, and this worker has no handler for them: the kind was renamed, or its version
    * is missing in `earlier`. Repeated every minute.
    */
-  | { readonly type: 'unclaimed'; readonly kind: string; readonly version: number; readonly overdueMs: number }
+  | { readonly event: 'unclaimed'; readonly kind: string; readonly version: number; readonly overdueMs: number }
   /** The database is not available. The worker tries again. */
-  | { readonly type: 'unavailable'; readonly error: unknown; readonly retryInMs: number }
+  | { readonly event: 'storeUnavailable'; readonly error: unknown; readonly retryInMs: number }
+
+const RENAMED = { storeUnavailable: 'unavailable' } as const
+
+type WithDeprecated<Report> = Report extends WorkerReport
+  ? Report & {
+      /** @deprecated Use `event`, where `unavailable` is called `storeUnavailable`. */
+      readonly type: FormerName<Report['event'], typeof RENAMED>
+    }
+  : never
+
+/** An event of a worker. `event` is its name. */
+export type WorkerEvent = WithDeprecated<WorkerReport>
+
+/** Adds the deprecated members. */
+export function workerEvent(report: WorkerReport): WorkerEvent {
+  return { ...report, type: formerName(report.event, RENAMED) } as WorkerEvent
+}

@@ -18,7 +18,7 @@ import type { Wake } from '../../shared/wake.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type Attempted, runClaimed } from './attempt.ts'
 import { decryptedPayload } from './encrypted.ts'
-import type { WorkerEvent } from './events.ts'
+import { type WorkerEvent, type WorkerReport, workerEvent } from './events.ts'
 import { type DefinedKind, jobOf, type Kind } from './kind.ts'
 import { LeaseKeeper } from './lease.ts'
 import { endOutdated } from './outdated.ts'
@@ -184,7 +184,7 @@ export class JobWorker<Tx> implements Worker {
         } catch (error) {
           failures += 1
           sleepMs = lookAgainMs(failures, this.#settings.pollMs)
-          this.#tell({ type: 'unavailable', error, retryInMs: sleepMs })
+          this.#tell({ event: 'storeUnavailable', error, retryInMs: sleepMs })
         }
       }
       if (await this.#loop.wake.sleep(sleepMs)) idle.reset()
@@ -197,7 +197,7 @@ export class JobWorker<Tx> implements Worker {
     const startedMs = performance.now()
     const { claimed, parked, nextDueInMs } = await this.#engine.store.jobs.claimDue(this.#claimable, free)
     this.#answeredMs = performance.now()
-    for (const { id, kind, claims } of parked) this.#tell({ type: 'parked', id, kind, claims })
+    for (const { id, kind, claims } of parked) this.#tell({ event: 'parked', id, kind, claims })
     for (const job of claimed) {
       const run = this.#run(job, startedMs).finally(() => {
         this.#running.delete(run)
@@ -219,7 +219,7 @@ export class JobWorker<Tx> implements Worker {
     this.#lookedAroundMs = nowMs
     for (const { kind, version, overdueMs } of waiting) {
       const isOurs = this.#claimable.some((one) => one.kind === kind && one.version === version)
-      if (!isOurs && overdueMs >= UNCLAIMED_MS) this.#tell({ type: 'unclaimed', kind, version, overdueMs })
+      if (!isOurs && overdueMs >= UNCLAIMED_MS) this.#tell({ event: 'unclaimed', kind, version, overdueMs })
     }
   }
 
@@ -233,9 +233,9 @@ export class JobWorker<Tx> implements Worker {
       // Nothing could be reported: the lease runs out by itself.
       ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
     }
-    if (ended.kind === 'completed') this.#tell({ type: 'completed', ...facts })
-    else if (ended.kind === 'lost') this.#tell({ type: 'leaseLost', ...facts })
-    else this.#tell({ type: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
+    if (ended.kind === 'completed') this.#tell({ event: 'completed', ...facts })
+    else if (ended.kind === 'lost') this.#tell({ event: 'leaseLost', ...facts })
+    else this.#tell({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
   }
 
   async #attempt(job: DueJob, startedMs: number): Promise<Attempted> {
@@ -265,9 +265,9 @@ export class JobWorker<Tx> implements Worker {
     )
   }
 
-  #tell(event: WorkerEvent): void {
-    tell(this.#settings.onEvent, event)
-    if (this.#settings.onEvent !== undefined || event.type !== 'released' || event.error === undefined) return
+  #tell(event: WorkerReport): void {
+    tell(this.#settings.onEvent, workerEvent(event))
+    if (this.#settings.onEvent !== undefined || event.event !== 'released' || event.error === undefined) return
     const { kind, state, error } = event
     const next = state === 'processing' ? 'It will be tried again' : '`npx --no effectively-once list` shows it'
     const hint = 'The onEvent option of once.worker gets the error itself'

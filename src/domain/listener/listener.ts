@@ -131,8 +131,8 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     concurrency: job === undefined ? concurrency : HANDLERS_DEFAULT,
     stopTimeoutMs: host.stopTimeoutMs,
     onEvent(event) {
-      if (event.kind === 'applied') host.worked()
-      if (event.kind === 'applied' && job !== undefined) for (const wake of host.wakes) wake.ring()
+      if (event.event === 'applied') host.worked()
+      if (event.event === 'applied' && job !== undefined) for (const wake of host.wakes) wake.ring()
       reportConsumer(reporter, name, event)
       tell(options.onEvent, event)
     },
@@ -164,8 +164,8 @@ function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<
     pollMs,
     graceMs: host.stopTimeoutMs,
     onEvent(event) {
-      if (event.type === 'completed' || event.type === 'released') host.worked()
-      if (event.type === 'released' && event.error !== undefined) reportError(host, name, event.error)
+      if (event.event === 'completed' || event.event === 'released') host.worked()
+      if (event.event === 'released' && event.error !== undefined) reportError(host, name, event.error)
       reportWorker(host.engine.reporter, name, job.name, event)
     },
   })

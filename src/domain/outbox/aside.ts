@@ -100,7 +100,7 @@ export class AsideRows {
     window.left(sent.splice(0))
     if (next.length > 0) this.#dueAt = 0
     if (moved > 0) returned()
-    emit({ kind: 'published', lane: own.lease.lane, count: seqs.length })
+    emit({ event: 'published', lane: own.lease.lane, count: seqs.length })
   }
 
   /** What is stopped is the store's to say: at the start, now and then, and after an answer was lost. */

@@ -5,21 +5,22 @@
  */
 
 import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox.ts'
+import { type FormerName, formerName } from '../../shared/former-name.ts'
 
-export type RelayEvent =
+export type RelayReport =
   /** This relay now publishes the lane. `deaths`: relays that crashed on it in a row. */
-  | { readonly kind: 'laneAcquired'; readonly lane: number; readonly fence: number; readonly deaths: number }
+  | { readonly event: 'laneAcquired'; readonly lane: number; readonly fence: number; readonly deaths: number }
   /** This relay lost the lane, usually because another one took it over. */
-  | { readonly kind: 'laneLost'; readonly lane: number; readonly fence: number }
+  | { readonly event: 'laneLost'; readonly lane: number; readonly fence: number }
   /** This relay released the lane for others. */
-  | { readonly kind: 'laneReleased'; readonly lane: number; readonly fence: number }
+  | { readonly event: 'laneReleased'; readonly lane: number; readonly fence: number }
   /** The messages come from another database cluster, for example a restored copy. Nothing is published until you call `adoptCluster`. */
-  | { readonly kind: 'laneForeign'; readonly lane: number }
+  | { readonly event: 'laneForeign'; readonly lane: number }
   /** The broker confirmed these messages. */
-  | { readonly kind: 'published'; readonly lane: number; readonly count: number }
-  /** The message was not accepted and is tried again after `delayMs`. */
+  | { readonly event: 'published'; readonly lane: number; readonly count: number }
+  /** The message was not accepted and is tried again after `delayMs`. `health()` counts it as `parked`. */
   | {
-      readonly kind: 'parked'
+      readonly event: 'waiting'
       readonly lane: number
       readonly messageId: string
       readonly topic: string
@@ -29,21 +30,38 @@ export type RelayEvent =
     }
   /** The message can never be published as it is, and waits for a person. */
   | {
-      readonly kind: 'quarantined'
+      readonly event: 'quarantined'
       readonly lane: number
       readonly messageId: string
       readonly topic: string
       readonly reason: QuarantineReason
     }
   /** The connection to the broker was lost. The relay connects again. */
-  | { readonly kind: 'disconnected'; readonly reason: string }
+  | { readonly event: 'disconnected'; readonly reason: string }
   /** The relay is connected to the broker. */
-  | { readonly kind: 'connected' }
+  | { readonly event: 'connected' }
   /** Reading messages is slow, often because of a long transaction in the database. */
-  | { readonly kind: 'slowRead'; readonly lane: number; readonly ms: number }
+  | { readonly event: 'slowRead'; readonly lane: number; readonly ms: number }
   /** The database is not available. The relay tries again. */
-  | { readonly kind: 'storeUnavailable'; readonly reason: string }
+  | { readonly event: 'storeUnavailable'; readonly reason: string }
   /** The database is available again. */
-  | { readonly kind: 'storeAvailable' }
+  | { readonly event: 'storeAvailable' }
   /** Whether the relay gets notifications about new messages. Without them it finds messages by polling. */
-  | { readonly kind: 'bell'; readonly hearing: boolean; readonly reason?: string | undefined }
+  | { readonly event: 'bell'; readonly hearing: boolean; readonly reason?: string | undefined }
+
+const RENAMED = { waiting: 'parked' } as const
+
+type WithDeprecated<Report> = Report extends RelayReport
+  ? Report & {
+      /** @deprecated Use `event`, where `parked` is called `waiting`. */
+      readonly kind: FormerName<Report['event'], typeof RENAMED>
+    }
+  : never
+
+/** An event of a relay. `event` is its name. */
+export type RelayEvent = WithDeprecated<RelayReport>
+
+/** Adds the deprecated members. */
+export function relayEvent(report: RelayReport): RelayEvent {
+  return { ...report, kind: formerName(report.event, RENAMED) } as RelayEvent
+}

@@ -236,7 +236,7 @@ export class Lane {
     const { inFlight, limit, bytesMax } = reading
     const result = await this.#settings.store.read(this.lease.lane, inFlight, limit, bytesMax)
     const ms = performance.now() - started
-    if (this.#readLimit.took(ms)) this.#settings.emit({ kind: 'slowRead', lane: this.lease.lane, ms: Math.round(ms) })
+    if (this.#readLimit.took(ms)) this.#settings.emit({ event: 'slowRead', lane: this.lease.lane, ms: Math.round(ms) })
     this.#readsSlowly = false
     if (result.rows.length > 0) this.#take(result, limit)
     else if (this.#alone.left > 0 && this.#window.isEmpty) {
@@ -353,7 +353,7 @@ export class Lane {
     this.#alone.settled(batch.length)
     this.#window.settled(batch)
     this.#confirmedAt = performance.now()
-    this.#settings.emit({ kind: 'published', lane: this.lease.lane, count: batch.length })
+    this.#settings.emit({ event: 'published', lane: this.lease.lane, count: batch.length })
   }
 
   async #renew(settled = false): Promise<boolean> {

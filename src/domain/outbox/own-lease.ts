@@ -56,7 +56,7 @@ export class OwnLease {
   answered(kind: LaneStep, at: number): boolean {
     if (this.#failures > 0) {
       this.#failures = 0
-      this.#settings.emit({ kind: 'storeAvailable' })
+      this.#settings.emit({ event: 'storeAvailable' })
     }
     if (kind === 'lost') {
       this.#lost = true
@@ -72,7 +72,7 @@ export class OwnLease {
     this.#failures += 1
     if (this.#failures === 1) {
       const reason = isOnceError(error) ? error.code : error instanceof Error ? error.name : 'unknown'
-      this.#settings.emit({ kind: 'storeUnavailable', reason })
+      this.#settings.emit({ event: 'storeUnavailable', reason })
     }
     if (performance.now() > this.#deadline) this.#lost = true
     else await pause(lookAgainMs(this.#failures, Math.min(this.#settings.pollMs, ASK_AGAIN_MAX_MS)))

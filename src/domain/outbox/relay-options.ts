@@ -16,7 +16,7 @@ import {
   refuseUnknownOptions,
 } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
-import type { RelayEvent } from './events.ts'
+import { type RelayEvent, type RelayReport, relayEvent } from './events.ts'
 
 export interface RelayOptions {
   /** The broker to publish to, for example `rabbitmq(connect, { exchange: 'events' })`. */
@@ -73,7 +73,7 @@ export interface RelaySettings {
   readonly stopsKey: (topic: string) => boolean
   readonly backoff: Backoff
   readonly stopTimeoutMs: number
-  readonly emit: (event: RelayEvent) => void
+  readonly emit: (event: RelayReport) => void
 }
 
 const MIB = 1_048_576
@@ -125,7 +125,7 @@ export function relaySettings(options: RelayOptions & { readonly store: OutboxSt
       max: 600_000,
       default: publishTimeoutMs,
     }),
-    emit: (event) => tell(onEvent, event),
+    emit: (event) => tell(onEvent, relayEvent(event)),
   }
 }
 

@@ -11,7 +11,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { Loop } from '../../shared/loop.ts'
 import { refuseBound, waitOptions } from '../../shared/options.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
-import type { RelayEvent } from './events.ts'
+import type { RelayReport } from './events.ts'
 import { Lane } from './lane.ts'
 import type { RelaySettings } from './relay-options.ts'
 
@@ -173,7 +173,7 @@ export class RunningRelay implements Relay {
         failures += 1
         sleepMs = lookAgainMs(failures, this.#settings.pollMs)
         this.#storeReason = isOnceError(error) ? error.code : 'unknown'
-        this.#settings.emit({ kind: 'storeUnavailable', reason: this.#storeReason })
+        this.#settings.emit({ event: 'storeUnavailable', reason: this.#storeReason })
       }
       if (!signal.aborted) await wake.sleep(sleepMs)
     }
@@ -187,7 +187,7 @@ export class RunningRelay implements Relay {
     if (publisher.state.kind !== 'open') return nextMs
     const route = () => this.#routing.publisherFor(publisher, this.#settings.publishTimeoutMs)
     const lanes = await store.lanes()
-    this.#settings.emit({ kind: 'storeAvailable' })
+    this.#settings.emit({ event: 'storeAvailable' })
     for (const { lane, leaseLeftMs } of lanes) {
       if (stopping.aborted) return 0
       if (this.#lanes.has(lane)) continue
@@ -202,7 +202,7 @@ export class RunningRelay implements Relay {
       if (result.kind === 'acquired')
         this.#own(new Lane(this.#settings, routed, result.lease, result.deaths, at), result.deaths)
       else if (result.kind === 'held') nextMs = Math.min(nextMs, result.retryAfterMs + TAKEOVER_LAG_MS)
-      else this.#settings.emit({ kind: 'laneForeign', lane })
+      else this.#settings.emit({ event: 'laneForeign', lane })
     }
     const others = lanes.filter(({ owner }) => owner !== null && owner !== this.#owner)
     if (others.length >= this.#lanes.size + 2 && (await route()) !== undefined)
@@ -213,10 +213,10 @@ export class RunningRelay implements Relay {
   #own(lane: Lane, deaths: number): void {
     const { emit } = this.#settings
     const { lane: number, fence } = lane.lease
-    emit({ kind: 'laneAcquired', lane: number, fence, deaths })
+    emit({ event: 'laneAcquired', lane: number, fence, deaths })
     const ended = lane.run().then((end) => {
       this.#lanes.delete(number)
-      emit({ kind: end === 'lost' ? 'laneLost' : 'laneReleased', lane: number, fence })
+      emit({ event: end === 'lost' ? 'laneLost' : 'laneReleased', lane: number, fence })
       this.#active?.wake.ring()
     })
     this.#lanes.set(number, { lane, ended })
@@ -224,9 +224,9 @@ export class RunningRelay implements Relay {
   }
 
   /** The lanes and this loop meet the same outage of the store: its start and its end are reported once. */
-  #emit(event: RelayEvent, emit: RelaySettings['emit']): void {
-    if (event.kind === 'storeUnavailable' || event.kind === 'storeAvailable') {
-      const isAway = event.kind === 'storeUnavailable'
+  #emit(event: RelayReport, emit: RelaySettings['emit']): void {
+    if (event.event === 'storeUnavailable' || event.event === 'storeAvailable') {
+      const isAway = event.event === 'storeUnavailable'
       if (this.#hasReportedOutage === isAway) return
       this.#hasReportedOutage = isAway
     }
@@ -243,12 +243,18 @@ export class RunningRelay implements Relay {
     this.#reportedConnection = state.kind
     // The first failure is reported too, or a relay that never connects would stay silent (B63).
     if (state.kind === before) return
-    this.#settings.emit(state.kind === 'open' ? { kind: 'connected' } : { kind: 'disconnected', reason: state.reason })
+    this.#settings.emit(
+      state.kind === 'open' ? { event: 'connected' } : { event: 'disconnected', reason: state.reason },
+    )
     this.#ringLanes()
     this.#active?.wake.ring()
   }
 }
 
-function bellEvent(state: BellState): RelayEvent {
-  return { kind: 'bell', hearing: state.kind === 'hearing', ...(state.kind === 'deaf' ? { reason: state.reason } : {}) }
+function bellEvent(state: BellState): RelayReport {
+  return {
+    event: 'bell',
+    hearing: state.kind === 'hearing',
+    ...(state.kind === 'deaf' ? { reason: state.reason } : {}),
+  }
 }

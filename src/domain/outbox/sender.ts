@@ -74,11 +74,11 @@ export class Sender {
         return
       case 'parked': {
         const { reason, attempt, delayMs } = landing
-        emit({ kind: 'parked', lane, messageId, topic, reason, attempt, delayMs })
+        emit({ event: 'waiting', lane, messageId, topic, reason, attempt, delayMs })
         break
       }
       case 'quarantined':
-        emit({ kind: 'quarantined', lane, messageId, topic, reason: quarantine })
+        emit({ event: 'quarantined', lane, messageId, topic, reason: quarantine })
         break
       case 'lost':
         break

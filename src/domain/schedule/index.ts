@@ -5,6 +5,7 @@
  */
 
 export { createScheduler } from './create-scheduler.ts'
+export type { SchedulerEvent } from './events.ts'
 export type { Overlap } from './overlap.ts'
 export { cronSchedule, type Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
-export type { Scheduler, SchedulerEvent, SchedulerOptions } from './scheduler.ts'
+export type { Scheduler, SchedulerOptions } from './scheduler.ts'

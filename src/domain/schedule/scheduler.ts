@@ -20,6 +20,7 @@ import type { Engine } from '../operation/engine.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import { advance } from '../progress/progress.ts'
 import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
+import { type SchedulerEvent, type SchedulerReport, schedulerEvent } from './events.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
 import type { Schedule, Tick } from './schedule.ts'
 
@@ -54,26 +55,6 @@ export interface SchedulerOptions<Tx, Payload> {
   /** Called with each event. Errors that it throws are ignored. */
   readonly onEvent?: ((event: SchedulerEvent) => void) | undefined
 }
-
-export type SchedulerEvent =
-  /** This process started the jobs of these ticks. */
-  | { readonly type: 'ticked'; readonly name: string; readonly ticks: readonly Tick[] }
-  /** No job was started, because the previous one is unfinished (`overlap: 'skip'`). */
-  | { readonly type: 'skipped'; readonly name: string; readonly tick: Tick }
-  /**
-   * The previous job was unfinished (`overlap: 'replace'`). `ended`: it was ended. `kept`: it continues, because it is parked
-   * or one of its calls may have taken effect.
-   */
-  | { readonly type: 'replaced'; readonly name: string; readonly tick: Tick; readonly earlier: 'ended' | 'kept' }
-  /**
-   * The clock of the database was set back to a time before the last tick. The schedule continues from there and does not
-   * repeat ticks.
-   */
-  | { readonly type: 'clockSetBack'; readonly name: string; readonly byMs: number }
-  /** The job of this tick already exists with another payload. */
-  | { readonly type: 'mismatch'; readonly name: string; readonly tick: Tick }
-  /** The database is not available. The schedule tries again. */
-  | { readonly type: 'unavailable'; readonly name: string; readonly error: unknown; readonly retryInMs: number }
 
 export interface Scheduler {
   readonly name: string
@@ -146,7 +127,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
         // Another process is at it.
         const busy = isOnceError(error, 'OPERATION_IN_PROGRESS')
         sleepMs = busy ? backoffMs(failures, BUSY) : lookAgainMs(failures, this.#settings.pollMs)
-        if (!busy) this.#tell({ type: 'unavailable', name: this.name, error, retryInMs: sleepMs })
+        if (!busy) this.#tell({ event: 'storeUnavailable', name: this.name, error, retryInMs: sleepMs })
       }
       if (sleepMs > 0) await this.#loop.wake.sleep(sleepMs)
     }
@@ -167,7 +148,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     if (aheadMs > LATE_MS) {
       const position = JSON.stringify({ at: now, started })
       const ended = await advance(this.#engine, this.#settings.identity, at, async () => ({ position }))
-      if (ended === 'advanced') this.#tell({ type: 'clockSetBack', name: this.name, byMs: Math.round(aheadMs) })
+      if (ended === 'advanced') this.#tell({ event: 'clockSetBack', name: this.name, byMs: Math.round(aheadMs) })
       return 0
     }
     const ticks = dueTicks(this.#settings.schedule, last, now, this.#settings.policy)
@@ -188,14 +169,14 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     if (earlier === undefined || waitsForPerson(earlier)) return false
     const position = JSON.stringify({ at: tick.at, started })
     const ended = await advance(this.#engine, this.#settings.identity, at, async () => ({ position }))
-    if (ended === 'advanced') this.#tell({ type: 'skipped', name: this.name, tick })
+    if (ended === 'advanced') this.#tell({ event: 'skipped', name: this.name, tick })
     return true
   }
 
   async #tick(at: ProgressRecord, ticks: readonly Tick[], latest: Tick, before: string | undefined): Promise<void> {
     const earlier = this.#settings.overlap === 'replace' ? await this.#earlier(before) : undefined
     // The work may run again in a fresh transaction: only what the last run has seen is told.
-    let events: SchedulerEvent[] = []
+    let events: SchedulerReport[] = []
     const ended = await advance(this.#engine, this.#settings.identity, at, async ({ tx }) => {
       events = []
       let started = before
@@ -207,7 +188,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
       if (earlier !== undefined && started !== before) {
         const answer = await endEarlier(this.#engine, tx, earlier, this.#keyOf(latest.at.toISOString()))
         if (answer === 'ended' || answer === 'kept') {
-          events.push({ type: 'replaced', name: this.name, tick: latest, earlier: answer })
+          events.push({ event: 'replaced', name: this.name, tick: latest, earlier: answer })
         }
       }
       return { position: JSON.stringify({ at: latest.at, started }) }
@@ -215,11 +196,11 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     if (ended !== 'advanced') return
     this.#workers.ring()
     for (const event of events) this.#tell(event)
-    this.#tell({ type: 'ticked', name: this.name, ticks })
+    this.#tell({ event: 'ticked', name: this.name, ticks })
   }
 
   /** @returns `mismatch` when a job of other content lies there. */
-  async #startIn(tx: Tx, tick: Tick, events: SchedulerEvent[]): Promise<Started | 'mismatch'> {
+  async #startIn(tx: Tx, tick: Tick, events: SchedulerReport[]): Promise<Started | 'mismatch'> {
     const { kind, payload } = this.#options
     const given = typeof payload === 'function' ? (payload as (tick: Tick) => Payload)(tick) : payload
     try {
@@ -228,7 +209,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     } catch (error) {
       // Somebody has started this tick by hand, with other content: it must not hold up the ticks to come.
       if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) throw error
-      events.push({ type: 'mismatch', name: this.name, tick })
+      events.push({ event: 'mismatch', name: this.name, tick })
       return 'mismatch'
     }
   }
@@ -243,8 +224,8 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     return `${this.name}@${at}`
   }
 
-  #tell(event: SchedulerEvent): void {
-    tell(this.#options.onEvent, event)
+  #tell(event: SchedulerReport): void {
+    tell(this.#options.onEvent, schedulerEvent(event))
   }
 }
 

@@ -1,0 +1,45 @@
+/**
+ * Events of a schedule, for logs and metrics.
+ *
+ * @module
+ */
+
+import { type FormerName, formerName } from '../../shared/former-name.ts'
+import type { Tick } from './schedule.ts'
+
+export type SchedulerReport =
+  /** This process started the jobs of these ticks. */
+  | { readonly event: 'ticked'; readonly name: string; readonly ticks: readonly Tick[] }
+  /** No job was started, because the previous one is unfinished (`overlap: 'skip'`). */
+  | { readonly event: 'skipped'; readonly name: string; readonly tick: Tick }
+  /**
+   * The previous job was unfinished (`overlap: 'replace'`). `ended`: it was ended. `kept`: it continues, because it is parked
+   * or one of its calls may have taken effect.
+   */
+  | { readonly event: 'replaced'; readonly name: string; readonly tick: Tick; readonly earlier: 'ended' | 'kept' }
+  /**
+   * The clock of the database was set back to a time before the last tick. The schedule continues from there and does not
+   * repeat ticks.
+   */
+  | { readonly event: 'clockSetBack'; readonly name: string; readonly byMs: number }
+  /** The job of this tick already exists with another payload. */
+  | { readonly event: 'mismatch'; readonly name: string; readonly tick: Tick }
+  /** The database is not available. The schedule tries again. */
+  | { readonly event: 'storeUnavailable'; readonly name: string; readonly error: unknown; readonly retryInMs: number }
+
+const RENAMED = { storeUnavailable: 'unavailable' } as const
+
+type WithDeprecated<Report> = Report extends SchedulerReport
+  ? Report & {
+      /** @deprecated Use `event`, where `unavailable` is called `storeUnavailable`. */
+      readonly type: FormerName<Report['event'], typeof RENAMED>
+    }
+  : never
+
+/** An event of a schedule. `event` is its name. */
+export type SchedulerEvent = WithDeprecated<SchedulerReport>
+
+/** Adds the deprecated members. */
+export function schedulerEvent(report: SchedulerReport): SchedulerEvent {
+  return { ...report, type: formerName(report.event, RENAMED) } as SchedulerEvent
+}
