@@ -156,10 +156,10 @@ export const messageMutants: readonly Mutant[] = [
       'I8: two takers never hold one key, and each key comes out in the order of arrival',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/inbox/operator.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/quarantine.sql', {
     'delivery-discarded-without-audit': [
-      "'messageId', q.message_id)::text from q)",
-      "'messageId', q.message_id)::text from q where false)",
+      'from discarded\n',
+      'from discarded where false\n',
       INBOX,
       inbox('I16: a discarded delivery is gone with an audit row'),
     ],
@@ -186,36 +186,38 @@ export const messageMutants: readonly Mutant[] = [
       inbox('R45, I16: a redriven message waits under its own id, due now, with an audit entry'),
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/inbox/statements.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/waiting.sql', {
     'waiting-claims-not-counted': [
-      'claimed as (update ${schema}.inbox_waiting w set attempts = w.attempts + 1,',
-      'claimed as (update ${schema}.inbox_waiting w set attempts = w.attempts,',
+      'attempts + 1\n  from due where',
+      'attempts\n  from due where',
       INBOX,
       inbox('R34: a waiting message comes back byte for byte, and each claim is counted'),
     ],
     'waiting-message-claimed-before-it-is-due': [
-      ' and w.due_at <= ${CLOCK} and',
-      ' and',
+      ':consumer::text\n    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is null',
+      ':consumer::text and waiting.id <> all(:except::uuid[]) and waiting.owner is null',
       INBOX,
       inbox('I14: a message is due by the store’s clock, not before'),
     ],
+    'waiting-claim-renewed-without-owner': [
+      ' and waiting.owner = claim.owner and waiting.attempts = claim.attempts\nreturning',
+      ' returning',
+      INBOX,
+      inbox('I5: a claim that was taken over changes nothing'),
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/inbox/marks.sql', {
     'older-version-is-newer': [
-      'where v.version < excluded.version',
+      'where stored.version < excluded.version',
       'where true',
       INBOX,
       inbox('R35: only a higher version is newer, for each entity and consumer'),
     ],
     'other-content-under-the-id-is-a-duplicate': [
-      "`when m.fingerprint <> pg_catalog.substr($2::bytea, 32 * u.i::int - 31, 32) then 'm' ` +\n",
-      '``+\n',
+      'when mark.fingerprint <>',
+      'when false and mark.fingerprint <>',
       INBOX,
       inbox('R33, SC42: the same id with other content is a mismatch, alone and in a batch'),
-    ],
-    'waiting-claim-renewed-without-owner': [
-      'where w.id = c.id and w.owner = c.owner and w.attempts = c.attempts returning w.id',
-      'where w.id = c.id returning w.id',
-      INBOX,
-      inbox('I5: a claim that was taken over changes nothing'),
     ],
   }),
   ...inFile('src/domain/inbox/identity.ts', {

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { inboxStatements } from '../../src/adapters/stores/postgres/inbox/statements.ts'
+import { statements } from '../../src/adapters/stores/postgres/inbox/marks.sql.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type Guard, openGuard, POOLS } from '../operation/guard.ts'
 
@@ -39,13 +39,13 @@ test.each(POOLS)(
 )
 
 test('names of statements fit the 63 bytes that the server compares, in a schema with the longest name too', () => {
-  const sql = inboxStatements(`"${'s'.repeat(63)}"`)
+  const sql = statements(`"${'s'.repeat(63)}"`)
   const claim = { id: randomUUID(), owner: randomUUID(), attempts: 1 }
   const names = [
-    sql.seal('1', claim),
-    sql.seal('1', undefined),
-    sql.ifNewer(randomUUID(), 'c', 'e', 1n),
-    sql.lookup([]),
+    sql.sealClaim({ ...claim, transactionId: '1' }),
+    sql.seal({ transactionId: '1' }),
+    sql.ifNewer({ id: randomUUID(), consumer: 'c', entity: 'e', version: 1 }),
+    sql.lookup({ ids: [] }),
   ].map((statement) => statement.name ?? '')
   expect(names.map((name) => name.slice(0, 63))).toEqual(names)
   expect(new Set(names).size).toBe(names.length)

@@ -16,7 +16,7 @@ import type { PostgresSettings } from '../connection/settings.ts'
 import type { Endings } from '../connection/wire/endings.ts'
 import { outboxInsertIf } from '../outbox/insert.ts'
 import type { GatedTransaction } from '../transaction/gated-transaction.ts'
-import type { InboxStatements } from './statements.ts'
+import type { Statements } from './marks.sql.ts'
 
 /** Letters of the statement `verdicts`. */
 const LETTERS: Readonly<Record<string, InboxVerdict>> = {
@@ -52,13 +52,13 @@ export class PostgresOpenInbox<C extends PgClient> implements OpenInbox<C> {
   readonly tx: C
   readonly #transaction: GatedTransaction<C>
   readonly #work: InboxWork
-  readonly #sql: InboxStatements
+  readonly #sql: Statements
   readonly #settings: PostgresSettings
   /** Endings seen on the connection before the transaction. */
   readonly #endedBefore: number
   #answer: Promise<MarksAnswer> | undefined
 
-  constructor(transaction: GatedTransaction<C>, work: InboxWork, sql: InboxStatements, settings: PostgresSettings) {
+  constructor(transaction: GatedTransaction<C>, work: InboxWork, sql: Statements, settings: PostgresSettings) {
     this.tx = transaction.tx
     this.#transaction = transaction
     this.#work = work
@@ -85,7 +85,8 @@ export class PostgresOpenInbox<C extends PgClient> implements OpenInbox<C> {
 
   async ifNewer(consumer: string, entity: string, version: bigint): Promise<boolean> {
     const id = versionId(consumer, entity)
-    const { rowCount } = await this.#transaction.query(this.#sql.ifNewer(id, consumer, entity, version))
+    const statement = this.#sql.ifNewer({ id, consumer, entity, version: version.toString() })
+    const { rowCount } = await this.#transaction.query(statement)
     return rowCount === 1
   }
 
@@ -99,7 +100,9 @@ export class PostgresOpenInbox<C extends PgClient> implements OpenInbox<C> {
     }
     const claim = this.#work.runs[0]?.claim
     const untouched = claim === undefined && this.#endedSince() === 0
-    const statements: PgStatement[] = untouched ? [] : [this.#sql.seal(transactionId, claim)]
+    const statements: PgStatement[] = []
+    if (claim !== undefined) statements.push(this.#sql.sealClaim({ ...claim, transactionId }))
+    else if (!untouched) statements.push(this.#sql.seal({ transactionId }))
     if (outbox.length > 0) statements.push(outboxInsertIf(this.#settings.schema, outbox, transactionId))
     const result = await this.#transaction.commit(statements)
     switch (result.kind) {
@@ -154,7 +157,13 @@ export class PostgresOpenInbox<C extends PgClient> implements OpenInbox<C> {
 
   /** A statement of its own: its snapshot is younger than the rows that the insert has met (B83). */
   async #verdicts(): Promise<MarksAnswer> {
-    const { rows } = await this.#transaction.query(this.#sql.verdicts(this.#work.distinct))
+    const { distinct } = this.#work
+    const statement = this.#sql.verdicts({
+      ids: distinct.map((run) => run.mark.id),
+      fingerprints: Buffer.concat(distinct.map((run) => run.mark.fingerprint)),
+      stopKeys: distinct.map((run) => run.stopKey ?? null),
+    })
+    const { rows } = await this.#transaction.query(statement)
     const letters = String(rows[0]?.['letters']).split('')
     const verdicts = letters.map((letter) => LETTERS[letter] ?? 'busy')
     const transactionId = verdicts.includes('new') ? String(rows[0]?.['xid']) : undefined

@@ -32,37 +32,39 @@ import type { Connections } from '../connection/connections.ts'
 import { actError, readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { unlessBusy } from '../connection/lock-limit.ts'
+import { SchemaLocks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
+import { PgArray } from '../connection/wire/array.ts'
 import { endingsOf } from '../connection/wire/endings.ts'
 import { failureOf } from '../operation/store.ts'
 import { overdueMs, purgeBatch, type RetentionStatements, retentionStatements } from '../retention/batch.ts'
 import { GatedTransaction } from '../transaction/gated-transaction.ts'
+import * as marksSql from './marks.sql.ts'
 import { PostgresOpenInbox, sameBytes } from './open.ts'
-import {
-  type InboxOperatorStatements,
-  inboxOperatorStatements,
-  toKeptDelivery,
-  toQuarantineEntry,
-  toWaitingEntry,
-} from './operator.ts'
-import { type InboxStatements, inboxStatements } from './statements.ts'
+import * as quarantineSql from './quarantine.sql.ts'
+import { claimColumns, messageColumns, toClaimed, toKeptDelivery, toQuarantineEntry, toWaitingEntry } from './rows.ts'
+import * as waitingSql from './waiting.sql.ts'
 
-/** How long taking marks waits for a message that another transaction is working on. */
-const LOCK_TIMEOUT_MS = 2_000
+/** How long the gate waits for a message that another transaction is working on. */
+const LOCK_TIMEOUT_MS = '2000'
 
 export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
-  readonly #sql: InboxStatements
-  readonly #operator: InboxOperatorStatements
+  readonly #locks: SchemaLocks
+  readonly #marks: marksSql.Statements
+  readonly #waiting: waitingSql.Statements
+  readonly #quarantine: quarantineSql.Statements
   readonly #retention: RetentionStatements
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
     this.#connections = connections
     this.#settings = settings
-    this.#sql = inboxStatements(settings.schema)
-    this.#operator = inboxOperatorStatements(settings.schema)
+    this.#locks = new SchemaLocks(settings.schema)
+    this.#marks = marksSql.statements(settings.schema)
+    this.#waiting = waitingSql.statements(settings.schema)
+    this.#quarantine = quarantineSql.statements(settings.schema)
     this.#retention = retentionStatements(settings.schema)
   }
 
@@ -81,10 +83,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     }
     // Without marks first, the same mark twice is a mark that is there.
     const distinct = options.marksFirst ? distinctRuns(runs) : runs
-    const gate =
-      distinct.length === 1
-        ? this.#sql.mark(only, options, LOCK_TIMEOUT_MS)
-        : this.#sql.markMany(distinct, options, LOCK_TIMEOUT_MS)
+    const gate = distinct.length === 1 ? this.#gateOfOne(only, options) : this.#gateOfBatch(distinct, options)
     const begin =
       options.isolation === undefined ? 'begin deferrable' : `begin isolation level ${options.isolation}, deferrable`
     const client = await this.#connections.acquire()
@@ -92,13 +91,48 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     return new PostgresOpenInbox(
       transaction,
       { runs, distinct, lookup: () => this.lookup([only.mark]), endings: endingsOf(client) },
-      this.#sql,
+      this.#marks,
       this.#settings,
     )
   }
 
+  #gateOfOne({ mark, stopKey, override }: InboxRun, options: InboxOpenOptions): PgStatement {
+    const [lockHigh, lockLow] = this.#locks.ofMark(mark.id)
+    const values = {
+      id: mark.id,
+      consumer: mark.consumer,
+      source: mark.source,
+      messageId: mark.messageId,
+      fingerprint: mark.fingerprint,
+      lockHigh,
+      lockLow,
+      stopKey: stopKey ?? null,
+      retentionMs: options.retentionMs,
+      idleTimeoutMs: String(options.idleTimeoutMs),
+      lockTimeoutMs: LOCK_TIMEOUT_MS,
+    }
+    if (!options.marksFirst) return this.#marks.mark(values)
+    return override === true ? this.#marks.markOverride(values) : this.#marks.markFirst(values)
+  }
+
+  #gateOfBatch(runs: readonly InboxRun[], options: InboxOpenOptions): PgStatement {
+    const column = (name: keyof InboxMark) => runs.map((run) => run.mark[name])
+    const values = {
+      ids: new PgArray('uuid', column('id')),
+      consumer: runs[0]?.mark.consumer ?? '',
+      sources: new PgArray('text', column('source')),
+      messageIds: new PgArray('text', column('messageId')),
+      fingerprints: new PgArray('bytea', column('fingerprint')),
+      retentionMs: options.retentionMs,
+      idleTimeoutMs: String(options.idleTimeoutMs),
+      lockTimeoutMs: LOCK_TIMEOUT_MS,
+    }
+    if (!options.marksFirst) return this.#marks.markMany(values)
+    return this.#marks.markManyFirst({ ...values, stopKeys: runs.map((run) => run.stopKey ?? null) })
+  }
+
   async lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | 'duplicate' | 'mismatch' | 'expired')[]> {
-    const { rows } = await this.#ask(this.#sql.lookup(marks), 'looking up marks')
+    const { rows } = await this.#ask(this.#marks.lookup({ ids: marks.map((mark) => mark.id) }), 'looking up marks')
     if (rows.some((row) => row['standby'] === true)) throw readOnly(this.#settings)
     const found = new Map(rows.map((row) => [String(row['id']), row]))
     return marks.map((mark) => {
@@ -114,7 +148,11 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     delivery: KeptDelivery,
     claim: { readonly owner: string; readonly leaseMs: number },
   ): Promise<DeliveryClaim> {
-    const { rows } = await this.#ask(this.#sql.claimDelivery(mark, delivery, claim), 'claiming a redelivery')
+    const [lockHigh, lockLow] = this.#locks.ofMark(mark.id)
+    const { type = null, contentType = null, orderingKey = null, sentAtMs = null } = delivery
+    const nullable = { type, contentType, orderingKey, sentAtMs }
+    const statement = this.#waiting.claim({ ...claim, ...delivery, ...mark, ...nullable, lockHigh, lockLow })
+    const { rows } = await this.#ask(statement, 'claiming a redelivery')
     const answer = String(rows[0]?.['answer'])
     return answer === 'claimed'
       ? { kind: 'claimed', claim: { id: mark.id, owner: claim.owner, attempts: 1 } }
@@ -123,12 +161,13 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
 
   async wait(rows: readonly NewWaiting[]): Promise<readonly ('waiting' | 'stored' | 'mismatch')[]> {
     if (rows.length === 0) return []
-    const inserted = await this.#ask(this.#sql.wait(rows), 'storing messages that wait')
+    const statement = this.#waiting.wait({ ...messageColumns(rows), dueInMs: rows.map((row) => wholeMs(row.dueInMs)) })
+    const inserted = await this.#ask(statement, 'storing messages that wait')
     const written = new Set(inserted.rows.map((row) => String(row['id'])))
     const others = rows.filter((row) => !written.has(row.mark.id)).map((row) => row.mark.id)
     const there = new Map<string, unknown>()
     if (others.length > 0) {
-      const found = await this.#ask(this.#sql.waitingFingerprints(others), 'reading messages that wait')
+      const found = await this.#ask(this.#waiting.waitingFingerprints({ ids: others }), 'reading messages that wait')
       for (const row of found.rows) there.set(String(row['id']), row['fingerprint'])
     }
     // A row that left between the two statements may have had other content, so its message is stored again.
@@ -142,7 +181,9 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   }
 
   async claimDue(options: ClaimDueOptions): Promise<ClaimedDue> {
-    const { rows } = await this.#ask(this.#sql.claimDue(options), 'claiming messages that are due')
+    const values = { ...options, types: options.types ?? null, among: options.among ?? null }
+    const statement = values.among === null ? this.#waiting.claimDue(values) : this.#waiting.claimFront(values)
+    const { rows } = await this.#ask(statement, 'claiming messages that are due')
     return {
       suspects: rows[0]?.['suspects'] === true,
       claimed: rows
@@ -153,12 +194,13 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   }
 
   async claimSuspect(options: Omit<ClaimDueOptions, 'limit'>): Promise<ClaimedWaiting | undefined> {
-    const { rows } = await this.#ask(this.#sql.claimSuspect(options), 'claiming a message that is suspect')
+    const statement = this.#waiting.claimSuspect({ ...options, types: options.types ?? null })
+    const { rows } = await this.#ask(statement, 'claiming a message that is suspect')
     return rows[0] === undefined ? undefined : toClaimed(rows[0], options.owner, true)
   }
 
   async renew(claims: readonly WaitingClaim[], leaseMs: number): Promise<readonly string[]> {
-    const { rows } = await this.#ask(this.#sql.renew(claims, leaseMs), 'renewing claims')
+    const { rows } = await this.#ask(this.#waiting.renew({ ...claimColumns(claims), leaseMs }), 'renewing claims')
     return rows.map((row) => String(row['id']))
   }
 
@@ -170,16 +212,19 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
       readonly error?: string | undefined
     },
   ): Promise<'waiting' | 'fenced'> {
-    const { rowCount } = await this.#ask(this.#sql.postpone(claim, next), 'postponing a message')
+    const { reason, error = null } = next
+    const statement = this.#waiting.postpone({ ...claim, reason, error, dueInMs: wholeMs(next.dueInMs) })
+    const { rowCount } = await this.#ask(statement, 'postponing a message')
     return rowCount === 1 ? 'waiting' : 'fenced'
   }
 
   async release(claims: readonly WaitingClaim[], dueInMs: number): Promise<void> {
-    if (claims.length > 0) await this.#ask(this.#sql.release(claims, dueInMs), 'giving claims back')
+    const statement = this.#waiting.release({ ...claimColumns(claims), dueInMs: wholeMs(dueInMs) })
+    if (claims.length > 0) await this.#ask(statement, 'giving claims back')
   }
 
   async discard(claim: WaitingClaim): Promise<'discarded' | 'fenced'> {
-    const { rowCount } = await this.#ask(this.#sql.discard(claim), 'settling a message that was applied before')
+    const { rowCount } = await this.#ask(this.#waiting.discard(claim), 'settling a message that was applied before')
     return rowCount === 1 ? 'discarded' : 'fenced'
   }
 
@@ -187,28 +232,32 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     claim: WaitingClaim,
     why: { readonly reason: InboxQuarantineReason; readonly error?: string | undefined },
   ): Promise<'quarantined' | 'fenced'> {
-    const statement = this.#sql.quarantineClaimed(claim, why.reason, why.error)
+    const statement = this.#quarantine.quarantineClaimed({ ...claim, reason: why.reason, error: why.error ?? null })
     const { rowCount } = await this.#ask(statement, 'quarantining a message')
     return rowCount === 1 ? 'quarantined' : 'fenced'
   }
 
   async quarantine(rows: readonly NewQuarantine[]): Promise<void> {
-    if (rows.length > 0) await this.#ask(this.#sql.quarantine(rows), 'quarantining messages')
+    const redelivered = rows.map((row) => row.redelivered)
+    const statement = this.#quarantine.quarantine({ ...messageColumns(rows), redelivered })
+    if (rows.length > 0) await this.#ask(statement, 'quarantining messages')
   }
 
   async redrive(ids: readonly string[], options: RedriveOptions): Promise<readonly RedriveResult[] | 'busy'> {
     if (ids.length === 0) return []
-    const answer = await unlessBusy(this.#act(this.#operator.redrive(ids, options), 'redriving messages'))
+    const answer = await unlessBusy(this.#act(this.#quarantine.redrive({ ...options, ids }), 'redriving messages'))
     return answer === 'busy' ? answer : answer.rows.map((row) => row['result'] as RedriveResult)
   }
 
   async discardQuarantined(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'> {
-    const answer = await unlessBusy(this.#act(this.#operator.discard(ids, act), 'discarding messages'))
+    const answer = await unlessBusy(
+      this.#act(this.#quarantine.discardQuarantined({ ...act, ids }), 'discarding messages'),
+    )
     return answer === 'busy' ? answer : answer.rows.map((row) => String(row['id']))
   }
 
   async hasten(consumer: string, ids?: readonly string[]): Promise<number> {
-    const { rowCount } = await this.#ask(this.#operator.hasten(consumer, ids), 'hastening messages')
+    const { rowCount } = await this.#ask(this.#waiting.hasten({ consumer, ids: ids ?? null }), 'hastening messages')
     return rowCount ?? 0
   }
 
@@ -216,7 +265,8 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     readonly consumer?: string | undefined
     readonly limit: number
   }): Promise<readonly WaitingEntry[]> {
-    const { rows } = await this.#ask(this.#operator.listWaiting(page), 'listing messages that wait')
+    const statement = this.#waiting.listWaiting({ consumer: page.consumer ?? null, limit: page.limit })
+    const { rows } = await this.#ask(statement, 'listing messages that wait')
     return rows.map(toWaitingEntry)
   }
 
@@ -226,12 +276,14 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     readonly after?: string | undefined
     readonly ids?: readonly string[] | undefined
   }): Promise<readonly InboxQuarantineEntry[]> {
-    const { rows } = await this.#ask(this.#operator.listQuarantine(page), 'listing quarantined messages')
+    const { consumer = null, limit, ids = null } = page
+    const statement = this.#quarantine.listQuarantine({ consumer, limit, after: page.after ?? '0', ids })
+    const { rows } = await this.#ask(statement, 'listing quarantined messages')
     return rows.map(toQuarantineEntry)
   }
 
   async readQuarantined(id: string): Promise<KeptDelivery | undefined> {
-    const { rows } = await this.#ask(this.#operator.readQuarantined(id), 'reading a quarantined message')
+    const { rows } = await this.#ask(this.#quarantine.readQuarantined({ id }), 'reading a quarantined message')
     return rows[0] === undefined ? undefined : toKeptDelivery(rows[0])
   }
 
@@ -287,20 +339,6 @@ function distinctRuns(runs: readonly InboxRun[]): readonly InboxRun[] {
   return byId.size === runs.length ? runs : [...byId.values()]
 }
 
-function toClaimed(row: Record<string, unknown>, owner: string, suspect: boolean): ClaimedWaiting {
-  const id = String(row['id'])
-  return {
-    mark: {
-      id,
-      consumer: String(row['consumer']),
-      source: String(row['source']),
-      messageId: String(row['message_id']),
-      fingerprint: row['fingerprint'] as Uint8Array,
-    },
-    claim: { id, owner, attempts: Number(row['attempts']) },
-    delivery: toKeptDelivery(row),
-    reason: row['reason'] as ClaimedWaiting['reason'],
-    override: row['override'] === true,
-    suspect,
-  }
+function wholeMs(ms: number): number {
+  return Math.max(0, Math.round(ms))
 }

@@ -1,0 +1,191 @@
+-- Marks: one row for each message that a consumer has applied, inserted in the handler's transaction.
+--
+-- A statement with :lockTimeoutMs limits only its own waits for locks (55P03). It saves the application's limit in
+-- effectively_once.lock_timeout, and restores it above the count, which is complete before the outer select runs.
+
+-- name: inbox.mark
+-- columns: xid, marks
+-- The usual gate, sent together with the handler's first statement. It aborts the transaction if the mark exists (23505)
+-- or the message is busy (a null id, 23502). It repeats the checks of the function `open` to save the call.
+insert into :schema.inbox as mark (id, consumer, source, message_id, fingerprint, expires_at)
+select
+  case
+    -- If our BEGIN did not run, end the session. Otherwise the statements sent after this one would commit one by one.
+    when pg_catalog.current_setting('transaction_deferrable') <> 'on'
+      and pg_catalog.pg_terminate_backend(pg_catalog.pg_backend_pid()) then null
+    -- Another transaction is working on this message.
+    when not pg_catalog.pg_try_advisory_xact_lock(:lockHigh::int, :lockLow::int) then null
+    -- Bounds a silent owner. The function is needed if the application has its own limit, or before PostgreSQL 17.
+    when case pg_catalog.current_setting('transaction_timeout', true)
+      when '0' then pg_catalog.set_config('transaction_timeout', :idleTimeoutMs::text, true)
+      else :schema.limit_transaction(:idleTimeoutMs::text, pg_catalog.current_setting('transaction_timeout', true))::text
+    end is null then null
+    else :id::uuid
+  end,
+  :consumer::text, :source::text, :messageId::text, :fingerprint::bytea,
+  pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
+returning pg_catalog.pg_current_xact_id()::text as xid;
+
+-- name: inbox.mark_first
+-- columns: xid, marks
+-- The gate for a handler that waits for the verdict. If the mark exists, or an earlier message of `stopKey` waits, `marks`
+-- is 0 and inbox.verdicts gives the reason. The checks are those of inbox.mark.
+with marked as (
+  insert into :schema.inbox as mark (id, consumer, source, message_id, fingerprint, expires_at)
+  select
+    case
+      when pg_catalog.current_setting('transaction_deferrable') <> 'on'
+        and pg_catalog.pg_terminate_backend(pg_catalog.pg_backend_pid()) then null
+      when not pg_catalog.pg_try_advisory_xact_lock(:lockHigh::int, :lockLow::int) then null
+      when case pg_catalog.current_setting('transaction_timeout', true)
+        when '0' then pg_catalog.set_config('transaction_timeout', :idleTimeoutMs::text, true)
+        else :schema.limit_transaction(:idleTimeoutMs::text, pg_catalog.current_setting('transaction_timeout', true))::text
+      end is null then null
+      when pg_catalog.set_config('lock_timeout', case
+        when pg_catalog.set_config('effectively_once.lock_timeout', pg_catalog.current_setting('lock_timeout'), true)
+          is not null then :lockTimeoutMs::text
+      end, true) is null then null
+      else :id::uuid
+    end,
+    :consumer::text, :source::text, :messageId::text, :fingerprint::bytea,
+    pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
+  where :stopKey::text is null or not exists (
+    select from :schema.inbox_waiting earlier
+    where earlier.consumer = :consumer::text and earlier.ordering_key = :stopKey::text
+      and earlier.seq < coalesce((select own.seq from :schema.inbox_waiting own where own.id = :id::uuid), 9223372036854775807)
+  )
+  on conflict (id) do nothing
+  returning 1
+)
+select counted.xid, counted.marks, pg_catalog.set_config('lock_timeout', coalesce(
+  nullif(pg_catalog.current_setting('effectively_once.lock_timeout', true), ''), pg_catalog.current_setting('lock_timeout')
+), true)
+from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::text as marks from marked) as counted;
+
+-- name: inbox.mark_override
+-- columns: xid, marks
+-- inbox.mark_first for a message that an operator has redriven: it also renews an expired mark with the same content.
+with marked as (
+  insert into :schema.inbox as mark (id, consumer, source, message_id, fingerprint, expires_at)
+  select
+    case
+      when pg_catalog.current_setting('transaction_deferrable') <> 'on'
+        and pg_catalog.pg_terminate_backend(pg_catalog.pg_backend_pid()) then null
+      when not pg_catalog.pg_try_advisory_xact_lock(:lockHigh::int, :lockLow::int) then null
+      when case pg_catalog.current_setting('transaction_timeout', true)
+        when '0' then pg_catalog.set_config('transaction_timeout', :idleTimeoutMs::text, true)
+        else :schema.limit_transaction(:idleTimeoutMs::text, pg_catalog.current_setting('transaction_timeout', true))::text
+      end is null then null
+      when pg_catalog.set_config('lock_timeout', case
+        when pg_catalog.set_config('effectively_once.lock_timeout', pg_catalog.current_setting('lock_timeout'), true)
+          is not null then :lockTimeoutMs::text
+      end, true) is null then null
+      else :id::uuid
+    end,
+    :consumer::text, :source::text, :messageId::text, :fingerprint::bytea,
+    pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
+  where :stopKey::text is null or not exists (
+    select from :schema.inbox_waiting earlier
+    where earlier.consumer = :consumer::text and earlier.ordering_key = :stopKey::text
+      and earlier.seq < coalesce((select own.seq from :schema.inbox_waiting own where own.id = :id::uuid), 9223372036854775807)
+  )
+  on conflict (id) do update set handled_at = pg_catalog.clock_timestamp(), expires_at = excluded.expires_at
+    where mark.expires_at <= pg_catalog.clock_timestamp() and mark.fingerprint = excluded.fingerprint
+  returning 1
+)
+select counted.xid, counted.marks, pg_catalog.set_config('lock_timeout', coalesce(
+  nullif(pg_catalog.current_setting('effectively_once.lock_timeout', true), ''), pg_catalog.current_setting('lock_timeout')
+), true)
+from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::text as marks from marked) as counted;
+
+-- name: inbox.mark_many
+-- columns: xid, marks
+-- The gate of a batch. An existing mark aborts the transaction (23505), because `on conflict` costs half as much again.
+-- Rows are inserted in the order of their ids, so two batches with the same messages cannot deadlock.
+with opened as materialized (
+  select
+    :schema.open(:idleTimeoutMs::text),
+    pg_catalog.set_config('lock_timeout', case
+      when pg_catalog.set_config('effectively_once.lock_timeout', pg_catalog.current_setting('lock_timeout'), true)
+        is not null then :lockTimeoutMs::text
+    end, true),
+    pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond' as expires_at
+), marked as (
+  insert into :schema.inbox (id, consumer, source, message_id, fingerprint, expires_at)
+  select given.id, :consumer::text, given.source, given.message_id, given.fingerprint, opened.expires_at
+  from opened, unnest(:ids::uuid[], :messageIds::text[], :fingerprints::bytea[], :sources::text[])
+    as given(id, message_id, fingerprint, source)
+  order by given.id
+  returning 1
+)
+select counted.xid, counted.marks, pg_catalog.set_config('lock_timeout', coalesce(
+  nullif(pg_catalog.current_setting('effectively_once.lock_timeout', true), ''), pg_catalog.current_setting('lock_timeout')
+), true)
+from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::text as marks from marked) as counted;
+
+-- name: inbox.mark_many_first
+-- columns: xid, marks
+-- The gate of a batch that waits for its verdicts. It skips existing marks, and messages whose key has a waiting row.
+with opened as materialized (
+  select
+    :schema.open(:idleTimeoutMs::text),
+    pg_catalog.set_config('lock_timeout', case
+      when pg_catalog.set_config('effectively_once.lock_timeout', pg_catalog.current_setting('lock_timeout'), true)
+        is not null then :lockTimeoutMs::text
+    end, true),
+    pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond' as expires_at
+), marked as (
+  insert into :schema.inbox (id, consumer, source, message_id, fingerprint, expires_at)
+  select given.id, :consumer::text, given.source, given.message_id, given.fingerprint, opened.expires_at
+  from opened, unnest(:ids::uuid[], :messageIds::text[], :fingerprints::bytea[], :sources::text[], :stopKeys::text[])
+    as given(id, message_id, fingerprint, source, key)
+  where given.key is null or not exists (
+    select from :schema.inbox_waiting earlier where earlier.consumer = :consumer::text and earlier.ordering_key = given.key
+  )
+  order by given.id
+  on conflict (id) do nothing
+  returning 1
+)
+select counted.xid, counted.marks, pg_catalog.set_config('lock_timeout', coalesce(
+  nullif(pg_catalog.current_setting('effectively_once.lock_timeout', true), ''), pg_catalog.current_setting('lock_timeout')
+), true)
+from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::text as marks from marked) as counted;
+
+-- name: inbox.verdicts
+-- One letter for each message: n new, d duplicate, m mismatch, e expired, b behind, g gone since the gate.
+-- `fingerprints` holds 32 bytes for each.
+select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.string_agg(case
+  when mark.id is null then case when given.key is null then 'g' else 'b' end
+  when mark.xmin = pg_catalog.pg_current_xact_id()::xid then 'n'
+  when mark.fingerprint <> pg_catalog.substr(:fingerprints::bytea, 32 * given.position::int - 31, 32) then 'm'
+  when mark.expires_at <= pg_catalog.clock_timestamp() then 'e'
+  else 'd'
+end, '' order by given.position) as letters
+from unnest(:ids::uuid[], :stopKeys::text[]) with ordinality as given(id, key, position)
+left join :schema.inbox mark on mark.id = given.id;
+
+-- name: inbox.seal
+-- Runs before COMMIT, and fails (EO004) if the handler has ended the transaction that inserted the mark.
+select case
+  when pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8 then null
+  else :schema.inbox_refuse('ended')
+end;
+
+-- name: inbox.seal_claim
+-- inbox.seal for a claimed message. It also deletes the waiting row, and fails if the claim was taken over.
+select :schema.inbox_seal(:transactionId::text, :id::uuid, :owner::uuid, :attempts::int);
+
+-- name: inbox.if_newer
+-- Changes one row if the version is higher than the stored one.
+insert into :schema.inbox_version as stored (id, consumer, entity, version)
+values (:id::uuid, :consumer::text, :entity::text, :version::bigint)
+on conflict (id) do update set version = excluded.version, updated_at = pg_catalog.clock_timestamp()
+  where stored.version < excluded.version;
+
+-- name: inbox.lookup
+-- A standby may not have a mark yet, so it returns a row with `standby` even if it finds none.
+select id, fingerprint, expires_at <= pg_catalog.clock_timestamp() as expired, pg_catalog.pg_is_in_recovery() as standby
+from :schema.inbox
+where id = any(:ids::uuid[])
+union all
+select null, null, null, true where pg_catalog.pg_is_in_recovery();

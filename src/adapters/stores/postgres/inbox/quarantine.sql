@@ -1,0 +1,94 @@
+-- Quarantine: messages that wait for an operator. These statements are rare, so none is prepared.
+--
+-- An operator's act waits two seconds for a lock and then fails (55P03). Otherwise it could take effect after its caller
+-- has timed out.
+
+-- name: inbox.quarantine
+-- prepared: no
+-- A message whose acknowledgement was lost keeps its one entry. Equal first deliveries without an id get an entry each.
+insert into :schema.inbox_quarantine (
+  mark_id, reason, received_at, consumer, message_id, source, fingerprint, attempts,
+  queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
+)
+select mark_id, reason, pg_catalog.clock_timestamp(), consumer, message_id, source, fingerprint, attempts,
+  queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
+  pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', reason, 'error', error
+  ))
+from unnest(
+  :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
+  :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
+  :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :redelivered::boolean[]
+) with ordinality as given(
+  mark_id, consumer, source, message_id, fingerprint, reason,
+  attempts, queue, topic, type, content_type, ordering_key,
+  sent_at_ms, transport, body, error, redelivered, position
+)
+where not exists (
+  select from :schema.inbox_quarantine entry
+  where entry.mark_id = given.mark_id and entry.fingerprint = given.fingerprint
+    and (given.message_id is not null or given.redelivered)
+)
+order by position;
+
+-- name: inbox.quarantine_claimed
+-- prepared: no
+-- Moves a waiting row, unless its claim was taken over.
+with moved as (
+  delete from :schema.inbox_waiting
+  where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int
+  returning *
+)
+insert into :schema.inbox_quarantine (
+  mark_id, reason, received_at, consumer, message_id, source, fingerprint, attempts,
+  queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
+)
+select id, :reason::text, created_at, consumer, message_id, source, fingerprint, attempts,
+  queue, topic, type, content_type, ordering_key, sent_at, transport, body, coalesce(:error::text, last_error),
+  :schema.inbox_history(history, pg_catalog.jsonb_build_object(
+    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text, 'error', :error::text
+  ))
+from moved;
+
+-- name: inbox.redrive
+-- prepared: no
+-- The lock limit is set in an argument, so it is in force before the function starts.
+select given, result
+from :schema.inbox_redrive(
+  case when (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null then :ids::bigint[] end,
+  :override::boolean, :actor::text, :reason::text
+);
+
+-- name: inbox.discard_quarantined
+-- prepared: no
+-- One statement, so no entry is deleted without its audit row. (I16)
+with discarded as (
+  delete from :schema.inbox_quarantine
+  where id = any(:ids::bigint[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  returning id, mark_id, consumer, source, message_id, topic, reason, attempts, last_error
+), audited as (
+  insert into :schema.audit (actor, act, subject, reason, detail)
+  select :actor::text, 'inbox.discard', consumer || '/' || mark_id, :reason::text, pg_catalog.json_build_object(
+    'quarantine', id, 'was', reason, 'attempts', attempts, 'lastError', last_error,
+    'topic', topic, 'source', source, 'messageId', message_id
+  )::text
+  from discarded
+)
+select id::text as id from discarded;
+
+-- name: inbox.list_quarantine
+-- prepared: no
+select id, mark_id, consumer, source, message_id, type, topic, ordering_key, reason, attempts,
+  last_error, history, received_at, quarantined_at
+from :schema.inbox_quarantine
+where (:consumer::text is null or consumer = :consumer::text) and id > :after::bigint
+  and (:ids::bigint[] is null or id = any(:ids::bigint[]))
+order by id
+limit :limit::int;
+
+-- name: inbox.read_quarantined
+-- prepared: no
+select queue, topic, type, content_type, ordering_key, (extract(epoch from sent_at) * 1000)::float8 as sent_at_ms,
+  transport, body
+from :schema.inbox_quarantine
+where id = :id::bigint;

@@ -1,0 +1,121 @@
+/**
+ * Rows of the inbox tables, converted to and from the types of the store contract.
+ *
+ * @module
+ */
+
+import type {
+  ClaimedWaiting,
+  InboxQuarantineEntry,
+  KeptDelivery,
+  NewQuarantine,
+  NewWaiting,
+  WaitingClaim,
+  WaitingEntry,
+} from '../../../../contracts/store/inbox.ts'
+import type { Statements } from './waiting.sql.ts'
+
+type Row = Record<string, unknown>
+
+const optionalText = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
+
+export function toWaitingEntry(row: Row): WaitingEntry {
+  return {
+    id: String(row['id']),
+    consumer: String(row['consumer']),
+    source: String(row['source']),
+    messageId: String(row['message_id']),
+    type: optionalText(row['type']),
+    topic: String(row['topic']),
+    orderingKey: optionalText(row['ordering_key']),
+    reason: row['reason'] as WaitingEntry['reason'],
+    attempts: Number(row['attempts']),
+    dueAt: row['due_at'] as Date,
+    claimed: row['claimed'] === true,
+    lastError: optionalText(row['last_error']),
+    history: row['history'] as readonly unknown[],
+    createdAt: row['created_at'] as Date,
+  }
+}
+
+export function toQuarantineEntry(row: Row): InboxQuarantineEntry {
+  return {
+    id: String(row['id']),
+    markId: String(row['mark_id']),
+    consumer: String(row['consumer']),
+    source: String(row['source']),
+    messageId: optionalText(row['message_id']),
+    type: optionalText(row['type']),
+    topic: String(row['topic']),
+    orderingKey: optionalText(row['ordering_key']),
+    reason: row['reason'] as InboxQuarantineEntry['reason'],
+    attempts: Number(row['attempts']),
+    lastError: optionalText(row['last_error']),
+    history: row['history'] as readonly unknown[],
+    receivedAt: row['received_at'] as Date,
+    quarantinedAt: row['quarantined_at'] as Date,
+  }
+}
+
+export function toKeptDelivery(row: Row): KeptDelivery {
+  return {
+    queue: String(row['queue']),
+    topic: String(row['topic']),
+    type: optionalText(row['type']),
+    contentType: optionalText(row['content_type']),
+    orderingKey: optionalText(row['ordering_key']),
+    sentAtMs: row['sent_at_ms'] === null ? undefined : Number(row['sent_at_ms']),
+    transport: String(row['transport']),
+    body: row['body'] as Uint8Array,
+  }
+}
+
+export function toClaimed(row: Row, owner: string, suspect: boolean): ClaimedWaiting {
+  const id = String(row['id'])
+  return {
+    mark: {
+      id,
+      consumer: String(row['consumer']),
+      source: String(row['source']),
+      messageId: String(row['message_id']),
+      fingerprint: row['fingerprint'] as Uint8Array,
+    },
+    claim: { id, owner, attempts: Number(row['attempts']) },
+    delivery: toKeptDelivery(row),
+    reason: row['reason'] as ClaimedWaiting['reason'],
+    override: row['override'] === true,
+    suspect,
+  }
+}
+
+/** One array for each column that waiting and quarantine have in common. */
+export function messageColumns(
+  rows: readonly (NewWaiting | NewQuarantine)[],
+): Omit<Parameters<Statements['wait']>[0], 'dueInMs'> {
+  return {
+    ids: rows.map((row) => row.mark.id),
+    consumers: rows.map((row) => row.mark.consumer),
+    sources: rows.map((row) => row.mark.source),
+    messageIds: rows.map((row) => row.mark.messageId ?? null),
+    fingerprints: rows.map((row) => row.mark.fingerprint),
+    reasons: rows.map((row) => row.reason),
+    attempts: rows.map((row) => row.attempts),
+    queues: rows.map((row) => row.delivery.queue),
+    topics: rows.map((row) => row.delivery.topic),
+    types: rows.map((row) => row.delivery.type ?? null),
+    contentTypes: rows.map((row) => row.delivery.contentType ?? null),
+    orderingKeys: rows.map((row) => row.delivery.orderingKey ?? null),
+    sentAtMs: rows.map((row) => row.delivery.sentAtMs ?? null),
+    transports: rows.map((row) => row.delivery.transport),
+    bodies: rows.map((row) => row.delivery.body),
+    errors: rows.map((row) => row.error ?? null),
+  }
+}
+
+export function claimColumns(claims: readonly WaitingClaim[]): { ids: string[]; owners: string[]; attempts: number[] } {
+  return {
+    ids: claims.map((claim) => claim.id),
+    owners: claims.map((claim) => claim.owner),
+    attempts: claims.map((claim) => claim.attempts),
+  }
+}

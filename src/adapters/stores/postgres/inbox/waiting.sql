@@ -1,0 +1,200 @@
+-- Waiting rows: messages that have left the broker and are not applied yet.
+--
+-- A claim sets `owner`, counts an attempt, and moves `due_at` to the end of its lease. Owner and attempts together are the
+-- fence. A due row that still has an owner is a suspect: it may have crashed that owner's process.
+
+-- name: inbox.wait
+-- prepared: no
+-- The wait for locks is limited, because a frozen consumer may hold the row of the same message.
+insert into :schema.inbox_waiting (
+  id, consumer, source, message_id, fingerprint, reason, attempts, due_at,
+  queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
+)
+select id, consumer, source, message_id, fingerprint, reason, attempts,
+  pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond',
+  queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
+  case when error is null then '[]'::jsonb else pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', error
+  )) end
+from unnest(
+  :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
+  :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
+  :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :dueInMs::bigint[]
+) with ordinality as given(
+  id, consumer, source, message_id, fingerprint, reason,
+  attempts, queue, topic, type, content_type, ordering_key,
+  sent_at_ms, transport, body, error, due_in_ms, position
+)
+where (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+order by position
+on conflict (id) do nothing
+returning id;
+
+-- name: inbox.waiting_fingerprints
+-- prepared: no
+-- An update that changes nothing: the message is acknowledged after this answer, so its row must be on disk.
+update :schema.inbox_waiting set due_at = due_at
+where id = any(:ids::uuid[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+returning id, fingerprint;
+
+-- name: inbox.claim
+-- Stores a redelivered message as a claimed row before it runs. 0003_inbox.sql lists the answers.
+select :schema.inbox_claim(
+  :id::uuid, :lockHigh::int, :lockLow::int, :consumer::text, :source::text, :messageId::text, :fingerprint::bytea,
+  :owner::uuid, :leaseMs::bigint, :queue::text, :topic::text, :type::text, :contentType::text, :orderingKey::text,
+  pg_catalog.to_timestamp(:sentAtMs::float8 / 1000), :transport::text, :body::bytea
+) as answer;
+
+-- name: inbox.claim_due
+-- Claims due rows, and reports whether there are suspects. If it claims nothing, it returns one row with a null id.
+with due as (
+  select waiting.id from :schema.inbox_waiting waiting
+  where waiting.consumer = :consumer::text
+    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is null
+    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
+    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
+      select from :schema.inbox_waiting earlier
+      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
+    ))
+  order by waiting.due_at
+  limit :limit::int
+  for update of waiting skip locked
+), claimed as (
+  update :schema.inbox_waiting waiting
+  set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    owner = :owner::uuid, attempts = attempts + 1
+  from due where waiting.id = due.id
+  returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
+    content_type, ordering_key, (extract(epoch from sent_at) * 1000)::float8 as sent_at_ms, transport, body, seq
+)
+select exists (
+  select from :schema.inbox_waiting waiting
+  where waiting.consumer = :consumer::text
+    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
+    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
+    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
+      select from :schema.inbox_waiting earlier
+      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
+    ))
+) as suspects, claimed.*
+from (select) as one left join claimed on true;
+
+-- name: inbox.claim_front
+-- inbox.claim_due among the rows that are due first, so its cost does not grow with the backlog. `among` is read by a
+-- subquery, so the planner follows the index even if its statistics show an empty table.
+with due_first as (
+  select waiting.id from :schema.inbox_waiting waiting
+  where waiting.id = any(array(
+      select front.id from :schema.inbox_waiting front
+      where front.consumer = :consumer::text order by front.due_at limit (select :among::int)
+    ))
+    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is null
+    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
+    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
+      select from :schema.inbox_waiting earlier
+      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
+    ))
+  order by waiting.due_at
+  limit :limit::int
+  for update of waiting skip locked
+), claimed as (
+  update :schema.inbox_waiting waiting
+  set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    owner = :owner::uuid, attempts = attempts + 1
+  from due_first where waiting.id = due_first.id
+  returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
+    content_type, ordering_key, (extract(epoch from sent_at) * 1000)::float8 as sent_at_ms, transport, body, seq
+)
+select exists (
+  select from :schema.inbox_waiting waiting
+  where waiting.id = any(array(
+      select front.id from :schema.inbox_waiting front
+      where front.consumer = :consumer::text order by front.due_at limit (select :among::int)
+    ))
+    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
+    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
+    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
+      select from :schema.inbox_waiting earlier
+      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
+    ))
+) as suspects, claimed.*
+from (select) as one left join claimed on true;
+
+-- name: inbox.claim_suspect
+-- One row at a time, so that another crash costs no other message an attempt.
+with suspect as (
+  select waiting.id from :schema.inbox_waiting waiting
+  where waiting.consumer = :consumer::text
+    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
+    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
+    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
+      select from :schema.inbox_waiting earlier
+      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
+    ))
+  order by waiting.due_at
+  limit 1
+  for update of waiting skip locked
+)
+update :schema.inbox_waiting waiting
+set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+  owner = :owner::uuid, attempts = attempts + 1,
+  history = :schema.inbox_history(history, pg_catalog.jsonb_build_object(
+    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'vanished'
+  ))
+from suspect where waiting.id = suspect.id
+returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
+  content_type, ordering_key, (extract(epoch from sent_at) * 1000)::float8 as sent_at_ms, transport, body, seq;
+
+-- name: inbox.renew
+-- prepared: no
+-- Returns the claims that were not taken over.
+update :schema.inbox_waiting waiting
+set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
+from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[]) as claim(id, owner, attempts)
+where waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts
+returning waiting.id;
+
+-- name: inbox.postpone
+-- prepared: no
+-- The claim has counted an attempt. Only a failure keeps it.
+update :schema.inbox_waiting
+set owner = null,
+  reason = :reason::text,
+  due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond',
+  attempts = case when :reason::text = 'failed' then attempts else attempts - 1 end,
+  last_error = coalesce(:error::text, last_error),
+  history = case when :error::text is null then history else :schema.inbox_history(history, pg_catalog.jsonb_build_object(
+    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', :error::text
+  )) end
+where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
+
+-- name: inbox.release
+-- prepared: no
+-- Gives claims back, together with the attempts that they counted.
+update :schema.inbox_waiting waiting
+set owner = null, attempts = waiting.attempts - 1,
+  due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
+from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[]) as claim(id, owner, attempts)
+where waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts;
+
+-- name: inbox.discard
+-- prepared: no
+-- For a claimed message that turns out to be a duplicate.
+delete from :schema.inbox_waiting
+where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
+
+-- name: inbox.hasten
+-- prepared: no
+-- Skips claimed rows, whose `due_at` is the end of a lease.
+update :schema.inbox_waiting set due_at = pg_catalog.clock_timestamp()
+where consumer = :consumer::text and owner is null and due_at > pg_catalog.clock_timestamp()
+  and (:ids::uuid[] is null or id = any(:ids::uuid[]));
+
+-- name: inbox.list_waiting
+-- prepared: no
+select id, consumer, source, message_id, type, topic, ordering_key, reason, attempts, due_at,
+  owner is not null as claimed, last_error, history, created_at
+from :schema.inbox_waiting
+where :consumer::text is null or consumer = :consumer::text
+order by seq
+limit :limit::int;
