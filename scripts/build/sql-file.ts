@@ -27,7 +27,7 @@ export interface Statement {
 
 const HEADER = /^-- (name|prepared|columns): (.*)$/
 /** Literals, quoted names, runs of space and comments, casts, and psql's variables with the cast that follows them. */
-const TOKEN = /'[^']*'|"[^"]*"|((?:\s|--.*)+)|::|:([A-Za-z_]\w*)(?=(?:::([\w.]+(?:\[\])?))?)|(\$\d|;)/g
+const TOKEN = /'[^']*'|"[^"]*"|((?:\s|--.*)+)|::|:([A-Za-z_]\w*)(?=(?::: ?((?::schema\.)?[\w.]+(?:\[\])?))?)|(\$\d|;)/g
 
 /** @throws if a statement breaks the format. */
 export function statementsOf(path: string, file: string): readonly Statement[] {
@@ -47,7 +47,7 @@ function statementOf(path: string, source: string): Statement {
   const fail = (problem: string): never => {
     throw new Error(`${path}: ${label} ${problem}`)
   }
-  if (!/^[a-z]+\.[a-z_]+$/.test(label)) fail('is not of the form place.name')
+  if (!/^[a-z]+\.[a-z_\d]+$/.test(label)) fail('is not of the form place.name')
   if (!source.endsWith(';')) fail('does not end with a semicolon')
 
   const parameters: Parameter[] = []

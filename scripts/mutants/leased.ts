@@ -1,117 +1,121 @@
 /** Mutants of leased operations: claims, leases, fences, steps, effects and what is believed of a provider. */
+import { readFileSync } from 'node:fs'
 import { inFile, type Mutant } from './mutant.ts'
 
 const SUITE = 'test/conformance/job.test.ts'
 const STALE = 'SC3, SC5, SC47, B23: after takeover nothing that the former owner does has an effect'
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
+/** Mutants of one statement, for conditions that a file repeats. Each names a case of the conformance suite. */
+function inStatement(
+  file: string,
+  statement: string,
+  mutants: Readonly<Record<string, readonly [find: string, replace: string, caseName: string]>>,
+): readonly Mutant[] {
+  const path = `src/adapters/stores/postgres/job/${file}.sql`
+  const header = `-- name: job.${statement}\n`
+  const source =
+    readFileSync(path, 'utf8')
+      .split(/^(?=-- name: )/m)
+      .find((one) => one.startsWith(header)) ?? header
+  return Object.entries(mutants).map(([id, [find, replace, name]]) => {
+    // The text from the header on makes the match unique. If `find` is gone, nothing matches and the mutant is stale.
+    const [before] = source.split(find)
+    return { id, file: path, find: before + find, replace: before + replace, test: { file: SUITE, name: on(name) } }
+  })
+}
+
+/** Each copy of the lease comparison loses each of its three parts once. */
+function leaseComparison(
+  file: string,
+  statement: string,
+  id: string,
+  [token, fence] = [':token::uuid', ':fence::bigint'],
+): readonly Mutant[] {
+  const both = 'B23, T12: token and fence are both compared: neither alone is an ownership'
+  const expired = 'SC7, I5: an owner whose lease is over is refused even while it has no successor'
+  return inStatement(file, statement, {
+    [`${id}-without-token`]: [` and job.token = ${token}`, '', both],
+    [`${id}-without-fence`]: [` and job.fence = ${fence}`, '', both],
+    [`${id}-with-expired-lease`]: [' and job.lease_until > pg_catalog.clock_timestamp()', '', expired],
+  })
+}
+
 export const leasedMutants: readonly Mutant[] = [
-  ...inFile('src/adapters/stores/postgres/job/sql.ts', {
-    'fence-not-compared': [
-      'and o.fence = ${fence} and',
-      'and ${fence} is not null and',
-      SUITE,
-      on('B23, T12: token and fence are both compared: neither alone is an ownership'),
-    ],
-    'token-not-compared': [
-      'and o.token = ${token} and',
-      'and ${token} is not null and',
-      SUITE,
-      on('B23, T12: token and fence are both compared: neither alone is an ownership'),
-    ],
-    'lease-that-is-over-counts': [
-      ' and o.lease_until > ${CLOCK}`',
-      '`',
-      SUITE,
-      on('SC7, I5: an owner whose lease is over is refused even while it has no successor'),
-    ],
+  ...leaseComparison('leases', 'complete_1', 'complete'),
+  ...leaseComparison('leases', 'release', 'release'),
+  ...leaseComparison('leases', 'held', 'held', ['lease.token', 'lease.fence']),
+  ...leaseComparison('steps', 'write_step', 'step'),
+  ...['attempt', 'new_key', 'looked', 'unknown', 'decided'].flatMap((change) => {
+    const id = `effect-${change.replace('_', '-')}`
+    return [
+      ...leaseComparison('effects', `effect_${change}`, id),
+      ...inStatement('effects', `effect_${change}`, {
+        [`${id}-overwrites-an-answer`]: [
+          " and state in ('intended', 'unknown')",
+          '',
+          'I11: an answer that a webhook brings first is kept, and the owner is told that it is decided',
+        ],
+      }),
+    ]
   }),
-  ...inFile('src/adapters/stores/postgres/job/statements.ts', {
-    'complete-without-fence': [
-      'from ${valueRow(completionTypes)} where ${OWNED_BY_ROW} returning u.n',
-      'from ${valueRow(completionTypes)} where o.id = u.id returning u.n',
-      SUITE,
-      on(STALE),
-    ],
-    'release-without-fence': [
-      '`where ${OWNED} returning o.id, o.fence) `',
-      '`where o.id = $1::uuid and $2::uuid is not null and $3::bigint is not null returning o.id, o.fence) `',
-      SUITE,
-      on(STALE),
-    ],
-    'takeover-without-expiry': [
-      '`(o.lease_until is null or o.lease_until <= ${CLOCK})`',
-      "'true'",
-      SUITE,
-      on('SC3: a live lease cannot be taken over'),
-    ],
+  ...inStatement('leases', 'take_over', {
+    'takeover-without-expiry': ['job.lease_until is null or', 'true or', 'SC3: a live lease cannot be taken over'],
     'takeover-of-any-fence': [
-      'o.token = $2::uuid ` +\n      `and o.state in',
-      '$2::uuid is not null ` +\n      `and o.state in',
-      SUITE,
-      on('SC3: a caller that saw an older owner takes nothing over'),
+      ' and job.token = :former::uuid',
+      '',
+      'SC3: a caller that saw an older owner takes nothing over',
     ],
     'fence-not-raised': [
-      'then o.fence else o.fence + 1 end',
-      'then o.fence else o.fence end',
-      SUITE,
-      on('SC3: of 32 callers exactly one takes an expired lease over, and its fence is greater'),
+      'job.fence + 1',
+      'job.fence',
+      'SC3: of 32 callers exactly one takes an expired lease over, and its fence is greater',
     ],
     'claims-not-counted': [
-      'then o.claims else o.claims + 1 end',
-      'then o.claims else o.claims end',
-      SUITE,
-      on('I15: an operation that has killed its owners is parked instead of claimed again, by a caller'),
-    ],
-    'hand-back-counts-as-death': [
-      'claims = greatest(o.claims - 1, 0)',
-      'claims = o.claims',
-      SUITE,
-      on('B32: an operation that is given back is due after its backoff, and the claim does not count'),
-    ],
-    'proof-during-an-ownership-forgotten': [
-      "due_at = case when $4::${state} = 'unknown' and o.resolved then ${dueAfter('0')} else",
-      'due_at = case when false then null else',
-      SUITE,
-      on('I11, I12: what is given back as unknown after a proof came during the ownership is due at once'),
+      'job.claims + 1',
+      'job.claims',
+      'I15: an operation that has killed its owners is parked instead of claimed again, by a caller',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/job/step-statements.ts', {
-    'step-without-fence': [
-      'on ${OWNED_BY_ROW} for share of o), ',
-      'on o.id = u.id for share of o), ',
-      SUITE,
-      on(STALE),
+  ...inStatement('leases', 'claim_due', {
+    'worker-keeps-the-fence': [
+      'job.fence + 1',
+      'job.fence',
+      'I12: a worker takes over what a silent owner left, once its lease is over and not before',
     ],
-    'effect-change-without-fence': [
-      'o where ${OWNED} for share)',
-      'o where o.id = $1::uuid and $2::uuid is not null for share)',
-      SUITE,
-      on(STALE),
+    'worker-claims-not-counted': [
+      'job.claims + 1',
+      'job.claims',
+      'I15: a worker parks what has killed its owners, and is told so; others are claimed',
     ],
-    'webhooks-answer-overwritten': [
-      "and s.delivery is not null and s.state in ('intended', 'unknown') `",
-      'and s.delivery is not null `',
-      SUITE,
-      on('I11: an answer that a webhook brings first is kept, and the owner is told that it is decided'),
+  }),
+  ...inStatement('leases', 'release', {
+    'hand-back-counts-as-death': [
+      'job.claims - 1',
+      'job.claims',
+      'B32: an operation that is given back is due after its backoff, and the claim does not count',
     ],
+    'proof-during-an-ownership-forgotten': [
+      'job.resolved then pg_catalog',
+      'false then pg_catalog',
+      'I11, I12: what is given back as unknown after a proof came during the ownership is due at once',
+    ],
+  }),
+  ...inStatement('effects', 'effect_attempt', {
     'proof-not-reset-by-an-attempt': [
-      'attempts = least(greatest(s.attempts, $6::integer), 32767), looks = 0, last_attempt_at',
-      'attempts = least(greatest(s.attempts, $6::integer), 32767), last_attempt_at',
-      SUITE,
-      on('looks are counted behind the last attempt: another attempt starts them anew'),
+      ' looks = 0,',
+      '',
+      'looks are counted behind the last attempt: another attempt starts them anew',
     ],
     'attempts-not-counted': [
-      'least(greatest(s.attempts, $6::integer), 32767)',
-      'least(s.attempts, greatest($6::integer, 32767))',
-      SUITE,
-      on('I10, B84: each further attempt is counted before its call'),
+      'greatest(attempts, :attempt::integer)',
+      'attempts',
+      'I10, B84: each further attempt is counted before its call',
     ],
     'age-of-the-key-ignored': [
-      '`s.first_attempt_at <= ${CLOCK} - $5::bigint * ${MS}`',
-      '`$5::bigint = -1`',
-      SUITE,
-      on('B90: no attempt is started with a key that is older than the provider keeps it'),
+      'and (first_attempt_at',
+      'and (false and first_attempt_at',
+      'B90: no attempt is started with a key that is older than the provider keeps it',
     ],
   }),
   ...inFile('sql/postgres/0005_job.sql', {

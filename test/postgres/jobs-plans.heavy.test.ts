@@ -3,16 +3,27 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
-import { jobOperatorStatements } from '../../src/adapters/stores/postgres/job/operator.ts'
-import { jobStatements } from '../../src/adapters/stores/postgres/job/statements.ts'
-import { stepStatements } from '../../src/adapters/stores/postgres/job/step-statements.ts'
+import * as effects from '../../src/adapters/stores/postgres/job/effects.sql.ts'
+import * as inserts from '../../src/adapters/stores/postgres/job/inserts.sql.ts'
+import * as leases from '../../src/adapters/stores/postgres/job/leases.sql.ts'
+import * as operator from '../../src/adapters/stores/postgres/job/operator.sql.ts'
+import * as queue from '../../src/adapters/stores/postgres/job/queue.sql.ts'
+import * as steps from '../../src/adapters/stores/postgres/job/steps.sql.ts'
+import { columnsOf, jobValues, outcomeValues, stepValues } from '../../src/adapters/stores/postgres/job/values.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs, recordOf } from './jobs.ts'
 
 let database: JobsDatabase
 const FINISHED = 60_000
 const UNFINISHED = 5_000
 const schema = '"effectively_once"'
-const sql = { ...jobStatements(schema), ...stepStatements(schema), ...jobOperatorStatements(schema) }
+const sql = {
+  ...effects.statements(schema),
+  ...inserts.statements(schema),
+  ...leases.statements(schema),
+  ...operator.statements(schema),
+  ...queue.statements(schema),
+  ...steps.statements(schema),
+}
 
 beforeAll(async () => {
   database = await openJobs()
@@ -46,41 +57,42 @@ afterAll(() => database.close())
 
 const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
 const job = newJob({ kind: 'k1', payload: '{}' })
-const insert = { job, leaseMs: 1_000, delayMs: 0 }
-const completion = { lease, record: recordOf(job) }
-const stepWrite = { lease, step: newStep('s', { type: 'effect', effect: EFFECT }) }
-const renewal = { lease, leaseMs: 1_000 }
+const insert = { ...jobValues(job, '1', 1_000, 0), transactionId: null }
+const outcome = outcomeValues(lease, recordOf(job))
+const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const act = { actor: 'a', reason: 'r' }
-const kinds = [1, 2, 3].map((n) => ({ kind: `k${n}`, version: 1, leaseMs: 1_000, claimsMax: 3 }))
-const many = <T>(one: T, count: number): T[] => Array.from({ length: count }, () => one)
+const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2 })))
+const claimOf7 = sql.claimDue({ ...kinds, kind: ['k1', 'k2', 'k3'], limit: 7 })
+const hundred = <T extends object>(one: T) => columnsOf(Array.from({ length: 100 }, () => one))
 
 const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
-  ['insert', sql.insert(many(insert, 100))],
-  ['insertNew', sql.insertNew(many(insert, 100))],
-  ['insertOne', sql.insertOne(insert)],
-  ['completeOne', sql.completeOne(completion)],
-  ['writeStep', sql.writeStep(stepWrite)],
-  ['held', sql.held([renewal])],
+  ['insert', sql.insert(hundred(insert))],
+  ['insertNew', sql.insertNew(hundred(insert))],
+  ['insert1', sql.insert1(insert)],
+  ['complete1', sql.complete1(outcome)],
+  ['writeStep', sql.writeStep(step)],
+  ['held', sql.held(columnsOf([outcome]))],
   ['takeOver', sql.takeOver({ id: lease.id, former: lease.token, token: randomUUID(), leaseMs: 1_000, claimsMax: 3 })],
-  ['claimDue', sql.claimDue(kinds, 10)],
-  ['release', sql.release(lease, { state: 'processing', dueInMs: 1, failed: true, reason: 'r' })],
-  ['changeEffect to attempt', sql.changeEffect(lease, 's', { to: 'attempt', attempt: 2, keyAgeMaxMs: 1 })],
-  ['changeEffect to newKey', sql.changeEffect(lease, 's', { to: 'newKey', providerKey: 'k' })],
-  ['changeEffect to looked', sql.changeEffect(lease, 's', { to: 'looked', looks: 1 })],
-  ['changeEffect to unknown', sql.changeEffect(lease, 's', { to: 'unknown' })],
-  ['changeEffect to done', sql.changeEffect(lease, 's', { to: 'done', result: null, resultVersion: 1 })],
-  ['find', sql.find([lease.id])],
-  ['find of 500', sql.find(many(lease.id, 500))],
-  ['steps', sql.steps(lease.id)],
-  ['list', sql.list({ states: ['processing', 'unknown', 'parked'], limit: 50 })],
+  ['claimDue', claimOf7],
+  ['release', sql.release({ ...step, state: 'processing', dueInMs: 1, failures: 1, reason: 'r', event: 'failed' })],
+  ['effectAttempt', sql.effectAttempt({ ...step, attempt: 2, keyAgeMaxMs: 1 })],
+  ['effectNewKey', sql.effectNewKey(step)],
+  ['effectLooked', sql.effectLooked({ ...step, looks: 1 })],
+  ['effectUnknown', sql.effectUnknown(step)],
+  ['effectDecided', sql.effectDecided({ ...step, attempt: 1 })],
+  ['find', sql.find({ ids: [lease.id] })],
+  ['find of 500', sql.find({ ids: Array.from({ length: 500 }, () => lease.id) })],
+  ['steps', sql.steps(lease)],
+  ['list', sql.list({ states: ['processing', 'unknown', 'parked'], limit: 50, after: null })],
   ['list after', sql.list({ states: ['parked'], limit: 50, after: lease.id })],
-  ['history', sql.history(lease.id)],
-  ['unaccounted', sql.unaccounted(50)],
-  ['effect', sql.effect({ id: lease.id, name: 'charge' })],
-  ['effectOfKey', sql.effectOfKey('key')],
+  ['history', sql.history(lease)],
+  ['unaccounted', sql.unaccounted({ limit: 50 })],
+  ['effect', sql.effect(step)],
+  ['effectOfKey', sql.effectOfKey(step)],
   ['overdue', sql.overdue()],
-  ['storeStep', sql.storeStep(lease, stepWrite.step)],
-  ['removeExpired', sql.removeExpired(lease.id)],
+  ['storeStep', sql.storeStep(step)],
+  ['removeExpired', sql.removeExpired(lease)],
+  ['transactionId', sql.transactionId()],
 ]
 
 test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name, statement) => {
@@ -94,26 +106,20 @@ test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name,
 
 /** Statements that are one call of a function of ours; what the function reads is counted. */
 const CALLS: readonly (readonly [string, () => PgStatement])[] = [
-  ['gate', () => sql.gate(lease, 1_000)],
-  ['seal', () => sql.seal(lease, undefined)],
-  ['enqueueIn', () => sql.enqueueIn({ job: newJob({ kind: 'k1' }), leaseMs: null, delayMs: 0 }, '1')],
-  ['complete of 100', () => sql.complete(many(completion, 100))],
-  ['writeSteps of 100', () => sql.writeSteps(many(stepWrite, 100))],
-  ['renew of 100', () => sql.renew(many(renewal, 100))],
-  ['resolveEffect by name', () => sql.resolveEffect({ id: lease.id, name: 's' }, { state: 'notApplied' }, act)],
-  ['resolveEffect by key', () => sql.resolveEffect({ providerKey: 'k' }, { state: 'notApplied' }, act)],
-  [
-    'resolveCall',
-    () =>
-      sql.resolveCall(
-        { id: lease.id, name: 's', requestHash: 'h', providerKey: 'k', attempt: 1, ageMs: 0 },
-        { result: null, resultVersion: 1 },
-        act,
-      ),
-  ],
-  ['resolveOperation', () => sql.resolveOperation(recordOf(newJob()), act)],
-  ['redrive', () => sql.redrive(lease.id, act)],
-  ['accountFor', () => sql.accountFor('k', act)],
+  ['gate', () => sql.gate({ ...step, timeoutMs: '1000' })],
+  ['seal', () => sql.seal({ ...step, transactionId: null })],
+  ['enqueueIn', () => sql.enqueueIn(insert)],
+  ['replace', () => sql.replace(insert)],
+  ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
+  ['end', () => sql.end({ ...outcome, by: 'b', transactionId: null })],
+  ['complete of 100', () => sql.complete(hundred(outcome))],
+  ['writeSteps of 100', () => sql.writeSteps(hundred(step))],
+  ['renew of 100', () => sql.renew(hundred({ ...step, leaseMs: 1_000 }))],
+  ['effectResolve', () => sql.effectResolve({ ...step, ...act })],
+  ['effectAnswer', () => sql.effectAnswer({ ...step, ...act, attempt: 1, ageMs: 0 })],
+  ['resolve', () => sql.resolve({ ...outcome, ...act, notApplied: null })],
+  ['redrive', () => sql.redrive({ ...lease, ...act })],
+  ['effectAccount', () => sql.effectAccount({ ...step, ...act })],
 ]
 
 test.each(CALLS)('%s reads no table of ours from end to end inside its function', async (name, make) => {
@@ -135,12 +141,12 @@ test('plans of groups that were made while the table was small read nothing from
   try {
     await client.query('alter table effectively_once.operation set (autovacuum_enabled = false)')
     const owned = Array.from({ length: 20 }, () => newJob())
-    await client.query(sql.insert(owned.map((job) => ({ job, leaseMs: 60_000, delayMs: 0 }))))
-    const leases = owned.map(({ id, token }) => ({ id, token, fence: 1n }))
+    await client.query(sql.insert(columnsOf(owned.map((one) => jobValues(one, '1', 60_000, 0)))))
+    const held = owned.map(({ id, token }) => ({ id, token, fence: 1n }))
     const groups = [
-      sql.renew(leases.map((one) => ({ lease: one, leaseMs: 60_000 }))),
-      sql.writeSteps(leases.map((one) => ({ lease: one, step: newStep('s') }))),
-      sql.complete(leases.map((one) => ({ lease: { ...one, fence: 2n }, record: recordOf(job) }))),
+      sql.renew(columnsOf(held.map((one) => ({ ...one, leaseMs: 60_000 })))),
+      sql.writeSteps(columnsOf(held.map((one) => stepValues(one, newStep('s'))))),
+      sql.complete(columnsOf(held.map((one) => outcomeValues({ ...one, fence: 2n }, recordOf(job))))),
     ]
     // A plan for all values is made when five for single ones were no better.
     for (let times = 0; times < 8; times++) for (const group of groups) await client.query(group)
@@ -173,7 +179,7 @@ test.each([
     await client.query('begin')
     for (const setting of settings) await client.query(setting)
     const before = await changes(client)
-    const { rows } = await client.query(sql.claimDue(kinds, 7))
+    const { rows } = await client.query(claimOf7)
     expect(new Set(rows.map((row) => row.id)).size).toBe(7)
     expect((await changes(client)) - before).toBe(7)
     const { rows: claimed } = await client.query(
@@ -181,7 +187,7 @@ test.each([
     )
     expect(claimed[0].n).toBe(7)
     await client.query('rollback')
-    const plan = await planOf(sql.claimDue(kinds, 7), settings)
+    const plan = await planOf(claimOf7, settings)
     // One node locks, below the part that is computed once.
     expect(plan.match(/LockRows/g)).toHaveLength(1)
     expect(plan).toMatch(/CTE due\n.*\n?.*LockRows/)
@@ -194,7 +200,7 @@ test('a claim does not walk over due jobs of other kinds', async () => {
   const client = await database.admin.connect()
   try {
     await client.query('begin')
-    const { text, values = [] } = sql.claimDue([{ kind: 'no such kind', version: 1, leaseMs: 1, claimsMax: 1 }], 5)
+    const { text, values = [] } = sql.claimDue({ ...kinds, kind: ['no', 'such', 'kind'], limit: 5 })
     const { rows } = await client.query<{ 'QUERY PLAN': unknown }>(`explain (analyze, format json) ${text}`, values)
     const plan = JSON.stringify(rows[0]?.['QUERY PLAN'])
     expect(plan).toContain('operation_due')

@@ -157,8 +157,15 @@ export const jobEffectCases: readonly ConformanceCase<StoreHarness>[] = [
         const proof = { state: 'done', result: '"from the webhook"', resultVersion: 1 } as const
         assert.equal(await jobs.resolveEffect({ providerKey: 'key of the webhook' }, proof, ACT), 'resolved')
         const own: EffectChange = { to: 'done', result: '"from the call"', resultVersion: 1 }
-        assert.equal(await jobs.changeEffect(lease, 'charge', own), 'decided')
-        assert.equal(await jobs.changeEffect(lease, 'charge', { to: 'unknown' }), 'decided')
+        const changes: EffectChange[] = [
+          own,
+          { to: 'unknown' },
+          { to: 'looked', looks: 1 },
+          { to: 'newKey', providerKey: 'another key' },
+          { to: 'attempt', attempt: 2, keyAgeMaxMs: null },
+        ]
+        for (const change of changes)
+          assert.equal(await jobs.changeEffect(lease, 'charge', change), 'decided', change.to)
         const { state, result } = await step(lease.id, 'charge')
         assert.deepEqual([state, result], ['done', '"from the webhook"'])
         // The owner is still the owner.

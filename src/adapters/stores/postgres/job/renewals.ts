@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { RenewAnswer } from '../../../../contracts/store/job.ts'
+import type { Lease, RenewAnswer } from '../../../../contracts/store/job.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { AnswerBound } from '../connection/answer-bound.ts'
 import { classify } from '../connection/classify.ts'
@@ -19,8 +19,14 @@ import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/hand
 import { serverAt } from '../connection/place.ts'
 import { repeated, sendOne } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import { positionsOf } from './sql.ts'
-import type { JobStatements, Renewal } from './statements.ts'
+import type { Statements } from './leases.sql.ts'
+import { positionsOf } from './rows.ts'
+import { columnsOf, leaseValues } from './values.ts'
+
+interface Renewal {
+  readonly lease: Lease
+  readonly leaseMs: number
+}
 
 /** Most leases of one statement. */
 const LEASES_MAX = 1_000
@@ -43,7 +49,7 @@ export class JobRenewals {
   readonly #pool: PgPool
   readonly #connections: Connections<PgClient>
   readonly #settings: PostgresSettings
-  readonly #sql: JobStatements
+  readonly #sql: Statements
   readonly #pinned: boolean
   #client: PgClient | undefined
   readonly #bound: AnswerBound = new AnswerBound()
@@ -53,7 +59,7 @@ export class JobRenewals {
   /** One statement at a time: they share the connection. */
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(pool: PgPool, poolMax: number, settings: PostgresSettings, sql: JobStatements) {
+  constructor(pool: PgPool, poolMax: number, settings: PostgresSettings, sql: Statements) {
     this.#pool = pool
     this.#settings = settings
     this.#sql = sql
@@ -82,21 +88,21 @@ export class JobRenewals {
     const answers = new Map<Renewal, RenewAnswer>()
     for (let start = 0; start < sorted.length; start += LEASES_MAX) {
       const chunk = sorted.slice(start, start + LEASES_MAX)
-      const renewed = await this.#positions(this.#sql.renew(chunk))
+      const renewed = await this.#positions(this.#sql.renew, chunk)
       const others = chunk.filter((_, index) => !renewed.has(index + 1))
       for (const renewal of chunk) answers.set(renewal, 'renewed')
       if (others.length === 0) continue
-      const held = await this.#positions(this.#sql.held(others))
+      const held = await this.#positions(this.#sql.held, others)
       for (const [index, renewal] of others.entries()) answers.set(renewal, held.has(index + 1) ? 'locked' : 'lost')
     }
     if (leases.length === 0) await this.#queued(async () => this.#give())
     return leases.map((renewal) => answers.get(renewal) ?? 'lost')
   }
 
-  async #positions(statement: PgStatement): Promise<ReadonlySet<number>> {
+  async #positions(sql: Statements['renew'], leases: readonly Renewal[]): Promise<ReadonlySet<number>> {
+    const statement = sql(columnsOf(leases.map(({ lease, leaseMs }) => ({ ...leaseValues(lease), leaseMs }))))
     try {
-      const { rows } = await this.#queued(() => repeated(this.#settings, statement, 1, (sent) => this.#send(sent)))
-      return positionsOf(rows[0]?.['done'])
+      return positionsOf(await this.#queued(() => repeated(this.#settings, statement, 1, (sent) => this.#send(sent))))
     } catch (error) {
       throw toOnceError(error, DOING, this.#settings)
     }

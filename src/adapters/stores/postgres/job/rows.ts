@@ -14,6 +14,7 @@ import {
 } from '../../../../contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import { readOnly } from '../connection/errors.ts'
+import type { PgResult } from '../connection/handle.ts'
 import type { Place } from '../connection/place.ts'
 
 type Row = Record<string, unknown>
@@ -114,4 +115,14 @@ export function toEvent(row: Row): JobEvent {
     event: row['event'] as JobEvent['event'],
     detail: textOrNull(row['detail']),
   }
+}
+
+/** The answer to a group: one letter for each row. */
+export function flagsOf({ rows }: PgResult): string {
+  return textOrNull(rows[0]?.['flags']) ?? ''
+}
+
+/** The answer to a group: the positions, from 1, of the rows that succeeded. */
+export function positionsOf({ rows }: PgResult): ReadonlySet<number> {
+  return new Set(textOrNull(rows[0]?.['done'])?.split(',').map(Number))
 }

@@ -18,7 +18,8 @@ import { type PostgresSettings } from '../connection/settings.ts'
 import { failureOf } from '../operation/store.ts'
 import { outboxInsert, outboxInsertIf } from '../outbox/insert.ts'
 import type { GatedTransaction } from '../transaction/gated-transaction.ts'
-import type { StepStatements } from './step-statements.ts'
+import type { Statements as StepStatements } from './steps.sql.ts'
+import { leaseValues, stepValues } from './values.ts'
 
 /** DEFERRABLE is what tells the gate that BEGIN has run (sql/postgres/0001_operation.sql). */
 export const BEGIN_STEP = 'begin isolation level read committed, deferrable'
@@ -76,8 +77,8 @@ export class PostgresOpenStep<C extends PgClient> implements OpenStep<C> {
       }
     }
     const statements: PgStatement[] = [
-      this.#sql.seal(this.#lease, transactionId),
-      this.#sql.storeStep(this.#lease, step),
+      this.#sql.seal({ ...leaseValues(this.#lease), transactionId: transactionId ?? null }),
+      this.#sql.storeStep(stepValues(this.#lease, step)),
     ]
     if (outbox.length > 0) {
       const { schema } = this.#settings

@@ -2,135 +2,150 @@
  * Leased operations on PostgreSQL.
  *
  * What thousands do at once (claim, enqueue, write a step, complete) goes in groups; the rest is one statement each.
- * How they keep out of each other's way: ./statements.ts.
+ * How they keep out of each other's way: ./leases.sql.
  *
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
 import type {
   ClaimAnswer,
   ClaimableKind,
   DueJob,
   EffectAnswer,
   EffectChange,
-  EffectProof,
-  EffectReference,
   FencedAnswer,
-  FoundEffect,
-  JobEvent,
   JobRecord,
   JobStore,
-  JobSummary,
   Lease,
   NewJob,
   NewStep,
   OpenStep,
   Release,
   RenewAnswer,
-  ResolveAnswer,
   StepRecord,
   TakeOverAnswer,
 } from '../../../../contracts/store/job.ts'
 import type { EndAnswer, LatestAnswer, ReplaceAnswer } from '../../../../contracts/store/job-replace.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
-import type { OverdueKind } from '../../../../contracts/store/overdue.ts'
-import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+import { randomUUID } from '../../../../shared/crypto.ts'
+import { OnceError } from '../../../../shared/errors.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
+import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
+import { SchemaLocks } from '../connection/locks.ts'
+import { owned } from '../connection/own-types.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { LookupGroup } from '../operation/lookup.ts'
 import { GatedTransaction } from '../transaction/gated-transaction.ts'
+import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
+import * as effects from './effects.sql.ts'
 import { Group } from './group.ts'
 import { type InsertAnswer, JobInserts } from './inserts.ts'
-import { PostgresJobOperator, type UnfinishedFilter } from './operator.ts'
+import * as leases from './leases.sql.ts'
+import { PostgresJobOperator } from './operator.ts'
+import * as queue from './queue.sql.ts'
 import { JobRenewals } from './renewals.ts'
-import { PostgresJobReplacing } from './replace.ts'
-import { fromPrimary, toDueJob, toJob, toStep } from './rows.ts'
-import { flagsOf, positionsOf } from './sql.ts'
-import { type Completion, type JobStatements, jobStatements } from './statements.ts'
+import { flagsOf, fromPrimary, positionsOf, toDueJob, toJob, toStep } from './rows.ts'
 import { BEGIN_STEP, PostgresOpenStep } from './step.ts'
-import { type StepStatements, type StepWrite, stepStatements } from './step-statements.ts'
+import * as steps from './steps.sql.ts'
+import {
+  columnsOf,
+  type JobValues,
+  jobValues,
+  leaseValues,
+  type OutcomeValues,
+  outcomeValues,
+  type StepValues,
+  stepValues,
+  wholeMs,
+} from './values.ts'
 
-type Told<A> = A | Promise<A>
+type NowOrLater<A> = A | Promise<A>
+/** A statement of ./queue.sql. */
+type QueueStatement<V> = (values: NoInfer<V> & { readonly transactionId: string | null }) => PgStatement
 type StepAnswer = FencedAnswer | 'exists'
 
 /** Letters of the statements over several rows. */
 const WRITTEN: Readonly<Record<string, StepAnswer>> = { s: 'stored', e: 'exists' }
 
-export class PostgresJobs<C extends PgClient> implements JobStore<C> {
+export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implements JobStore<C> {
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
-  readonly #sql: JobStatements & StepStatements
+  readonly #sql: effects.Statements & leases.Statements & queue.Statements & steps.Statements
   readonly #runner: StatementRunner<C>
   readonly #renewals: JobRenewals
-  readonly #replacing: PostgresJobReplacing<C>
+  readonly #locks: SchemaLocks
   readonly #finds: LookupGroup<JobRecord>
   readonly #inserts: JobInserts<C>
-  readonly #operator: PostgresJobOperator
-  readonly #steps: Group<StepWrite, StepAnswer>
-  readonly #completions: Group<Completion, FencedAnswer>
+  readonly #steps: Group<StepValues, StepAnswer>
+  readonly #completions: Group<OutcomeValues, FencedAnswer>
 
   /** @param poolMax - Most connections of the pool. */
   constructor(pool: PgPool, poolMax: number, connections: Connections<C>, settings: PostgresSettings) {
+    const runner = new StatementRunner(connections, settings)
+    super(runner, settings.schema)
     this.#connections = connections
     this.#settings = settings
     const { schema } = settings
-    this.#sql = { ...jobStatements(schema), ...stepStatements(schema) }
-    this.#runner = new StatementRunner(connections, settings)
+    this.#sql = {
+      ...effects.statements(schema),
+      ...leases.statements(schema),
+      ...queue.statements(schema),
+      ...steps.statements(schema),
+    }
+    this.#runner = runner
     this.#renewals = new JobRenewals(pool, poolMax, settings, this.#sql)
-    this.#replacing = new PostgresJobReplacing(this.#runner, settings)
+    this.#locks = new SchemaLocks(schema)
     this.#finds = new LookupGroup((ids) => this.#find(ids))
-    this.#inserts = new JobInserts(this.#runner, settings, this.#sql)
-    this.#operator = new PostgresJobOperator(this.#runner, schema)
+    this.#inserts = new JobInserts(runner, settings)
     this.#steps = new Group({
-      keyOf: ({ lease, step }) => `${lease.id} ${step.name}`,
-      sizeOf: ({ step }) => (step.result?.length ?? 0) + (step.effect?.request.length ?? 0),
+      keyOf: ({ id, name }) => `${id} ${name}`,
+      sizeOf: (step) => (step.result?.length ?? 0) + (step.request?.length ?? 0),
       run: (items) => this.#writeSteps(items),
     })
     this.#completions = new Group({
-      keyOf: ({ lease }) => lease.id,
-      sizeOf: ({ record }) => (record.outcome?.length ?? 0) + 2 * (record.response?.byteLength ?? 0),
+      keyOf: ({ id }) => id,
+      sizeOf: (record) => (record.outcome?.length ?? 0) + 2 * (record.response?.byteLength ?? 0),
       run: (items) => this.#complete(items),
     })
   }
 
   async claim(job: NewJob, leaseMs: number): Promise<ClaimAnswer> {
-    const answer = await this.#inserts.insert({ job, leaseMs, delayMs: 0 })
+    const answer = await this.#inserts.insert(jobValues(job, this.#locks.keyOf(job.id), leaseMs, leaseMs))
     return answer === 'stored' ? { kind: 'claimed', fence: 1n } : { kind: answer }
   }
 
   enqueue(job: NewJob, delayMs: number): Promise<InsertAnswer> {
-    return this.#inserts.insert({ job, leaseMs: null, delayMs })
+    return this.#inserts.insert(this.#unclaimed(job, delayMs))
   }
 
   enqueueIn(tx: C, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
-    return this.#inserts.insertIn(tx, { job, leaseMs: null, delayMs })
+    return this.#askIn(tx, this.#sql.enqueueIn, this.#unclaimed(job, delayMs), 'starting a job')
   }
 
   replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
-    return this.#replacing.replace(job, delayMs)
+    return this.#ask(this.#sql.replace, this.#unclaimed(job, delayMs), 'replacing a job')
   }
 
   replaceIn(tx: C, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
-    return this.#replacing.replaceIn(tx, job, delayMs)
+    return this.#askIn(tx, this.#sql.replace, this.#unclaimed(job, delayMs), 'replacing a job')
   }
 
   latest(job: NewJob, delayMs: number): Promise<LatestAnswer> {
-    return this.#replacing.latest(job, delayMs)
+    return this.#ask(this.#sql.latest, { ...this.#unclaimed(job, delayMs), spareId: randomUUID() }, 'starting a job')
   }
 
   latestIn(tx: C, job: NewJob, delayMs: number): Promise<LatestAnswer> {
-    return this.#replacing.latestIn(tx, job, delayMs)
+    const values = { ...this.#unclaimed(job, delayMs), spareId: randomUUID() }
+    return this.#askIn(tx, this.#sql.latest, values, 'starting a job')
   }
 
   end(record: NewRecord, by: string): Promise<EndAnswer> {
-    return this.#replacing.end(record, by)
+    return this.#ask(this.#sql.end, { ...record, by }, 'ending a job')
   }
 
   endIn(tx: C, record: NewRecord, by: string): Promise<EndAnswer> {
-    return this.#replacing.endIn(tx, record, by)
+    return this.#askIn(tx, this.#sql.end, { ...record, by }, 'ending a job')
   }
 
   find(id: string): Promise<JobRecord | undefined> {
@@ -161,7 +176,14 @@ export class PostgresJobs<C extends PgClient> implements JobStore<C> {
     readonly nextDueInMs: number | null
   }> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
-    const { rows } = await this.#runner.ask(this.#sql.claimDue(kinds, limit), 'claiming jobs that are due')
+    const statement = this.#sql.claimDue({
+      kind: kinds.map(({ kind }) => kind),
+      version: kinds.map(({ version }) => version),
+      leaseMs: kinds.map(({ leaseMs }) => leaseMs),
+      claimsMax: kinds.map(({ claimsMax }) => claimsMax),
+      limit,
+    })
+    const { rows } = await this.#runner.ask(statement, 'claiming jobs that are due')
     const taken = rows.filter((row) => row['id'] !== null)
     const claimed = taken.filter((row) => row['state'] === 'processing').map(toDueJob)
     const parked = taken.filter((row) => row['state'] === 'parked').map(toJob)
@@ -173,118 +195,127 @@ export class PostgresJobs<C extends PgClient> implements JobStore<C> {
     return { claimed, parked, nextDueInMs: waits.length === 0 ? null : Math.min(...waits) }
   }
 
-  renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {
-    return this.#renewals.renew(leases)
+  renew(renewals: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {
+    return this.#renewals.renew(renewals)
   }
 
   async steps(id: string): Promise<readonly StepRecord[]> {
     const doing = 'reading the steps of an operation'
-    const { rows } = await this.#runner.ask(this.#sql.steps(id), doing)
+    const { rows } = await this.#runner.ask(this.#sql.steps({ id }), doing)
     return fromPrimary(rows, 'name', this.#settings).map(toStep)
   }
 
   async openStep(lease: Lease, { idleTimeoutMs }: { readonly idleTimeoutMs: number }): Promise<OpenStep<C>> {
     const client = await this.#connections.acquire(lease.scope)
-    const opening = { begin: BEGIN_STEP, gate: this.#sql.gate(lease, idleTimeoutMs) }
+    const opening = {
+      begin: BEGIN_STEP,
+      gate: this.#sql.gate({ ...leaseValues(lease), timeoutMs: String(idleTimeoutMs) }),
+    }
     const transaction = new GatedTransaction(client, this.#connections, opening, this.#settings)
     return new PostgresOpenStep(transaction, lease, this.#sql, this.#settings)
   }
 
   writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {
-    return this.#steps.add({ lease, step })
+    return this.#steps.add(stepValues(lease, step))
   }
 
   async changeEffect(lease: Lease, name: string, change: EffectChange): Promise<EffectAnswer> {
-    const result = await this.#runner.write(this.#sql.changeEffect(lease, name, change), 'changing an effect')
+    const result = await this.#runner.write(this.#effectChange(lease, name, change), 'changing an effect')
     if (result === 'unresolved') return 'unresolved'
     const answer = result.rows[0]?.['answer']
-    if (answer === 'missing') throw new Error(`operation ${lease.id} has no effect of this name`)
-    return answer as EffectAnswer
+    if (answer === null) throw new Error(`operation ${lease.id} has no effect of this name`)
+    return (answer ?? 'fenced') as EffectAnswer
   }
 
   complete(lease: Lease, record: NewRecord): Promise<FencedAnswer> {
-    return this.#completions.add({ lease, record })
+    return this.#completions.add(outcomeValues(lease, record))
   }
 
-  async release(lease: Lease, release: Release): Promise<FencedAnswer> {
-    const result = await this.#runner.write(this.#sql.release(lease, release), 'giving an operation back')
-    if (result === 'unresolved') return 'unresolved'
-    return result.rows.length === 1 ? 'stored' : 'fenced'
+  async release(lease: Lease, { state, dueInMs, failed, reason }: Release): Promise<FencedAnswer> {
+    const event = state === 'processing' ? (failed ? 'failed' : 'released') : state
+    const values = { ...leaseValues(lease), state, dueInMs: wholeMs(dueInMs), failures: failed ? 1 : 0, reason, event }
+    return fencedAnswer(await this.#runner.write(this.#sql.release(values), 'giving an operation back'))
   }
 
-  effect(reference: EffectReference): Promise<FoundEffect | undefined> {
-    return this.#operator.effect(reference)
+  #unclaimed(job: NewJob, delayMs: number | null): JobValues {
+    return jobValues(job, this.#locks.keyOf(job.id), 0, delayMs)
   }
 
-  resolveEffect(effect: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
-    return this.#operator.resolveEffect(effect, proof, act)
+  async #ask<V, Answer>(sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
+    const { rows } = await this.#runner.ask(sql({ ...values, transactionId: null }), doing)
+    return rows[0]?.['answer'] as Answer
   }
 
-  resolveCall(...[call, result, act]: Parameters<JobStore<C>['resolveCall']>): Promise<ResolveAnswer> {
-    return this.#operator.resolveCall(call, result, act)
+  async #askIn<V, Answer>(tx: C, sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
+    await requireTransaction(tx, this.#settings)
+    let answer: unknown
+    try {
+      // The driver may have queued a ROLLBACK before our statement, which would then commit by itself (B43).
+      const transactionId = String((await tx.query(owned(this.#sql.transactionId()))).rows[0]?.['xid'])
+      answer = (await tx.query(owned(sql({ ...values, transactionId })))).rows[0]?.['answer']
+    } catch (error) {
+      throw inYourTransaction(error, doing, this.#settings)
+    }
+    if (typeof answer === 'string') return answer as Answer
+    throw new OnceError('NOT_A_TRANSACTION', `The transaction ended before ${doing}`)
   }
 
-  resolveOperation(record: NewRecord, act: Act): Promise<ResolveAnswer> {
-    return this.#operator.resolveOperation(record, act)
-  }
-
-  redrive(id: string, act: Act): Promise<'redriven' | 'notFound' | 'busy'> {
-    return this.#operator.redrive(id, act)
-  }
-
-  overdue(): Promise<readonly OverdueKind[]> {
-    return this.#operator.overdue()
-  }
-
-  unaccounted(limit: number): Promise<readonly UnaccountedEffect[]> {
-    return this.#operator.unaccounted(limit)
-  }
-
-  accountFor(providerKey: string, act: Act): Promise<'accounted' | 'notFound' | 'busy'> {
-    return this.#operator.accountFor(providerKey, act)
-  }
-
-  list(filter: UnfinishedFilter): Promise<readonly JobSummary[]> {
-    return this.#operator.list(filter)
-  }
-
-  history(id: string): Promise<readonly JobEvent[]> {
-    return this.#operator.history(id)
+  #effectChange(lease: Lease, name: string, change: EffectChange): PgStatement {
+    const effect = { ...leaseValues(lease), name }
+    switch (change.to) {
+      case 'attempt':
+        return this.#sql.effectAttempt({ ...change, ...effect, keyAgeMaxMs: wholeMs(change.keyAgeMaxMs) })
+      case 'newKey':
+        return this.#sql.effectNewKey({ ...change, ...effect })
+      case 'looked':
+        return this.#sql.effectLooked({ ...change, ...effect })
+      case 'unknown':
+        return this.#sql.effectUnknown(effect)
+      case 'done':
+      case 'refused':
+        return this.#sql.effectDecided({ ...change, ...effect, state: change.to, attempt: change.attempt ?? null })
+    }
   }
 
   async #find(ids: readonly string[]): Promise<readonly JobRecord[]> {
     const doing = 'finding operations'
-    const { rows } = await this.#runner.ask(this.#sql.find(ids), doing)
+    const { rows } = await this.#runner.ask(this.#sql.find({ ids }), doing)
     return fromPrimary(rows, 'id', this.#settings).map(toJob)
   }
 
-  async #writeSteps(items: readonly StepWrite[]): Promise<readonly Told<StepAnswer>[]> {
+  async #writeSteps(items: readonly StepValues[]): Promise<readonly NowOrLater<StepAnswer>[]> {
     const [only] = items
     if (only !== undefined && items.length === 1) return [await this.#writeStep(only)]
-    const result = await this.#runner.write(this.#sql.writeSteps(items), 'storing steps')
+    const columns = columnsOf(items, ['fence', 'name', 'position', 'type', 'state', 'resultVersion'])
+    const result = await this.#runner.write(this.#sql.writeSteps(columns), 'storing steps')
     if (result === 'unresolved') return items.map(() => 'unresolved')
     const flags = flagsOf(result)
     // Fenced, or locked at that moment: alone it waits for the row.
     return items.map((item, n) => WRITTEN[flags[n] ?? ''] ?? this.#writeStep(item))
   }
 
-  async #writeStep(item: StepWrite): Promise<StepAnswer> {
+  async #writeStep(item: StepValues): Promise<StepAnswer> {
     const result = await this.#runner.write(this.#sql.writeStep(item), 'storing a step')
     return result === 'unresolved' ? 'unresolved' : (WRITTEN[flagsOf(result)] ?? 'fenced')
   }
 
-  async #complete(items: readonly Completion[]): Promise<readonly Told<FencedAnswer>[]> {
+  async #complete(items: readonly OutcomeValues[]): Promise<readonly NowOrLater<FencedAnswer>[]> {
     const [only] = items
     if (only !== undefined && items.length === 1) return [await this.#completeOne(only)]
-    const result = await this.#runner.write(this.#sql.complete(items), 'completing operations')
+    const columns = columnsOf(items, ['fence', 'state', 'outcomeVersion', 'retentionMs'])
+    const result = await this.#runner.write(this.#sql.complete(columns), 'completing operations')
     if (result === 'unresolved') return items.map(() => 'unresolved')
-    const done = positionsOf(result.rows[0]?.['done'])
+    const done = positionsOf(result)
     // Not theirs, or locked at that moment: alone it waits for the row.
     return items.map((item, n) => (done.has(n + 1) ? 'stored' : this.#completeOne(item)))
   }
 
-  async #completeOne(item: Completion): Promise<FencedAnswer> {
-    const result = await this.#runner.write(this.#sql.completeOne(item), 'completing an operation')
-    return result === 'unresolved' ? 'unresolved' : result.rows.length === 1 ? 'stored' : 'fenced'
+  async #completeOne(item: OutcomeValues): Promise<FencedAnswer> {
+    return fencedAnswer(await this.#runner.write(this.#sql.complete1(item), 'completing an operation'))
   }
+}
+
+function fencedAnswer(result: PgResult | 'unresolved'): FencedAnswer {
+  if (result === 'unresolved') return result
+  return result.rows.length === 1 ? 'stored' : 'fenced'
 }

@@ -1,0 +1,100 @@
+-- New operations. With a leaseMs above 0 the insert is also the first claim; with 0 the job waits for a worker.
+--
+-- A group sends one array for each column (./values.ts). Each array is wrapped in a subquery to hide its length. Otherwise
+-- the server plans every small group again, which costs more than running it. `unnest` with several arguments is syntax
+-- and always means pg_catalog's.
+
+-- name: job.insert
+-- columns: flags
+-- Returns a letter for each row: s = stored, b = busy. Fails as a whole if one of the rows exists.
+with given as materialized (
+  select place, id, token, key_id, fingerprint, kind, payload,
+    coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
+    coalesce(scope, (:scope::text[])[1]) as scope,
+    coalesce(version, (:version::integer[])[1]) as version,
+    coalesce(lease_ms, (:leaseMs::bigint[])[1]) as lease_ms,
+    coalesce(due_in_ms, (:dueInMs::bigint[])[1]) as due_in_ms,
+    pg_catalog.pg_try_advisory_xact_lock_shared(key_lock) as free
+  from unnest(
+    (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
+    (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
+    (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
+    (select :leaseMs::bigint[]), (select :dueInMs::bigint[])
+  ) with ordinality
+    as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms, place)
+), stored as (
+  insert into :schema.operation (
+    id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at)
+  select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
+    0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
+    case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
+    case when kind is not null then pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end
+  from given
+  where free
+  order by place
+)
+select pg_catalog.string_agg(case when free then 's' else 'b' end, '' order by place) as flags
+from given;
+
+-- name: job.insert_new
+-- columns: flags
+-- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, x = expired, e = exists.
+with given as materialized (
+  select place, id, token, key_id, fingerprint, kind, payload,
+    coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
+    coalesce(scope, (:scope::text[])[1]) as scope,
+    coalesce(version, (:version::integer[])[1]) as version,
+    coalesce(lease_ms, (:leaseMs::bigint[])[1]) as lease_ms,
+    coalesce(due_in_ms, (:dueInMs::bigint[])[1]) as due_in_ms,
+    pg_catalog.pg_try_advisory_xact_lock_shared(key_lock) as free
+  from unnest(
+    (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
+    (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
+    (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
+    (select :leaseMs::bigint[]), (select :dueInMs::bigint[])
+  ) with ordinality
+    as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms, place)
+), stored as (
+  insert into :schema.operation (
+    id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at)
+  select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
+    0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
+    case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
+    case when kind is not null then pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end
+  from given
+  where free
+  order by place
+  on conflict (id) do nothing
+  returning id
+)
+select pg_catalog.string_agg(
+  case
+    when stored.id is not null then 's'
+    when not given.free then 'b'
+    when (select expires_at <= pg_catalog.clock_timestamp() from :schema.operation where id = given.id) then 'x'
+    else 'e'
+  end, '' order by given.place) as flags
+from given
+left join stored on stored.id = given.id;
+
+-- name: job.insert_1
+-- columns: flags
+-- Returns no row if the operation exists or its key is busy.
+insert into :schema.operation (
+  id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
+  outcome_version, expires_at, failures, fence, claims, lease_until, due_at)
+select :id::uuid, :token::uuid, 'processing', :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea,
+  :scope::text, :kind::text, :version::integer, :payload::text,
+  0, 'infinity', 0, (:leaseMs::bigint > 0)::integer, (:leaseMs::bigint > 0)::integer,
+  case when :leaseMs::bigint > 0 then pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond' end,
+  case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end
+where pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
+on conflict (id) do nothing
+returning 's' as flags;
+
+-- name: job.remove_expired
+-- prepared: no
+delete from :schema.operation
+where id = :id::uuid and expires_at <= pg_catalog.clock_timestamp();

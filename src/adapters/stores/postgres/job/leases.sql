@@ -1,0 +1,191 @@
+-- Leases: taking, renewing and ending them.
+--
+-- The statements of this folder cannot deadlock with each other or with a step's transaction:
+-- * A takeover and a statement over many operations skip locked rows. The store then asks for each skipped row alone.
+-- * A statement over one operation holds no lock while it waits for that row. Steps, events and audit rows are always
+--   locked after the operation's row.
+-- * A step's transaction holds the locks of the user's work. It asks for the operation's row in its last trip, and can
+--   then wait only for statements of the two kinds above.
+-- * An insert waits for a concurrent insert of the same key. Inserts go in the order of their ids. A transaction that may
+--   keep such a row uncommitted holds the key's advisory lock, which the insert tries without waiting.
+
+-- name: job.find
+-- Returns one row without an id if none is unfinished, so that `standby` is always there.
+select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode, job.fingerprint_key, job.fingerprint,
+  job.kind, job.kind_version, job.payload,
+  (extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000)::float8 as lease_left_ms,
+  (extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000)::float8 as due_in_ms,
+  job.claims, job.failures, job.reason, job.behind,
+  (extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000)::float8 as age_ms,
+  server.standby
+from (select pg_catalog.pg_is_in_recovery() as standby) server
+left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in ('processing', 'unknown', 'parked');
+
+-- name: job.take_over
+-- columns: state, fence, claims
+-- Parks the operation instead if too many of its owners have died. Returns no row if it is held, locked or has changed.
+with free as materialized (
+  select job.id, job.claims >= :claimsMax::integer as parks
+  from :schema.operation job
+  where job.id = :id::uuid and job.token = :former::uuid and job.state in ('processing', 'unknown')
+    and (job.lease_until is null or job.lease_until <= pg_catalog.clock_timestamp())
+  for no key update skip locked
+), taken as (
+  update :schema.operation job
+  set state = case when parks then 'parked' else 'processing' end:: :schema.operation_state,
+    token = case when parks then job.token else :token::uuid end,
+    fence = case when parks then job.fence else job.fence + 1 end,
+    claims = case when parks then job.claims else job.claims + 1 end,
+    lease_until = case when not parks then pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond' end,
+    due_at = case when not parks and job.kind is not null
+      then pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond' end,
+    reason = case when parks then 'claims' else job.reason end,
+    resolved = null
+  from free
+  where job.id = free.id
+  returning job.id, job.fence, job.state, job.claims
+), logged as (
+  insert into :schema.job_event (operation_id, fence, event, detail)
+  select id, fence, case when state = 'parked' then 'parked' else 'takenOver' end, case when state = 'parked' then 'claims' end
+  from taken
+  where state = 'parked' or fence > 1 -- The first claim is not a takeover.
+)
+select state::text, fence, claims
+from taken
+union all
+select 'parked', fence, claims
+from :schema.operation
+where id = :id::uuid and token = :former::uuid and state = 'parked' and not exists (select from taken);
+
+-- name: job.claim_due
+-- Returns the claimed and the parked jobs, each with `next_due_in_ms`, or one row without an id.
+-- `materialized` makes every plan choose and lock the rows exactly once (B30).
+with kinds as materialized (
+  select *
+  from unnest(:kind::text[], :version::integer[], :leaseMs::bigint[], :claimsMax::integer[])
+    as sent (kind, version, lease_ms, claims_max)
+), candidates as materialized (
+  -- Other workers may have locked the oldest jobs, so up to 8 are read for each one that is wanted.
+  select oldest.id, oldest.due_at, kinds.lease_ms, kinds.claims_max
+  from kinds
+  cross join lateral (
+    select job.id, job.due_at
+    from :schema.operation job
+    where job.kind = kinds.kind and job.kind_version = kinds.version and job.due_at <= pg_catalog.clock_timestamp()
+    order by job.due_at
+    limit :limit::integer * 8
+  ) oldest
+  order by oldest.due_at
+  limit :limit::integer * 8
+), due as materialized (
+  select job.id, candidates.lease_ms, job.claims >= candidates.claims_max as parks
+  from candidates
+  join :schema.operation job on job.id = candidates.id
+  where job.state in ('processing', 'unknown') and job.due_at <= pg_catalog.clock_timestamp()
+    and (job.lease_until is null or job.lease_until <= pg_catalog.clock_timestamp())
+    and (job.behind is null or not exists (
+      select from :schema.operation earlier
+      where earlier.id = job.behind and earlier.lease_until > pg_catalog.clock_timestamp()))
+  order by candidates.due_at
+  limit :limit::integer
+  for no key update of job skip locked
+), taken as (
+  update :schema.operation job
+  set state = case when parks then 'parked' else 'processing' end:: :schema.operation_state,
+    token = case when parks then job.token else pg_catalog.gen_random_uuid() end,
+    fence = case when parks then job.fence else job.fence + 1 end,
+    claims = case when parks then job.claims else job.claims + 1 end,
+    lease_until = case when not parks then pg_catalog.clock_timestamp() + due.lease_ms * interval '1 millisecond' end,
+    due_at = case when not parks and job.kind is not null
+      then pg_catalog.clock_timestamp() + due.lease_ms * interval '1 millisecond' end,
+    reason = case when parks then 'claims' else job.reason end,
+    resolved = null
+  from due
+  where job.id = due.id
+  returning job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode, job.fingerprint_key, job.fingerprint,
+    job.kind, job.kind_version, job.payload,
+    (extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000)::float8 as lease_left_ms,
+    (extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000)::float8 as due_in_ms,
+    job.claims, job.failures, job.reason, job.behind,
+    (extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000)::float8 as age_ms,
+    due.lease_ms
+), logged as (
+  insert into :schema.job_event (operation_id, fence, event, detail)
+  select id, fence, case when state = 'parked' then 'parked' else 'takenOver' end, case when state = 'parked' then 'claims' end
+  from taken
+  where state = 'parked' or fence > 1 -- The first claim is not a takeover.
+)
+select upcoming.next_due_in_ms, taken.*
+from (
+  select (extract(epoch from min(waiting.due_at) - pg_catalog.clock_timestamp()) * 1000)::float8 as next_due_in_ms
+  from kinds
+  cross join lateral (
+    select job.due_at
+    from :schema.operation job
+    where job.kind = kinds.kind and job.kind_version = kinds.version and job.due_at is not null
+      and job.id <> all (array(select id from due))
+    order by job.due_at
+    limit 1
+  ) waiting
+) upcoming
+left join taken on true;
+
+-- name: job.renew
+-- columns: done
+-- Returns the positions, from 1, of the renewed leases. The others are locked or lost.
+select :schema.job_renew(:id::uuid[], :token::uuid[], :fence::bigint[], :leaseMs::bigint[]) as done;
+
+-- name: job.held
+-- columns: done
+-- Returns the positions of the live leases. It takes no lock, so it separates locked leases from lost ones.
+select pg_catalog.string_agg(lease.place::text, ',') as done
+from unnest((select :id::uuid[]), (select :token::uuid[]), (select :fence::bigint[]))
+  with ordinality as lease (id, token, fence, place)
+join :schema.operation job on job.id = lease.id and job.token = lease.token and job.fence = lease.fence
+  and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp();
+
+-- name: job.complete
+-- columns: done
+-- Returns the positions, from 1, of the completed operations. The others are locked or fenced.
+select :schema.job_complete(
+  :id::uuid[], :token::uuid[], :fence::bigint[], :state:: :schema.operation_state[], :outcomeVersion::smallint[],
+  :outcome::text[], :retentionMs::bigint[], :response::bytea[], :responseMs::bigint[]
+) as done;
+
+-- name: job.complete_1
+-- columns: done
+-- Waits for the row. Returns no row if the owner is fenced.
+update :schema.operation job
+set state = :state:: :schema.operation_state, outcome_version = :outcomeVersion::smallint, outcome = :outcome::text,
+  expires_at = pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond',
+  response = :response::bytea,
+  response_expires_at = pg_catalog.clock_timestamp() + :responseMs::bigint * interval '1 millisecond',
+  lease_until = null, due_at = null, payload = null, reason = null, resolved = null
+where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
+  and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp()
+returning 1 as done;
+
+-- name: job.release
+-- columns: answer
+-- Returns no row if the owner is fenced. If an effect was resolved during this lease, the operation is due at once instead
+-- of unknown: the owner may have read the effect before the proof came.
+with released as (
+  update :schema.operation job
+  set state = case when :state:: :schema.operation_state = 'unknown' and job.resolved then 'processing'
+      else :state:: :schema.operation_state end,
+    due_at = case
+      when job.kind is null then null
+      when :state:: :schema.operation_state = 'unknown' and job.resolved then pg_catalog.clock_timestamp()
+      else pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
+    end,
+    claims = greatest(job.claims - 1, 0),
+    failures = least(job.failures + :failures::integer, 32767),
+    reason = pg_catalog.left(:reason::text, 500), lease_until = null, resolved = null
+  where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
+    and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp()
+  returning job.id, job.fence, job.reason
+)
+insert into :schema.job_event (operation_id, fence, event, detail)
+select id, fence, :event::text, reason
+from released
+returning 'stored' as answer;

@@ -1,0 +1,127 @@
+-- Lists and acts for operators. 32767 looks is LOOKS_PROVEN: the effect is proven not to have been applied.
+
+-- name: job.list
+-- Reads each wanted state from the index separately and merges them. `unknown` also lists abandoned closures: they are half
+-- done, have no owner, and no worker will take them.
+select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode, job.fingerprint_key, job.fingerprint,
+  job.kind, job.kind_version, job.payload,
+  (extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000)::float8 as lease_left_ms,
+  (extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000)::float8 as due_in_ms,
+  job.claims, job.failures, job.reason, job.behind,
+  (extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000)::float8 as age_ms,
+  (
+    select pg_catalog.json_agg(pg_catalog.json_build_object(
+      'name', step.name,
+      'ageMs', (extract(epoch from pg_catalog.clock_timestamp() - coalesce(unknown_since, last_attempt_at)) * 1000)::float8,
+      'providerKey', step.provider_key
+    ) order by step.position)
+    from :schema.step
+    where step.operation_id = job.id and (step.state = 'unknown'
+      or step.state = 'intended' and step.looks < 32767 and coalesce(job.lease_until <= pg_catalog.clock_timestamp(), true))
+  ) as unknown_effects
+from (
+  select state, false as only_abandoned
+  from pg_catalog.unnest(:states:: :schema.operation_state[]) sent (state)
+  union all
+  select 'processing', true
+  where 'unknown' = any(:states:: :schema.operation_state[]) and 'processing' <> all(:states:: :schema.operation_state[])
+) wanted
+cross join lateral (
+  select *
+  from :schema.operation
+  where expires_at = 'infinity' and state = wanted.state
+    and (not wanted.only_abandoned or kind is null and coalesce(lease_until <= pg_catalog.clock_timestamp(), true) and (
+      -- With `exists` the planner might read the whole table of steps.
+      select true
+      from :schema.step
+      where step.operation_id = operation.id and step.type <> 'memo' and step.state <> 'refused'
+        and (step.state <> 'intended' or step.looks < 32767)
+      limit 1))
+    and (created_at, id) > (
+      coalesce((select previous.created_at from :schema.operation previous where previous.id = :after::uuid), '-infinity'),
+      coalesce(:after::uuid, '00000000-0000-0000-0000-000000000000'))
+  order by created_at, id
+  limit :limit::integer
+) job
+order by job.created_at, job.id
+limit :limit::integer;
+
+-- name: job.history
+select (extract(epoch from at) * 1000)::float8 as at_ms, fence, event, detail
+from :schema.job_event
+where operation_id = :id::uuid
+order by seq;
+
+-- name: job.unaccounted
+select operation_id, scope, name, provider_key, applied,
+  (extract(epoch from pg_catalog.clock_timestamp() - found_at) * 1000)::float8 as age_ms
+from :schema.unaccounted
+where accounted_at is null
+order by found_at
+limit :limit::integer;
+
+-- name: job.overdue
+-- Jumps through the index from one kind and version to the next, without reading the jobs in between.
+with recursive oldest as (
+  (
+    select kind, kind_version, due_at
+    from :schema.operation
+    where due_at is not null
+    order by kind, kind_version, due_at
+    limit 1
+  )
+  union all
+  select next_kind.*
+  from oldest
+  cross join lateral (
+    select job.kind, job.kind_version, job.due_at
+    from :schema.operation job
+    where job.due_at is not null and (job.kind, job.kind_version) > (oldest.kind, oldest.kind_version)
+    order by job.kind, job.kind_version, job.due_at
+    limit 1
+  ) next_kind
+)
+select kind, kind_version, (extract(epoch from pg_catalog.clock_timestamp() - due_at) * 1000)::float8 as overdue_ms
+from oldest
+where due_at <= pg_catalog.clock_timestamp();
+
+-- name: job.effect_account
+-- prepared: no
+select :schema.effect_account(:providerKey::text, :actor::text, :reason::text) as answer;
+
+-- name: job.resolve
+-- prepared: no
+select :schema.job_resolve(
+  :id::uuid, :token::uuid, :state:: :schema.operation_state, :notApplied::boolean, :outcomeVersion::integer, :outcome::text,
+  :retentionMs::bigint, :response::bytea, :responseMs::bigint, :actor::text, :reason::text
+) as answer;
+
+-- name: job.redrive
+-- prepared: no
+select :schema.job_redrive(:id::uuid, :actor::text, :reason::text) as answer;
+
+-- name: job.effect
+select operation_id as id, name, request_hash
+from :schema.step
+where operation_id = :id::uuid and name = :name::text and delivery is not null;
+
+-- name: job.effect_of_key
+(select operation_id as id, name, request_hash from :schema.step
+  where provider_key = :providerKey::text order by created_at desc limit 1)
+union all
+(select operation_id, name, request_hash from :schema.step
+  where former_keys @> array[:providerKey::text] order by created_at desc limit 1)
+limit 1;
+
+-- name: job.effect_resolve
+-- prepared: no
+select :schema.effect_resolve(
+  :id::uuid, :name::text, :providerKey::text, :state::text, :result::text, :resultVersion::integer, :actor::text, :reason::text
+) as answer;
+
+-- name: job.effect_answer
+-- prepared: no
+select :schema.effect_answer(
+  :id::uuid, :name::text, :requestHash::text, :providerKey::text, :attempt::integer, :ageMs::bigint, :result::text,
+  :resultVersion::integer, :actor::text, :reason::text
+) as answer;

@@ -1,0 +1,24 @@
+-- Progress. The two writes run in the application's transaction, which a lost prepared statement would abort.
+
+-- name: job.progress_read
+select server.standby, server.now_ms, progress.number::text as number, progress.position,
+  (extract(epoch from pg_catalog.clock_timestamp() - progress.advanced_at) * 1000)::float8 as age_ms
+from (
+  select pg_catalog.pg_is_in_recovery() as standby, (extract(epoch from pg_catalog.clock_timestamp()) * 1000)::float8 as now_ms
+) server
+left join :schema.progress on progress.id = :id::uuid;
+
+-- name: job.progress_first
+-- prepared: no
+insert into :schema.progress (id, position, scope, name, number)
+values (:id::uuid, :position::text, :scope::text, :name::text, 1)
+on conflict (id) do nothing
+returning number::text;
+
+-- name: job.progress_next
+-- prepared: no
+-- The number is the fence: it no longer matches if another process has advanced.
+update :schema.progress
+set number = number + 1, position = :position::text, advanced_at = pg_catalog.clock_timestamp()
+where id = :id::uuid and number = :from::bigint
+returning number::text;

@@ -1,0 +1,39 @@
+-- Starting, replacing and ending jobs. These statements can run on the caller's connection, so they are not prepared.
+-- With a transactionId they do nothing in any other transaction.
+
+-- name: job.transaction_id
+-- prepared: no
+select pg_catalog.pg_current_xact_id()::text as xid;
+
+-- name: job.enqueue_in
+-- prepared: no
+select nullif(:schema.enqueue(
+  :transactionId::text, :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode,
+  :keyId::text, :fingerprint::bytea, :scope::text, :kind::text, :version::integer, :payload::text, :dueInMs::bigint
+), 'ended') as answer;
+
+-- name: job.replace
+-- prepared: no
+select :schema.job_replace(
+  :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode, :keyId::text,
+  :fingerprint::bytea, :kind::text, :version::integer, :payload::text, :dueInMs::bigint
+) as answer
+where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
+
+-- name: job.latest
+-- prepared: no
+-- In the caller's transaction it waits for other transactions with the same key.
+select :schema.job_want_latest(
+  :id::uuid, :keyLock::bigint, :transactionId::xid8 is not null, :spareId::uuid, :token::uuid,
+  :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea, :scope::text, :kind::text,
+  :version::integer, :payload::text, :dueInMs::bigint
+) as answer
+where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
+
+-- name: job.end
+-- prepared: no
+select :schema.job_end(
+  :id::uuid, :token::uuid, :state:: :schema.operation_state, :outcomeVersion::integer, :outcome::text,
+  :retentionMs::bigint, :by::text
+) as answer
+where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;

@@ -1,0 +1,73 @@
+-- Steps. Every write compares the lease and locks the operation's row against a takeover (order of locks: ./leases.sql).
+
+-- name: job.steps
+-- Returns one row without a name if there are no steps, so that `standby` is always there.
+select server.standby, name, position, type, state, result, result_version, fence, delivery, request, request_hash,
+  provider_key, key_generation, attempts, looks,
+  (extract(epoch from pg_catalog.clock_timestamp() - first_attempt_at) * 1000)::float8 as first_attempt_age_ms,
+  (extract(epoch from pg_catalog.clock_timestamp() - last_attempt_at) * 1000)::float8 as last_attempt_age_ms,
+  case when state = 'unknown'
+    then (extract(epoch from pg_catalog.clock_timestamp() - unknown_since) * 1000)::float8 end as unknown_age_ms
+from (select pg_catalog.pg_is_in_recovery() as standby) server
+left join :schema.step on operation_id = :id::uuid
+order by position, name;
+
+-- name: job.write_steps
+-- columns: flags
+-- Returns a letter for each step: s = stored, e = exists, f = fenced or locked.
+select :schema.job_write_steps(
+  :id::uuid[], :token::uuid[], :fence::bigint[], :name::text[], :position::integer[], :type:: :schema.step_type[],
+  :state:: :schema.step_state[], :resultVersion::smallint[], :result::text[], :delivery::text[], :request::text[],
+  :requestHash::text[], :providerKey::text[]
+) as flags;
+
+-- name: job.write_step
+-- columns: flags
+-- Waits for the operation's row. Returns s = stored or e = exists, and no row if the owner is fenced.
+with owned as materialized (
+  select job.id
+  from :schema.operation job
+  where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
+    and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp()
+  for share
+), stored as (
+  insert into :schema.step (
+    operation_id, fence, name, position, type, state, result_version, result, delivery, request, request_hash, provider_key,
+    key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since)
+  select :id::uuid, :fence::bigint, :name::text, :position::integer, :type:: :schema.step_type, :state:: :schema.step_state,
+    :resultVersion::smallint, :result::text, :delivery::text, :request::text, :requestHash::text, :providerKey::text,
+    case when :delivery::text is not null then 0 end,
+    case when :delivery::text is not null then 1 end,
+    case when :delivery::text is not null then 0 end,
+    case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
+    case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
+    case when :state:: :schema.step_state = 'unknown' then pg_catalog.clock_timestamp() end
+  from owned
+  on conflict (operation_id, name) do nothing
+  returning 1
+)
+select case when exists (select from stored) then 's' else 'e' end as flags
+from owned;
+
+-- name: job.gate
+-- columns: xid
+-- Follows BEGIN in a step's transaction. Fails if the lease is lost.
+select :schema.step_gate(:id::uuid, :token::uuid, :fence::bigint, :timeoutMs::text) as xid;
+
+-- name: job.seal
+-- columns: sealed
+-- Compares the lease and the transaction, and keeps takeovers out until COMMIT. transactionId is null if nothing ran.
+select :schema.step_seal(:id::uuid, :token::uuid, :fence::bigint, :transactionId::text);
+
+-- name: job.store_step
+insert into :schema.step (
+  operation_id, fence, name, position, type, state, result_version, result, delivery, request, request_hash, provider_key,
+  key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since)
+select :id::uuid, :fence::bigint, :name::text, :position::integer, :type:: :schema.step_type, :state:: :schema.step_state,
+  :resultVersion::smallint, :result::text, :delivery::text, :request::text, :requestHash::text, :providerKey::text,
+  case when :delivery::text is not null then 0 end,
+  case when :delivery::text is not null then 1 end,
+  case when :delivery::text is not null then 0 end,
+  case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
+  case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
+  case when :state:: :schema.step_state = 'unknown' then pg_catalog.clock_timestamp() end;

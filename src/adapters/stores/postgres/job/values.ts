@@ -1,0 +1,107 @@
+/**
+ * Values: the contract's objects as parameters of our statements, for one row or for a group.
+ *
+ * @module
+ */
+
+import type { Lease, NewJob, NewStep } from '../../../../contracts/store/job.ts'
+import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import { bytesText, PgArray } from '../connection/wire/array.ts'
+import type { Statements as Inserts } from './inserts.sql.ts'
+import type { Statements as Leases } from './leases.sql.ts'
+import type { Statements as Steps } from './steps.sql.ts'
+
+export type LeaseValues = Readonly<Record<'id' | 'token' | 'fence', string>>
+export type JobValues = Parameters<Inserts['insert1']>[0] & Pick<NewJob, 'id' | 'scope'>
+export type OutcomeValues = Parameters<Leases['complete1']>[0] & LeaseValues
+export type StepValues = Parameters<Steps['writeStep']>[0]
+
+export function leaseValues({ id, token, fence }: Lease): LeaseValues {
+  return { id, token, fence: String(fence) }
+}
+
+/** @param leaseMs - 0 stores the job without claiming it. */
+export function jobValues(job: NewJob, keyLock: string, leaseMs: number, dueInMs: number | null): JobValues {
+  const { id, token, scope, kind, version, payload } = job
+  const { mode, keyId, value: fingerprint } = job.fingerprint
+  return { id, keyLock, token, mode, keyId, fingerprint, scope, kind, version, payload, leaseMs, dueInMs }
+}
+
+export function outcomeValues({ id, token, fence }: Lease, record: NewRecord): OutcomeValues {
+  const { state, outcomeVersion, outcome, retentionMs, response = null } = record
+  const responseMs = response === null ? null : (record.responseRetentionMs ?? 0)
+  return { id, token, fence: String(fence), state, outcomeVersion, outcome, retentionMs, response, responseMs }
+}
+
+export function stepValues({ id, token, fence }: Lease, step: NewStep): StepValues {
+  const { name, position, type, state, resultVersion, result, effect } = step
+  return {
+    id,
+    token,
+    fence: String(fence),
+    name,
+    position,
+    type,
+    state,
+    resultVersion,
+    result,
+    delivery: effect?.delivery ?? null,
+    request: state === 'done' || state === 'refused' ? null : (effect?.request ?? null),
+    requestHash: effect?.requestHash ?? null,
+    providerKey: effect?.providerKey ?? null,
+  }
+}
+
+/** The contract allows fractions of a millisecond; `bigint` does not. */
+export function wholeMs(ms: number | null): number | null {
+  return ms === null ? null : Math.round(ms)
+}
+
+/** Parameters whose arrays are sent in binary form, which the server reads faster. */
+const BINARY: Readonly<Record<string, PgArray['type']>> = {
+  id: 'uuid',
+  token: 'uuid',
+  fingerprint: 'bytea',
+  response: 'bytea',
+  scope: 'text',
+  kind: 'text',
+  keyId: 'text',
+  payload: 'text',
+  outcome: 'text',
+  name: 'text',
+  result: 'text',
+  delivery: 'text',
+  request: 'text',
+  requestHash: 'text',
+  providerKey: 'text',
+}
+
+/**
+ * Turns the rows of a group into one array for each parameter. The server pads short arrays with nulls, so a column of nulls
+ * is sent empty.
+ *
+ * @param shared - Columns in which the statement reads null as the first row's value. If all rows agree, it is sent once.
+ */
+export function columnsOf<Row extends object>(
+  rows: readonly Row[],
+  shared: readonly (keyof Row)[] = [],
+): Record<keyof Row, object> {
+  const columns = {} as Record<keyof Row, object>
+  for (const name in rows[0] as Row) {
+    const values: unknown[] = rows.map((row) => row[name])
+    const [first] = values
+    if ((first === null || shared.includes(name)) && values.every((value) => value === first)) {
+      values.length = first === null ? 0 : 1
+    }
+    const type = BINARY[name]
+    columns[name] = type === undefined ? values : binaryArray(type, values)
+  }
+  return columns
+}
+
+/** Falls back to text if there are nulls, which `PgArray` cannot hold. */
+function binaryArray(type: PgArray['type'], values: readonly unknown[]): object {
+  if (values.every((value) => typeof value === 'string' || value instanceof Uint8Array))
+    return new PgArray(type, values)
+  return values.map((value) => (value instanceof Uint8Array ? bytesText(value) : value))
+}
