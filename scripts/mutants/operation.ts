@@ -35,8 +35,8 @@ export const operationMutants: readonly Mutant[] = [
       'Knex a work that rejects after 40001 and 40P01 runs again',
     ],
     'rollback-takes-what-others-committed': [
-      'if (this.promises === before) return',
-      'if (this.promises >= 0) return',
+      'if (this.keptWrites === before) return',
+      'if (this.keptWrites >= 0) return',
       POOL,
       pool('a rollback that takes along what another client had committed fails the work; it may take reads'),
     ],

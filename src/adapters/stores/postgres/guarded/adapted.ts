@@ -8,14 +8,18 @@ import { OnceError } from '../../../../shared/errors.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { inCode } from '../transaction/sql-code.ts'
 import { textOf, valuesOf, withText } from './call.ts'
+import { type Statements, statements } from './settings.sql.ts'
+
+/** These statements use none of our tables, so they need no schema. */
+export const settingsSql: Statements = /* @__PURE__ */ statements('')
 
 type Queries = Pick<PgClient, 'query'>
 
 const SESSION_LOCK = /\bpg_(try_)?advisory_lock(_shared)?\b/gi
 
 /**
- * Takes advisory locks of the session to the end of our transaction. Given back before our COMMIT, as the application does,
- * they would let the next one in while the writes are not yet to be seen.
+ * Turns advisory locks of the session into locks of our transaction. The application unlocks before our COMMIT, which
+ * would let the next holder in while the writes are still invisible.
  */
 export function withLocksKept(args: readonly unknown[]): readonly unknown[] {
   const text = textOf(args)
@@ -49,6 +53,7 @@ export function setsIsolation(text: string): boolean {
 export async function checkIsolation(tx: Queries, text: string): Promise<void> {
   const level = LEVEL.exec(text)?.[1]?.toLowerCase().replace(/\s+/g, ' ')
   if (level === undefined) return
+  // Not a select, which would take the snapshot of the transaction earlier than the application expects.
   const { rows } = await tx.query({ text: 'show transaction_isolation' })
   const ours = String(rows[0]?.['transaction_isolation'])
   if (LEVELS.indexOf(ours) >= LEVELS.indexOf(level)) return
@@ -63,11 +68,11 @@ const SETS_LOCALLY = /\bset\s+local\s+(time\s+zone|[\w."]+)|\bset_config\s*\(\s*
 export class LocalSettings {
   readonly #before: Map<string, string | null> = new Map()
 
-  /** Reads what a statement is about to change. */
+  /** Reads the settings that a statement is about to change. */
   async remember(tx: Queries, args: readonly unknown[]): Promise<void> {
     for (const name of namesIn(args)) {
       if (this.#before.has(name)) continue
-      const { rows } = await tx.query({ text: 'select current_setting($1, true) as value', values: [name] })
+      const { rows } = await tx.query(settingsSql.readSetting({ name }))
       this.#before.set(name, rows[0]?.['value'] as string | null)
     }
   }
@@ -76,13 +81,13 @@ export class LocalSettings {
     const before = [...this.#before]
     this.#before.clear()
     for (const [name, value] of before) {
-      // PostgreSQL knows no way to remove a setting of the application's own; it is empty then.
+      // PostgreSQL cannot remove a custom setting, so it is left empty.
       if (value === null && !name.includes('.')) continue
-      await tx.query({ text: 'select set_config($1, $2, true)', values: [name, value ?? ''] })
+      await tx.query(settingsSql.setLocal({ name, value: value ?? '' }))
     }
   }
 
-  /** After a rollback they are as before. */
+  /** A rollback restores the settings by itself. */
   forget(): void {
     this.#before.clear()
   }

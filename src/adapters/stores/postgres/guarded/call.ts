@@ -1,5 +1,5 @@
 /**
- * Call: how node-postgres is asked for something, and how it answers: by a promise, or by a callback.
+ * Call: the arguments of a node-postgres method, and its result as a promise or through a callback.
  *
  * @module
  */
@@ -9,22 +9,24 @@ import { handled } from '../../../../shared/forgotten.ts'
 type Callback = (error: unknown, ...answer: unknown[]) => void
 
 /**
- * Runs `call` with the arguments without their callback, and answers in the style in which it was asked.
+ * Runs `call` without the callback in `args`. The result goes to that callback if there is one, and is returned
+ * otherwise.
  *
- * @param besides - Makes the third argument of the callback from the result.
+ * @param thirdArgument - Makes the third argument of the callback from the result.
  */
 export function answered<T>(
   args: readonly unknown[],
   call: (own: readonly unknown[]) => Promise<T>,
-  besides?: (result: T) => unknown,
+  thirdArgument?: (result: T) => unknown,
 ): Promise<T> | undefined {
   const { callback, own } = withoutCallback(args)
-  // A work may not wait for its statement, and a repeat fails it: that must not end the process.
+  // A work may leave a statement unawaited, and a duplicate request fails that statement. That must not crash the
+  // process.
   const answer = handled(call(own))
   if (callback === undefined) return answer
   // An error that the callback throws is the application's, as it would be with the driver.
   answer.then(
-    (result) => setImmediate(callback, null, result, besides?.(result)),
+    (result) => setImmediate(callback, null, result, thirdArgument?.(result)),
     (error: unknown) => setImmediate(callback, error),
   )
   return undefined
@@ -43,7 +45,7 @@ function withoutCallback(args: readonly unknown[]): {
   return { callback: undefined, own: args }
 }
 
-/** The text of a statement; empty when there is none. */
+/** The text of a statement, or an empty string. */
 export function textOf([statement]: readonly unknown[]): string {
   const text =
     typeof statement === 'object' && statement !== null ? (statement as { readonly text?: unknown }).text : statement

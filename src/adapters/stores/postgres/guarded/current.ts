@@ -1,6 +1,6 @@
 /**
- * Current: in which transaction a query through a guarded pool belongs. The async context decides, so it is known wherever
- * the application calls from.
+ * Current: finds the transaction for a query through a guarded pool. It comes from the async context, so the
+ * application does not have to pass it along.
  *
  * @module
  */
@@ -10,9 +10,9 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { transactionBehind } from '../transaction/user-handle.ts'
-import { noteUse } from './beside.ts'
-import type { PlainPool } from './guarded-pool.ts'
+import type { PlainPool } from './plain-pool.ts'
 import { SharedTransaction } from './shared-transaction.ts'
+import { noteUse } from './unguarded-use.ts'
 
 /** Two copies of this release must take turns on the one connection too. */
 const known = /* @__PURE__ */ processWide(
@@ -21,15 +21,15 @@ const known = /* @__PURE__ */ processWide(
 )
 
 /**
- * The transaction in which the caller runs, or after whose end it runs: then it `isOver`. Undefined outside of all, and where
- * the transaction is one of another pool.
+ * The transaction of the calling code; it `isOver` if the code has outlived it. Undefined outside a transaction, and in
+ * a transaction of another pool.
  */
 export function currentTransaction(plain: PlainPool): SharedTransaction | undefined {
   const work = workInTransaction()
   if (work === undefined) return undefined
-  const behind = transactionBehind(work.tx)
-  if (behind === undefined) return undefined
-  if (behind.pool !== plain) {
+  const transaction = transactionBehind(work.tx)
+  if (transaction === undefined) return undefined
+  if (transaction.pool !== plain) {
     noteUse(plain)
     // The pool of another database has a store of its own, or is not guarded.
     if (plain.hasStore || !work.open) return undefined
@@ -39,7 +39,7 @@ export function currentTransaction(plain: PlainPool): SharedTransaction | undefi
   }
   let shared = known.get(work)
   if (shared === undefined) {
-    shared = new SharedTransaction(work, work.tx as PgClient, behind)
+    shared = new SharedTransaction(work, work.tx as PgClient, transaction)
     known.set(work, shared)
   }
   return shared

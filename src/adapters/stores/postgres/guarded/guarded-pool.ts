@@ -1,41 +1,30 @@
 /**
  * Guarded pool: the application's own pool, whose queries belong to the transaction of the work that runs.
  *
- * Reading order: ./current.ts (which transaction is current), ./lent-client.ts (what the application takes for a client),
- * ./shared-transaction.ts (savepoints), ./turns.ts (who may use the one connection now), ./late.ts (after the work).
+ * Reading order: ./current.ts (finds the transaction), ./lent-client.ts (the client that the application gets),
+ * ./shared-transaction.ts (savepoints), ./turns.ts (the order on the one connection), ./late.ts (queries after the
+ * work).
  *
  * @module
  */
 
-import { AsyncResource } from 'node:async_hooks'
-import { currentWork, outsideTransaction, withoutWork } from '../../../../domain/operation/running.ts'
-import { processWide, RELEASE } from '../../../../shared/process-wide.ts'
+import { outsideTransaction } from '../../../../domain/operation/running.ts'
+import { RELEASE } from '../../../../shared/process-wide.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
-import { watchPool } from './beside.ts'
 import type { Borrower } from './borrower.ts'
 import { answered } from './call.ts'
 import { currentTransaction } from './current.ts'
 import { lentClient } from './lent-client.ts'
+import { inOwnContext, type PlainPool, plainPool } from './plain-pool.ts'
 import { withMembers } from './with-members.ts'
-
-/** The pool as it was given: for the store, and for all that belongs to no transaction. */
-export interface PlainPool {
-  connect(...args: readonly unknown[]): Promise<PgClient>
-  query(...args: readonly unknown[]): Promise<unknown>
-  /** Whether a store works with it. */
-  hasStore: boolean
-}
 
 /** How a store finds the pool inside, also that of another copy of this release. */
 const INSIDE = Symbol.for(`${RELEASE} guarded pool`)
 
-/** One for each pool, so that a store and a guarded pool on the same `pg.Pool` recognise each other. */
-const plainPools = /* @__PURE__ */ processWide('plain pools', () => new WeakMap<object, PlainPool>())
-
 /**
- * Your own pool, for the place where the pool was. While a guarded handler, the work of `once.transaction`, a consumer's
- * handler or a transaction of a job runs, its queries work in that transaction, and your BEGIN, COMMIT and ROLLBACK become
- * savepoints. At all other times it is the plain pool. Pass the same pool to `postgres()`.
+ * Wraps your pool; use the result in its place. While a guarded handler, the work of `once.transaction`, a consumer's
+ * handler or a transaction of a job runs, its queries work in that transaction, and your BEGIN, COMMIT and ROLLBACK
+ * become savepoints. At all other times it is the plain pool. Pass the same pool to `postgres()`.
  *
  * @throws {TypeError} `pool` is not a `pg.Pool`.
  * @example
@@ -72,16 +61,11 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: 
       return answered(args, (own) => current.late(() => send(own)))
     }
     if (borrower !== undefined) return lentClient(current, plain, borrower).query(...args)
-    // BEGIN by `pool.query` goes well while the pool gives the same client again; here it does.
+    // BEGIN through `pool.query` only works if the pool reuses one client, so this pool does.
     current.poolClient ??= lentClient(current, plain)
     return current.poolClient.query(...args)
   }
   return withMembers(pool, { connect, query, [INSIDE]: plain })
-}
-
-/** An exhausted pool calls back in the context of the code that releases a client, which may be another request. */
-function inOwnContext(arg: unknown): unknown {
-  return typeof arg === 'function' ? AsyncResource.bind(arg as () => void) : arg
 }
 
 /** As the third argument of a callback of `connect`. */
@@ -90,8 +74,8 @@ function releaseOf(client: PgClient): unknown {
 }
 
 /**
- * Runs `work` outside of the transaction: its queries through a guarded pool commit by themselves. For what must stay when the
- * request fails, such as an entry in a log, and for `LISTEN`.
+ * Runs `work` outside of the transaction: its queries through a guarded pool commit by themselves. Use it for `LISTEN`,
+ * and for writes that must stay if the request fails, such as a log entry.
  *
  * @example
  * const pool = guardedPool(new pg.Pool({ connectionString }))
@@ -118,26 +102,5 @@ export function poolInside(pool: unknown): PlainPool | undefined {
 export function storePool<P extends PgPool>(pool: P): P {
   const plain = (poolInside(pool) as (P & PlainPool) | undefined) ?? plainPool(pool)
   plain.hasStore = true
-  return plain
-}
-
-/**
- * Connections are opened in the context of no work: the driver calls back in the context in which a connection was opened, so
- * a callback of one request would otherwise run in the transaction of another.
- */
-function plainPool<P extends PgPool>(pool: P): P & PlainPool {
-  const known = plainPools.get(pool)
-  if (known !== undefined) return known as P & PlainPool
-  const call =
-    (name: 'connect' | 'query') =>
-    (...args: unknown[]): unknown => {
-      const method = Reflect.get(pool, name) as (...args: unknown[]) => unknown
-      if (currentWork() === undefined) return Reflect.apply(method, pool, args)
-      const own = args.map(inOwnContext)
-      return withoutWork(() => Reflect.apply(method, pool, own))
-    }
-  const plain = withMembers(pool, { connect: call('connect'), query: call('query'), hasStore: false }) as P & PlainPool
-  plainPools.set(pool, plain)
-  watchPool(pool, plain)
   return plain
 }

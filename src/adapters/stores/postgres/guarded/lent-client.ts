@@ -1,6 +1,6 @@
 /**
- * Lent client: what the application takes for a client of its pool while a work runs. BEGIN, COMMIT and ROLLBACK on it are
- * savepoints of the work's transaction, and answer as the server would.
+ * Lent client: the client that the application gets from its pool while a work runs. BEGIN, COMMIT and ROLLBACK on it
+ * become savepoints of the work's transaction, and return the same results as on the server.
  *
  * @module
  */
@@ -16,17 +16,17 @@ import { refused } from '../transaction/user-handle.ts'
 import { checkIsolation, LocalSettings, refuseListening, setsIsolation, withLocksKept } from './adapted.ts'
 import { type Borrower, refuseUnjoinedPrisma, withTypes } from './borrower.ts'
 import { answered, textOf } from './call.ts'
-import type { PlainPool } from './guarded-pool.ts'
+import type { PlainPool } from './plain-pool.ts'
 import type { SharedTransaction } from './shared-transaction.ts'
-import type { OpenTransaction } from './turns.ts'
+import type { NestedTransaction } from './turns.ts'
 
 const SAVEPOINT =
   /^\s*(savepoint|release(?:\s+savepoint)?|rollback(?:\s+(?:work|transaction))?\s+to(?:\s+savepoint)?)\s+([^\s;]+)/i
 const ABORTED_STATE = '25P02'
 
-export type LentClient = PgClient & Lent
+type LentClient = PgClient & Lent
 
-/** A client for the application. What it does not have itself, such as `escapeLiteral`, is that of the client behind it. */
+/** A client for the application. Members that it lacks, such as `escapeLiteral`, come from the real client. */
 export function lentClient(shared: SharedTransaction, plain: PlainPool, borrower?: Borrower): LentClient {
   const tx: object = shared.tx
   const own = new Lent(shared, plain, borrower)
@@ -36,15 +36,15 @@ export function lentClient(shared: SharedTransaction, plain: PlainPool, borrower
   }) as LentClient
 }
 
-/** Its methods are properties, which know it without the proxy. */
+/** Its methods are arrow functions, because private fields cannot be read through the proxy. */
 class Lent extends EventEmitter {
   readonly #shared: SharedTransaction
   readonly #plain: PlainPool
   readonly #borrower: Borrower | undefined
   readonly #settings = new LocalSettings()
-  /** When the application asked for it; undefined after its first statement, when each has a time of its own. */
+  /** When the application asked for the client. Undefined after the first statement; later ones have their own times. */
   #askedAt: number | undefined
-  #open: OpenTransaction | undefined
+  #open: NestedTransaction | undefined
   /** The transaction has failed and is undone already; the application has yet to end it. */
   #hasFailed = false
   /** The reason of `#hasFailed`, if BEGIN was refused. */
@@ -52,11 +52,11 @@ class Lent extends EventEmitter {
   /** The application has ended its last transaction with ROLLBACK. */
   #isRolledBack = false
   #isReleased = false
-  /** Savepoints of the application in its transaction, with the `promises` of their time. */
+  /** The application's savepoints in its transaction, each with the count of `keptWrites` when it was set. */
   readonly #savepoints = new Map<string, number>()
-  /** A client of the plain pool, for what the application does after the work. */
+  /** A client of the plain pool, for statements after the work has ended. */
   #after: Promise<PgClient> | undefined
-  /** Settles with the call before: an application may release a client without waiting for its COMMIT. */
+  /** Settles with the latest call: an application may release a client without waiting for its COMMIT. */
   #latest: Promise<unknown> = Promise.resolve()
 
   constructor(shared: SharedTransaction, plain: PlainPool, borrower: Borrower | undefined) {
@@ -90,7 +90,7 @@ class Lent extends EventEmitter {
 
   readonly isInTransaction = (): boolean => this.#open !== undefined || this.#hasFailed
 
-  /** Its transaction is still open. */
+  /** The client was released with its transaction still open. */
   #leave(error: Error | boolean | undefined): Promise<unknown> {
     // The driver destroys a client that is released with an error, which is one way to roll back.
     if (error === undefined || error === false) {
@@ -99,7 +99,7 @@ class Lent extends EventEmitter {
     return this.#turn(() => this.#rollback())
   }
 
-  /** It stays with the work as long as its transaction is open, also a failed one. */
+  /** The client stays with the work while its transaction is open, even a failed one. */
   get #isAfter(): boolean {
     return this.#shared.isOver && !this.isInTransaction()
   }
@@ -115,7 +115,7 @@ class Lent extends EventEmitter {
     if (act !== undefined) return await this.#control(act)
     if (setsIsolation(text)) {
       await this.#turn(() => checkIsolation(this.#shared, text))
-      return answerOf('SET')
+      return emptyResult('SET')
     }
     return await this.#turn(() => this.#statement(withLocksKept(args)))
   }
@@ -129,7 +129,7 @@ class Lent extends EventEmitter {
     if (this.#isReleased) return await this.#shared.late(() => send(this.#plain))
     return await this.#plainClient().then(send, (error: unknown) => {
       // A ROLLBACK that throws in a `catch` block would hide the first error.
-      if (transactionAct(textOf(args))?.kind === 'rollback') return answerOf('ROLLBACK')
+      if (transactionAct(textOf(args))?.kind === 'rollback') return emptyResult('ROLLBACK')
       throw error
     })
   }
@@ -168,19 +168,19 @@ class Lent extends EventEmitter {
   }
 
   async #begin(words: string): Promise<unknown> {
-    // As the server does, with a warning.
-    if (this.#open !== undefined || this.#hasFailed) return answerOf('BEGIN')
+    // The server also accepts a second BEGIN, with a warning.
+    if (this.#open !== undefined || this.#hasFailed) return emptyResult('BEGIN')
     try {
       await checkIsolation(this.#shared, words)
     } catch (error) {
       if (this.#borrower?.losesBeginError !== true) throw error
       this.#hasFailed = true
       this.#refusal = error as Error
-      return answerOf('BEGIN')
+      return emptyResult('BEGIN')
     }
     this.#savepoints.clear()
     this.#open = await this.#shared.begin(this, words.includes('read only'))
-    return answerOf('BEGIN')
+    return emptyResult('BEGIN')
   }
 
   async #commit(): Promise<unknown> {
@@ -191,11 +191,11 @@ class Lent extends EventEmitter {
       await this.#shared.commit(open)
     } catch (error) {
       this.#settings.forget()
-      if (sqlState(error) === ABORTED_STATE) return answerOf('ROLLBACK')
+      if (sqlState(error) === ABORTED_STATE) return emptyResult('ROLLBACK')
       throw error
     }
     await this.#settings.putBack(this.#shared)
-    return answerOf('COMMIT')
+    return emptyResult('COMMIT')
   }
 
   async #rollback(): Promise<unknown> {
@@ -204,7 +204,7 @@ class Lent extends EventEmitter {
     this.#open = undefined
     this.#settings.forget()
     await this.#shared.rollback(open)
-    return answerOf('ROLLBACK')
+    return emptyResult('ROLLBACK')
   }
 
   /** There is nothing to end, or it was undone when it failed. */
@@ -212,7 +212,7 @@ class Lent extends EventEmitter {
     const hasFailed = this.#hasFailed
     this.#hasFailed = false
     this.#refusal = undefined
-    return answerOf(hasFailed ? 'ROLLBACK' : command)
+    return emptyResult(hasFailed ? 'ROLLBACK' : command)
   }
 
   async #statement(args: readonly unknown[]): Promise<unknown> {
@@ -233,17 +233,17 @@ class Lent extends EventEmitter {
     const before = this.#savepoints.get(name)
     if (/^savepoint/i.test(act)) {
       // A second one of that name hides the first only until it is released.
-      this.#savepoints.set(name, before ?? this.#shared.promises)
+      this.#savepoints.set(name, before ?? this.#shared.keptWrites)
     } else if (/^release/i.test(act)) {
       this.#savepoints.delete(name)
     } else {
-      this.#shared.checkPromises(before ?? -1)
+      this.#shared.checkKeptWrites(before ?? -1)
     }
   }
 
   /**
-   * A failed transaction can only be rolled back. It is at once, because the application may ask for something else before it
-   * says so, such as an entry in a log.
+   * A failed transaction is rolled back at once, because the application may send another query, such as a log entry,
+   * before its own ROLLBACK.
    */
   async #within<T>(send: () => Promise<T>, isCursor = false): Promise<T> {
     if (this.#hasFailed) throw this.#refusal ?? aborted()
@@ -287,16 +287,16 @@ function queryOn(client: object, args: readonly unknown[]): Promise<unknown> {
   return Reflect.apply(methodOf(client, 'query'), client, args) as Promise<unknown>
 }
 
-/** What the driver calls on a query object. */
+/** The methods that the driver calls on a query object. */
 interface Submittable {
   handleReadyForQuery(...args: unknown[]): unknown
   handleError(error: Error, ...args: unknown[]): unknown
 }
 
 /**
- * Sends a query object, and waits until the driver has told it the end.
+ * Sends a query object, and waits until the driver reports its end.
  *
- * @param send - Returns the object itself, or the promise of an error when it was refused.
+ * @param send - Returns the object itself, or a rejected promise if the query was refused.
  */
 function finished(query: Submittable, send: () => unknown): Promise<unknown> {
   const ready = methodOf(query, 'handleReadyForQuery')
@@ -319,7 +319,7 @@ function methodOf(target: object, name: string): (...args: unknown[]) => unknown
   return Reflect.get(target, name) as () => unknown
 }
 
-function answerOf(command: string): object {
+function emptyResult(command: string): object {
   return { command, rowCount: null, oid: null, rows: [], fields: [] }
 }
 
@@ -333,7 +333,7 @@ function usedAfterRollback(): OnceError {
   )
 }
 
-/** As the server says it. */
+/** The server's own error for a statement in a failed transaction. */
 function aborted(): Error {
   const message = 'current transaction is aborted, commands ignored until end of transaction block'
   return Object.assign(new Error(message), { severity: 'ERROR', code: ABORTED_STATE })

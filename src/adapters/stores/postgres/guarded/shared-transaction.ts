@@ -10,16 +10,16 @@ import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/handle.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
+import { settingsSql } from './adapted.ts'
 import { admitLate, noteLate } from './late.ts'
-import type { LentClient } from './lent-client.ts'
-import { type OpenTransaction, Turns } from './turns.ts'
+import { type NestedTransaction, Turns } from './turns.ts'
 
-/** Before each statement that stands for itself. A transaction of the application has the name with a number. */
+/** Set before each statement outside the application's transactions. Those transactions use the name with a number. */
 const SAVEPOINT = 'effectively_once'
 
 /**
- * What PostgreSQL checks at COMMIT is checked at the application's, where its error is expected. Undone afterwards, so that
- * constraints are deferred again; only a savepoint can do that.
+ * Checks deferred constraints at the application's COMMIT, where it expects their errors. The rollback makes the
+ * constraints deferred again; only a savepoint can do that.
  */
 const CHECK_DEFERRED = `savepoint ${SAVEPOINT}; set constraints all immediate; rollback to savepoint ${SAVEPOINT}`
 
@@ -28,18 +28,18 @@ const READ_ONLY_STATE = '25006'
 export class SharedTransaction {
   readonly tx: PgClient
   readonly turns: Turns = new Turns()
-  /** The client behind `pool.query`. */
-  poolClient: LentClient | undefined
+  /** The client that `pool.query` uses. */
+  poolClient: { query(...args: readonly unknown[]): unknown; isInTransaction(): boolean } | undefined
   readonly #work: WorkInTransaction
   readonly #transaction: HandledTransaction
   /** The innermost savepoint: `used` = for a statement that is done, `clean` = nothing has happened since. */
   #last: 'none' | 'used' | 'clean' = 'none'
-  /** `promises` when the innermost savepoint was set, or was gone back to. */
+  /** `keptWrites` when the innermost savepoint was set or rolled back to. */
   #before = 0
   #names = 0
-  /** Statements that went through here. The others the work has sent on `tx` itself. */
+  /** Statements sent through this class. The work has sent all others directly on `tx`. */
   #sent = 0
-  /** Statements and transactions that the application was told are committed. */
+  /** Statements and transactions that were reported to the application as committed. */
   #kept = 0
   /** Settings of libraries that no rollback of the application can undo any more. */
   readonly #settings = new Map<string, string>()
@@ -80,37 +80,38 @@ export class SharedTransaction {
   }
 
   /**
-   * Counts what was told as kept to others than the owner of a transaction: statements and transactions of other clients,
-   * statements of the work on `tx` itself and messages of `currentOutbox`, which know nothing of our savepoints.
+   * Counts the writes that no rollback of the application may undo: statements and transactions of other clients,
+   * statements that the work sent directly on `tx`, and messages of `currentOutbox`. Their senders know nothing of our
+   * savepoints.
    */
-  get promises(): number {
+  get keptWrites(): number {
     return this.#kept + this.#transaction.statements - this.#sent + (this.#work.added ?? 0)
   }
 
   /**
-   * Fails the work when a rollback takes along what somebody else was told is kept.
+   * Fails the work if a rollback undoes writes that were already reported to another caller as successful.
    *
    * Call it in the turn in which the rollback is sent: the work may send something on `tx` at any time.
    *
-   * @param before - `promises` at the savepoint to which we go back.
+   * @param before - `keptWrites` at the savepoint that is rolled back to.
    */
-  checkPromises(before: number): void {
-    if (this.promises === before) return
+  checkKeptWrites(before: number): void {
+    if (this.keptWrites === before) return
     this.doom(
       'A transaction was rolled back, and with it writes that another client or tx had made in the meantime, or a message of currentOutbox()',
       'Pass the transaction on to the functions that it calls, or run them with outside().',
     )
   }
 
-  /** The work may not be committed. */
+  /** Prevents the work from committing. */
   doom(message: string, hint: string): void {
     this.#transaction.doom(new OnceError('NOT_A_TRANSACTION', message, { hint }))
   }
 
   /**
-   * A statement outside of the application's transactions: when it fails nothing else is lost.
+   * Sends a statement outside the application's transactions. If it fails, nothing else is lost.
    *
-   * @param canRepeat - It may be sent a second time when the server has refused it.
+   * @param canRepeat - The statement may be sent again if the server refused it.
    */
   async alone<T>(send: () => Promise<T>, canRepeat: boolean): Promise<T> {
     if (this.turns.open.length === 0) return await this.#saved(send)
@@ -124,7 +125,7 @@ export class SharedTransaction {
   /** Makes a setting for the rest of the work. */
   async set([name, value]: readonly [string, string]): Promise<void> {
     if (this.#settings.get(name) === value) return
-    await this.#saved(() => this.query({ text: 'select pg_catalog.set_config($1, $2, true)', values: [name, value] }))
+    await this.#saved(() => this.query(settingsSql.setLocal({ name, value })))
     if (this.turns.open.length === 0) this.#settings.set(name, value)
     else this.#settings.delete(name)
   }
@@ -135,20 +136,20 @@ export class SharedTransaction {
     return await send()
   }
 
-  async begin(owner: object, isReadOnly: boolean): Promise<OpenTransaction> {
+  async begin(owner: object, isReadOnly: boolean): Promise<NestedTransaction> {
     this.#names += 1
     const savepoint = `${SAVEPOINT}_${this.#names}`
-    // Before it is sent: what the work sends on `tx` from now on lies behind the savepoint.
-    const { promises } = this
+    // Read before sending: any statement that the work sends on `tx` from now on comes after the savepoint.
+    const { keptWrites } = this
     await this.#save(savepoint, isReadOnly)
     this.#last = 'none'
-    const begun = { owner, savepoint, begunAt: this.turns.now(), letsIn: false, promises }
+    const begun = { owner, savepoint, begunAt: this.turns.now(), letsIn: false, keptWrites }
     this.turns.open.push(begun)
     return begun
   }
 
-  /** Commits the innermost transaction, as far as the application is concerned. Rolls it back when a constraint objects. */
-  async commit(open: OpenTransaction): Promise<void> {
+  /** Commits the innermost transaction, as far as the application can see. Rolls it back if a constraint fails. */
+  async commit(open: NestedTransaction): Promise<void> {
     try {
       await this.#send(`${CHECK_DEFERRED}; release savepoint ${open.savepoint}`)
     } catch (error) {
@@ -159,8 +160,8 @@ export class SharedTransaction {
     this.#kept += 1
   }
 
-  async rollback(open: OpenTransaction): Promise<void> {
-    this.checkPromises(open.promises)
+  async rollback(open: NestedTransaction): Promise<void> {
+    this.checkKeptWrites(open.keptWrites)
     this.#close(open)
     try {
       await this.#send(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
@@ -170,13 +171,13 @@ export class SharedTransaction {
     }
   }
 
-  #close(open: OpenTransaction): void {
+  #close(open: NestedTransaction): void {
     this.#last = 'none'
     this.turns.open.splice(this.turns.open.indexOf(open), 1)
   }
 
   async #saved<T>(send: () => Promise<T>): Promise<T> {
-    if (this.#last !== 'clean' || this.promises !== this.#before) await this.#save(SAVEPOINT)
+    if (this.#last !== 'clean' || this.keptWrites !== this.#before) await this.#save(SAVEPOINT)
     this.#last = 'used'
     try {
       return await send()
@@ -187,10 +188,10 @@ export class SharedTransaction {
   }
 
   /**
-   * Tries a statement as one that only reads, because a rollback around it takes nothing from those. Only the server knows:
-   * a function may write.
+   * Tries a statement in read-only mode, because a later rollback cannot harm a read. Only the server knows whether it
+   * is one: a function may write.
    *
-   * @returns Undefined when it writes; then it was not carried out.
+   * @returns Undefined if the statement writes; then it was not executed.
    */
   async #readOnly<T>(send: () => Promise<T>): Promise<{ readonly result: T } | undefined> {
     await this.#save(SAVEPOINT, true)
@@ -208,15 +209,15 @@ export class SharedTransaction {
   }
 
   async #save(savepoint: string, isReadOnly = false): Promise<void> {
-    this.#before = this.promises
+    this.#before = this.keptWrites
     const release = this.#last === 'none' ? '' : `release savepoint ${SAVEPOINT}; `
     await this.#send(`${release}savepoint ${savepoint}${isReadOnly ? '; set transaction read only' : ''}`)
   }
 
   /** On a lost connection this fails too; the caller throws the first error. */
   async #undo(): Promise<void> {
-    this.checkPromises(this.#before)
-    this.#before = this.promises
+    this.checkKeptWrites(this.#before)
+    this.#before = this.keptWrites
     this.#last = 'clean'
     await this.#send(`rollback to savepoint ${SAVEPOINT}`).catch(() => {})
   }

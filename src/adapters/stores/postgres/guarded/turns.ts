@@ -1,27 +1,28 @@
 /**
- * Turns: who may use the one connection of a work now.
+ * Turns: decides which client may use the one connection of a work.
  *
- * On a pool each transaction has a connection of its own; here all share one, and what happens after a savepoint is undone
- * with it. So statements go one after the other, and while a transaction of the application is open only its owner speaks.
+ * On a pool each transaction has its own connection. Here all share one, and a rollback to a savepoint undoes every
+ * later statement. So statements are sent one at a time, and while a transaction of the application is open only its
+ * owner may send.
  *
- * One case would then wait for ever: a service that has forgotten to pass its transaction on asks the pool, while the
- * owner waits for the service. An owner that has been silent for a while is taken to wait, and the other one is let in. A
- * wrong guess loses nothing: ./shared-transaction.ts notices when a rollback takes somebody else's writes along.
+ * One case would then deadlock: the owner waits for a service that was not given the transaction and so queries the
+ * pool. If an owner is silent for a while, it is assumed to be waiting, and the other client is let in. A wrong guess
+ * loses nothing: ./shared-transaction.ts notices if a rollback undoes the writes of another client.
  *
  * @module
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
 
-/** Silence of an owner after which a caller is let in that came after its BEGIN, and so was probably called by it. */
+/** How long an owner must be silent to let in a caller that came after its BEGIN, and so was probably called by it. */
 const SILENCE_MS = 10
-/** The same for a caller that came before, and so probably runs beside it. */
+/** The same for a caller that came before the BEGIN, and so probably runs concurrently. */
 const LONG_SILENCE_MS = 1_000
 /** Longest wait for an open cursor. */
 const CURSOR_WAIT_MS = 5_000
 
 /** A transaction of the application. */
-export interface OpenTransaction {
+export interface NestedTransaction {
   /** The client on which it was begun. */
   readonly owner: object
   readonly savepoint: string
@@ -29,8 +30,8 @@ export interface OpenTransaction {
   readonly begunAt: number
   /** Its owner was found to wait for others. */
   letsIn: boolean
-  /** `SharedTransaction.promises` when it was begun. */
-  readonly promises: number
+  /** `SharedTransaction.keptWrites` when it was begun. */
+  readonly keptWrites: number
 }
 
 interface Waiter {
@@ -41,7 +42,7 @@ interface Waiter {
 
 export class Turns {
   /** Transactions of the application, the innermost last. */
-  readonly open: OpenTransaction[] = []
+  readonly open: NestedTransaction[] = []
   /** No more turns are given: the work has ended, with nothing left open. */
   hasEnded = false
   readonly #waiting: Waiter[] = []
@@ -49,10 +50,10 @@ export class Turns {
   #hasCursor = false
   #count = 0
   #silence: NodeJS.Timeout | undefined
-  #tellFree: (() => void) | undefined
-  #tellEnd: (() => void) | undefined
+  #onFree: (() => void) | undefined
+  #onEnd: (() => void) | undefined
 
-  /** Numbers that grow: they order what happens in one process. */
+  /** A counter that orders the events of this work. */
   now(): number {
     this.#count += 1
     return this.#count
@@ -76,17 +77,17 @@ export class Turns {
       this.#hasCursor = false
       // `idle()` must see this end too, because its callback is still to come.
       this.#count += 1
-      this.#tellFree?.()
+      this.#onFree?.()
       this.#next()
     }
   }
 
-  /** Resolves when nothing is on its way and no transaction is open. */
+  /** Resolves when no statement is in flight and no transaction is open. */
   async end(): Promise<void> {
     // Query builders take some steps before they ask for a connection.
     await new Promise(setImmediate)
     await new Promise<void>((resolve) => {
-      this.#tellEnd = resolve
+      this.#onEnd = resolve
       this.#next()
     })
   }
@@ -99,7 +100,7 @@ export class Turns {
     for (let seen = -1; seen !== this.#count || this.#isBusy; ) {
       if (this.#isBusy) {
         await new Promise<void>((resolve) => {
-          this.#tellFree = resolve
+          this.#onFree = resolve
         })
       }
       seen = this.#count
@@ -151,14 +152,14 @@ export class Turns {
     const next = this.#waiting.find(({ client, askedAt }) => this.#may(client, askedAt))
     if (next !== undefined) this.#admit(next)
     else if (innermost !== undefined) this.#awaitSilence(innermost)
-    else if (this.#tellEnd !== undefined) {
+    else if (this.#onEnd !== undefined) {
       this.hasEnded = true
-      this.#tellEnd()
+      this.#onEnd()
     }
   }
 
   /** Owners of outer transactions wait for the end of the inner ones. */
-  #awaitSilence(innermost: OpenTransaction): void {
+  #awaitSilence(innermost: NestedTransaction): void {
     const others = this.#waiting.filter(({ client }) => !this.#owns(client))
     const called = others.find(({ askedAt }) => askedAt > innermost.begunAt)
     const guest = called ?? others[0]
@@ -174,7 +175,7 @@ export class Turns {
 
   #admit(waiter: Waiter): void {
     this.#waiting.splice(this.#waiting.indexOf(waiter), 1)
-    // Before it goes on, somebody else may ask.
+    // Taken now, because another client may ask before the waiter resumes.
     this.#isTaken = true
     waiter.admit()
   }

@@ -19,7 +19,7 @@ export function withMembers<P extends object>(pool: P, members: object): P {
     get(_, name) {
       if (isReplaced(name)) return Reflect.get(members, name) as unknown
       const value: unknown = Reflect.get(pool, name)
-      // A class, such as `pool.Client`, is a property of the pool and no method.
+      // A class, such as `pool.Client`, is a property of the pool and not a method.
       if (typeof value !== 'function' || name in Object.prototype || Object.hasOwn(pool, name)) return value
       return (...args: unknown[]): unknown => {
         const answer: unknown = Reflect.apply(value, pool, args)

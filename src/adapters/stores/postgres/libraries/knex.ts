@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PlainPool } from '../guarded/guarded-pool.ts'
+import type { PlainPool } from '../guarded/plain-pool.ts'
 import { Lender, refuseOtherDatabase } from './lender.ts'
 import { hasMethod, memberOf } from './members.ts'
 

@@ -9,9 +9,9 @@ import type { PgClient } from '../connection/handle.ts'
 import { databaseOf } from '../connection/place.ts'
 import type { Borrower } from '../guarded/borrower.ts'
 import { currentTransaction } from '../guarded/current.ts'
-import type { PlainPool } from '../guarded/guarded-pool.ts'
 import { watchLate } from '../guarded/late.ts'
 import { lentClient } from '../guarded/lent-client.ts'
+import type { PlainPool } from '../guarded/plain-pool.ts'
 
 export class Lender {
   readonly #plain: PlainPool

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PlainPool } from '../guarded/guarded-pool.ts'
+import type { PlainPool } from '../guarded/plain-pool.ts'
 import { isKnex, type Knex, lendToKnex } from './knex.ts'
 import { refuseOtherDatabase } from './lender.ts'
 import { hasMethod } from './members.ts'

@@ -11,7 +11,8 @@
 
 import { workInTransaction } from '../../../../domain/operation/running.ts'
 import type { PgPool } from '../connection/handle.ts'
-import { type PlainPool, poolFor, poolInside } from '../guarded/guarded-pool.ts'
+import { poolFor, poolInside } from '../guarded/guarded-pool.ts'
+import type { PlainPool } from '../guarded/plain-pool.ts'
 import { hasMethod, memberOf } from './members.ts'
 
 interface Collector {

@@ -5,7 +5,7 @@
  */
 
 import type { Borrower } from '../guarded/borrower.ts'
-import type { PlainPool } from '../guarded/guarded-pool.ts'
+import type { PlainPool } from '../guarded/plain-pool.ts'
 import { Lender, refuseOtherDatabase } from './lender.ts'
 import { hasMethod, memberOf } from './members.ts'
 

@@ -69,14 +69,16 @@ function asText(statement: PgStatement): { text: string; values: (string | null)
   const hasRows = 'types' in statement
   // sql-built: a statement of ours; its values stay parameters.
   const inJson = `with answers as materialized (${statement.text}) select pg_catalog.row_to_json(answers)::text as json from answers`
-  return { text: hasRows ? inJson : statement.text, values: (statement.values ?? []).map(textOf), hasRows }
+  return { text: hasRows ? inJson : statement.text, values: (statement.values ?? []).map(parameterText), hasRows }
 }
 
-function textOf(value: unknown): string | null {
+function parameterText(value: unknown): string | null {
   if (value === null || value === undefined) return null
   if (value instanceof Uint8Array) return bytesText(value)
   if (!Array.isArray(value)) return (value as string | number | bigint | boolean).toString()
-  const elements = value.map(textOf).map((text) => (text === null ? 'null' : `"${text.replace(/["\\]/g, '\\$&')}"`))
+  const elements = value
+    .map(parameterText)
+    .map((text) => (text === null ? 'null' : `"${text.replace(/["\\]/g, '\\$&')}"`))
   return `{${elements.join()}}`
 }
 

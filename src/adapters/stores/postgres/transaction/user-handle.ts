@@ -18,7 +18,7 @@ export interface HandledTransaction {
   /** Statements asked for inside it, by whomever. */
   readonly statements: number
   readonly written: Written
-  /** Set if the work has used a pool that is not part of it (../guarded/beside.ts). */
+  /** Set if the work has used a pool that is not part of it (../guarded/unguarded-use.ts). */
   usedBeside: 'unguarded' | 'second' | undefined
   /** If the last statement met a deadlock or a serialization failure, a rollback to a savepoint no longer clears that. */
   keepConflict(): void

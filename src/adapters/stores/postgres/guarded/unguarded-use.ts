@@ -1,5 +1,5 @@
 /**
- * Beside: notices that a work uses a pool whose queries are not part of its transaction.
+ * Unguarded use: notices that a work uses a pool whose queries are not part of its transaction.
  *
  * Only pools that were given to `postgres()` or `guardedPool()` are watched. node-postgres has no hook for this: its event
  * `acquire` fires in the context of another caller if the pool was exhausted. So `connect` is wrapped on that one pool object;
@@ -33,8 +33,8 @@ export function watchPool(pool: PgPool, plain: object): void {
 /** A pool of another database is not noted, because no change of the application could protect its writes. */
 export function noteUse(plain: object): void {
   const work = workInTransaction()
-  const behind = work?.open === true ? transactionBehind(work.tx) : undefined
-  if (behind === undefined || behind.usedBeside !== undefined) return
-  if (behind.pool === plain) behind.usedBeside = 'unguarded'
-  else if (isSameDatabase(behind.pool, plain)) behind.usedBeside = 'second'
+  const transaction = work?.open === true ? transactionBehind(work.tx) : undefined
+  if (transaction === undefined || transaction.usedBeside !== undefined) return
+  if (transaction.pool === plain) transaction.usedBeside = 'unguarded'
+  else if (isSameDatabase(transaction.pool, plain)) transaction.usedBeside = 'second'
 }

@@ -1,0 +1,49 @@
+/**
+ * Plain pool: the application's pool without the guard.
+ *
+ * @module
+ */
+
+import { AsyncResource } from 'node:async_hooks'
+import { currentWork, withoutWork } from '../../../../domain/operation/running.ts'
+import { processWide } from '../../../../shared/process-wide.ts'
+import type { PgClient, PgPool } from '../connection/handle.ts'
+import { watchPool } from './unguarded-use.ts'
+import { withMembers } from './with-members.ts'
+
+/** The pool as it was given: for the store, and for queries outside a transaction. */
+export interface PlainPool {
+  connect(...args: readonly unknown[]): Promise<PgClient>
+  query(...args: readonly unknown[]): Promise<unknown>
+  /** Whether a store works with it. */
+  hasStore: boolean
+}
+
+/** One for each pool, so that a store and a guarded pool on the same `pg.Pool` recognise each other. */
+const plainPools = /* @__PURE__ */ processWide('plain pools', () => new WeakMap<object, PlainPool>())
+
+/**
+ * Connections are opened in the context of no work: the driver calls back in the context in which a connection was opened, so
+ * a callback of one request would otherwise run in the transaction of another.
+ */
+export function plainPool<P extends PgPool>(pool: P): P & PlainPool {
+  const known = plainPools.get(pool)
+  if (known !== undefined) return known as P & PlainPool
+  const call =
+    (name: 'connect' | 'query') =>
+    (...args: unknown[]): unknown => {
+      const method = Reflect.get(pool, name) as (...args: unknown[]) => unknown
+      if (currentWork() === undefined) return Reflect.apply(method, pool, args)
+      const own = args.map(inOwnContext)
+      return withoutWork(() => Reflect.apply(method, pool, own))
+    }
+  const plain = withMembers(pool, { connect: call('connect'), query: call('query'), hasStore: false }) as P & PlainPool
+  plainPools.set(pool, plain)
+  watchPool(pool, plain)
+  return plain
+}
+
+/** An exhausted pool calls back in the context of the code that releases a client, which may be another request. */
+export function inOwnContext(arg: unknown): unknown {
+  return typeof arg === 'function' ? AsyncResource.bind(arg as () => void) : arg
+}
