@@ -58,13 +58,19 @@ export type {
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
 export type { WorkerEvent } from './domain/job/events.ts'
-export type { Job, KindHandler, KindOptions, Started, StartOptions } from './domain/job/kind.ts'
+export type { Job, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
 export type { Op } from './domain/job/op.ts'
 export type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
-export type { LeaseOptions, RunOptions } from './domain/job/settings.ts'
-export type { StepTransactionOptions } from './domain/job/step-transaction.ts'
-export type { DrainOptions, WorkableKind, Worker, WorkerHealth, WorkerOptions } from './domain/job/worker.ts'
+export type {
+  LeaseOptions,
+  RunOptions,
+  StartOptions,
+  StepTransactionOptions,
+  StopOptions,
+} from './domain/job/settings.ts'
+export type { Worker, WorkerHealth } from './domain/job/worker.ts'
+export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker-options.ts'
 export type {
   JobMessage,
   Listener,
@@ -78,14 +84,14 @@ export { currentOutbox } from './domain/operation/current-outbox.ts'
 export type { Scope, ScopeInput } from './domain/operation/identity.ts'
 export type { Claim, ClaimResult, InTransaction, SucceedOptions } from './domain/operation/inner.ts'
 export type { Operation, Outcome, OutcomeOfWork, RejectedOutcome, Succeeded } from './domain/operation/operation.ts'
+export type { StatementOptions, TransactionOptions } from './domain/operation/options.ts'
 export { type Rejected, rejected } from './domain/operation/rejected.ts'
 export type { RouteCounts } from './domain/operation/route-counts.ts'
-export type { StatementOptions } from './domain/operation/statement.ts'
-export type { TransactionOptions } from './domain/operation/transaction.ts'
 export type { Outbox } from './domain/outbox/buffer.ts'
 export { createRelaySteps } from './domain/outbox/create-steps.ts'
 export type { RelayEvent } from './domain/outbox/events.ts'
-export type { Message, OutboxOptions } from './domain/outbox/message.ts'
+export type { Message } from './domain/outbox/message.ts'
+export type { OutboxOptions } from './domain/outbox/options.ts'
 export type { Relay, RelayHealth } from './domain/outbox/relay.ts'
 export type { RelayOptions } from './domain/outbox/relay-options.ts'
 export type { ClaimedBatch, RelaySteps } from './domain/outbox/steps.ts'
@@ -98,7 +104,8 @@ export type {
   QuarantineReference,
   RedrivenMessage,
 } from './domain/repair/quarantine.ts'
-export type { PurgeOptions, PurgeReport } from './domain/retention/purge.ts'
+export type { PurgeOptions } from './domain/retention/options.ts'
+export type { PurgeReport } from './domain/retention/purge.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
 export { canonicalJson } from './fingerprint/canonical-value.ts'
 export {

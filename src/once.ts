@@ -20,24 +20,26 @@ import { defineKind, type Kind, type KindOptions } from './domain/job/kind.ts'
 import type { Op } from './domain/job/op.ts'
 import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
 import { runLeased } from './domain/job/run.ts'
-import type { RunOptions } from './domain/job/settings.ts'
+import type { RunOptions, StopOptions } from './domain/job/settings.ts'
 import { stopRuns } from './domain/job/stop.ts'
-import type { Worker, WorkerOptions } from './domain/job/worker.ts'
+import type { Worker } from './domain/job/worker.ts'
+import type { WorkerOptions } from './domain/job/worker-options.ts'
 import type { Listener, Listeners, ListenOptions } from './domain/listener/options.ts'
 import type { WorkContext } from './domain/operation/attempt.ts'
 import { type Engine, lendEngine } from './domain/operation/engine.ts'
 import { InFlight } from './domain/operation/in-flight.ts'
 import { type InTransaction, inTransaction } from './domain/operation/inner.ts'
 import type { Operation, Outcome, RejectionOf } from './domain/operation/operation.ts'
+import type { StatementOptions, TransactionOptions } from './domain/operation/options.ts'
 import { OUTCOME_BYTES_MAX } from './domain/operation/outcome.ts'
 import type { Rejected } from './domain/operation/rejected.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
 import { Runs } from './domain/operation/runs.ts'
-import { runStatement, type StatementOptions } from './domain/operation/statement.ts'
+import { runStatement } from './domain/operation/statement.ts'
 import type { Storable } from './domain/operation/storable.ts'
-import { runTransaction, type TransactionOptions } from './domain/operation/transaction.ts'
+import { runTransaction } from './domain/operation/transaction.ts'
 import { createRelay } from './domain/outbox/create-relay.ts'
-import { type OutboxOptions, outboxLimits } from './domain/outbox/message.ts'
+import { type OutboxOptions, outboxLimits } from './domain/outbox/options.ts'
 import type { Relay } from './domain/outbox/relay.ts'
 import type { RelayOptions } from './domain/outbox/relay-options.ts'
 import {
@@ -57,7 +59,8 @@ import type {
   QuarantineReference,
   RedrivenMessage,
 } from './domain/repair/quarantine.ts'
-import type { PurgeOptions, PurgeReport } from './domain/retention/purge.ts'
+import type { PurgeOptions } from './domain/retention/options.ts'
+import type { PurgeReport } from './domain/retention/purge.ts'
 import { createScheduler, type Scheduler, type SchedulerOptions } from './domain/schedule/index.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import { FirstUse } from './shared/first-use.ts'
@@ -227,11 +230,11 @@ export interface Once<Tx> {
   /** The history of a job or an operation of `run`, oldest entry first. */
   history(reference: OperationReference): Promise<readonly JobEvent[]>
   /**
-   * Stops `run` in this process. No new handler starts. Running handlers get up to `graceMs` (default 10_000) to
+   * Stops `run` in this process. No new handler starts. Running handlers get up to `stopTimeoutMs` (default 10_000) to
    * finish, then they are aborted and their operations released. Their callers, and all later callers of `run`, get
    * LEASE_LOST.
    */
-  stop(options?: { readonly graceMs?: number | undefined }): Promise<void>
+  stop(options?: StopOptions): Promise<void>
   /** Guards work inside a transaction that you opened yourself: claims, outcomes and messages. */
   in(tx: Tx | LibraryTransaction): InTransaction
   /**

@@ -16,29 +16,29 @@ interface Section {
 
 const SECTIONS: readonly Section[] = [
   { title: 'createOnce', options: ['src/once.ts', 'OnceOptions'] },
-  { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/message.ts', 'OutboxOptions'] },
-  { title: 'postgres', options: ['src/adapters/stores/postgres/index.ts', 'PostgresOptions'] },
+  { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/options.ts', 'OutboxOptions'] },
+  { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions'] },
   {
     title: 'Routes',
     text: 'Options of `idempotency` in every framework module. `run` takes options of [`once.run`](#oncerun).',
     options: ['src/http/options.ts', 'RouteOptions'],
   },
   { title: 'encryption', options: ['src/encryption/key-ring.ts', 'EncryptionKeys'] },
-  { title: 'once.transaction', options: ['src/domain/operation/transaction.ts', 'TransactionOptions'] },
-  { title: 'once.statement', options: ['src/domain/operation/statement.ts', 'StatementOptions'] },
+  { title: 'once.transaction', options: ['src/domain/operation/options.ts', 'TransactionOptions'] },
+  { title: 'once.statement', options: ['src/domain/operation/options.ts', 'StatementOptions'] },
   { title: 'once.run', options: ['src/domain/job/settings.ts', 'RunOptions'] },
-  { title: 'op.transaction', options: ['src/domain/job/step-transaction.ts', 'StepTransactionOptions'] },
+  { title: 'op.transaction', options: ['src/domain/job/settings.ts', 'StepTransactionOptions'] },
   { title: 'op.effect', options: ['src/domain/effect/options.ts', 'EffectOptions'] },
   { title: 'once.define', options: ['src/domain/job/kind.ts', 'KindOptions'] },
-  { title: 'start and startIn of a kind', options: ['src/domain/job/kind.ts', 'StartOptions'] },
+  { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions'] },
   {
     title: 'once.worker',
-    options: ['src/domain/job/worker.ts', 'WorkerOptions'],
+    options: ['src/domain/job/worker-options.ts', 'WorkerOptions'],
     events: ['src/domain/job/events.ts', 'WorkerReport'],
   },
   {
     title: 'once.schedule',
-    options: ['src/domain/schedule/scheduler.ts', 'SchedulerOptions'],
+    options: ['src/domain/schedule/options.ts', 'SchedulerOptions'],
     events: ['src/domain/schedule/events.ts', 'SchedulerReport'],
   },
   {
@@ -56,7 +56,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'rabbitmq', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitBrokerOptions'] },
   { title: 'rabbitmqQueue', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitQueueOptions'] },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
-  { title: 'once.purge', options: ['src/domain/retention/purge.ts', 'PurgeOptions'] },
+  { title: 'once.purge', options: ['src/domain/retention/options.ts', 'PurgeOptions'] },
 ]
 
 const INTRODUCTION = `# Options and events

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { LEASE_OPTIONS, leaseSettings, type RunSettings, waitSettings } from '../domain/job/settings.ts'
+import { LEASE_OPTIONS, type RunSettings, WAIT_OPTIONS } from '../domain/job/settings.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/operation/retention.ts'
 import type { TransactionSettings } from '../domain/operation/transaction.ts'
@@ -239,12 +239,12 @@ function runOf<Req>(
     if (wrong) throw new TypeError(`${where}: ${name} cannot be used with mode: 'run'`)
   }
   const { run = {}, timeoutMs = RUN_TIMEOUT_DEFAULT_MS, waitMs } = options
-  refuseUnknownOptions('run', run, LEASE_OPTIONS)
+  refuseUnknownOptions('run', run, Object.keys(LEASE_OPTIONS.rows()))
   return {
-    ...leaseSettings({ ...run, timeoutMs, retentionMs }),
+    ...LEASE_OPTIONS.read('run', { ...run, timeoutMs, retentionMs }),
     saveLater: true,
     encryption: ring && { ring, outcome: false },
-    ...waitSettings({ whenInProgress: options.whenInProgress === 'wait' ? 'wait' : 'reject', waitMs }),
+    ...WAIT_OPTIONS.read(where, { whenInProgress: options.whenInProgress === 'wait' ? 'wait' : 'reject', waitMs }),
   }
 }
 

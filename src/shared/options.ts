@@ -7,7 +7,12 @@
 import type { Backoff } from './waiting.ts'
 
 /** Refuses members that are not in `known`, so that a misspelt option is never ignored silently. */
-export function refuseUnknownOptions(where: string, options: object, known: readonly string[]): void {
+export function refuseUnknownOptions(
+  where: string,
+  options: object,
+  known: readonly string[],
+  deprecated?: readonly string[],
+): void {
   // A signal has no members of its own, so it would pass for "no options" and be ignored.
   if (options instanceof AbortSignal) {
     const instead = known.includes('signal') ? 'pass it as { signal }' : 'it takes no signal'
@@ -17,7 +22,7 @@ export function refuseUnknownOptions(where: string, options: object, known: read
     throw new TypeError(`${where} takes an object of options, got ${shown(options)}`)
   }
   for (const name of Object.keys(options)) {
-    if (!known.includes(name)) {
+    if (!known.includes(name) && !deprecated?.includes(name)) {
       throw new TypeError(`${where}: unknown option "${name.slice(0, 64)}"; the options are ${known.join(', ')}`)
     }
   }

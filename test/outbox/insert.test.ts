@@ -5,7 +5,8 @@ import { inlined } from '../../src/adapters/stores/postgres/connection/wire/inli
 import { outboxInsert, outboxInsertIf } from '../../src/adapters/stores/postgres/outbox/insert.ts'
 import { migrate } from '../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { OutboxRow } from '../../src/contracts/store/outbox.ts'
-import { outboxLimits, toRow } from '../../src/domain/outbox/message.ts'
+import { toRow } from '../../src/domain/outbox/message.ts'
+import { outboxLimits } from '../../src/domain/outbox/options.ts'
 import { createDatabase } from '../database.ts'
 
 const SCHEMA = '"effectively_once"'

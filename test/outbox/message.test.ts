@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { OutboxBuffer } from '../../src/domain/outbox/buffer.ts'
-import { laneOf, type Message, outboxLimits, toRow } from '../../src/domain/outbox/message.ts'
+import { laneOf, type Message, toRow } from '../../src/domain/outbox/message.ts'
+import { outboxLimits } from '../../src/domain/outbox/options.ts'
 
 const limits = outboxLimits()
 const row = (message: Partial<Message>) => toRow({ topic: 'order.created.v1', payload: {}, ...message }, limits)

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createRelaySteps } from '../../src/domain/outbox/create-steps.ts'
-import { outboxLimits, toRow } from '../../src/domain/outbox/message.ts'
+import { toRow } from '../../src/domain/outbox/message.ts'
+import { outboxLimits } from '../../src/domain/outbox/options.ts'
 
 const BATCH = { limit: 10, leaseMs: 30_000 }
 const message = (topic: string, orderingKey?: string) => toRow({ topic, orderingKey, payload: 1 }, outboxLimits())

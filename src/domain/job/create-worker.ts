@@ -5,16 +5,17 @@
  */
 
 import { FirstUse } from '../../shared/first-use.ts'
-import { functionOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type DefinedKind, definedKind } from './kind.ts'
-import type { Worker, WorkerHealth, WorkerOptions, WorkerSettings } from './worker.ts'
+import type { Worker, WorkerHealth } from './worker.ts'
+import type { WorkerOptions } from './worker-options.ts'
+import { WORKER_OPTIONS } from './worker-options.ts'
 
 const IDLE: WorkerHealth = { state: 'idle', running: 0, lastAnswerAgeMs: null }
 
 export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: WorkerOptions<Tx>): Worker {
-  refuseUnknownOptions('once.worker', options, ['kinds', 'concurrency', 'pollMs', 'graceMs', 'onEvent'])
+  const settings = WORKER_OPTIONS.read<typeof options>('once.worker', options)
   if (!Array.isArray(options.kinds) || options.kinds.length === 0) {
     throw new TypeError('once.worker needs kinds, a list of kinds from once.define()')
   }
@@ -23,12 +24,6 @@ export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: 
     const kind = definedKind<Tx>(given)
     if (kinds.has(kind.name)) throw new TypeError(`once.worker: two kinds have the name ${kind.name}`)
     kinds.set(kind.name, kind)
-  }
-  const settings: WorkerSettings = {
-    concurrency: integerOption('concurrency', options.concurrency, { min: 1, max: 1_000, default: 10 }),
-    pollMs: integerOption('pollMs', options.pollMs, { min: 10, max: 60_000, default: 1_000 }),
-    graceMs: integerOption('graceMs', options.graceMs, { min: 0, max: 600_000, default: 10_000 }),
-    onEvent: functionOption('onEvent', options.onEvent),
   }
   const worker = new FirstUse(async () => new (await import('./worker.ts')).JobWorker(engine, wakes, kinds, settings))
   return {

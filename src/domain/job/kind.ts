@@ -9,7 +9,8 @@ import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-repla
 import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
 import { type EncryptionKeys, keyRing } from '../../encryption/key-ring.ts'
 import { OnceError } from '../../shared/errors.ts'
-import { choiceOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { AS_GIVEN, OptionTable } from '../../shared/option-table.ts'
+import { refuseUnknownOptions } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
@@ -27,10 +28,10 @@ import {
   LEASE_OPTIONS,
   type LeaseOptions,
   type LeaseSettings,
-  leaseSettings,
   type RunOptions,
+  START_OPTIONS,
+  type StartOptions,
   WAIT_OPTIONS,
-  waitSettings,
 } from './settings.ts'
 import { newJob, type Wanted } from './wanted.ts'
 
@@ -52,24 +53,22 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly encryption?: EncryptionKeys | undefined
 }
 
+export const KIND_OPTIONS: OptionTable<
+  KindOptions<unknown, unknown, unknown>,
+  'earlier' | 'encryption'
+> = /* @__PURE__ */ new OptionTable(() => ({
+  handler: AS_GIVEN,
+  earlier: AS_GIVEN,
+  encryption: AS_GIVEN,
+  ...LEASE_OPTIONS.rows(),
+}))
+
 /** One job. Scope and key name it; the handler gets the payload. */
 export interface Job<Payload> {
   readonly scope: ScopeInput
   readonly key: string
   /** Plain JSON data. */
   readonly payload: Payload
-}
-
-export interface StartOptions {
-  /** Milliseconds before a worker may start the job. Default 0; at most 10 years. */
-  readonly delayMs?: number | undefined
-  /**
-   * If a job with this key exists: `refuse` (default) returns `exists` for the same payload and throws
-   * IDEMPOTENCY_KEY_REUSED for another one. `replace` gives the job this payload, version and time, `keepTime` only the
-   * payload and version; a job that has started or finished is never replaced. `latest` also replaces a waiting job, and
-   * adds another one after a job that has started or finished, so that the latest request is always carried out.
-   */
-  readonly whenExists?: 'refuse' | 'replace' | 'keepTime' | 'latest' | undefined
 }
 
 /**
@@ -119,8 +118,6 @@ export interface DefinedKind<Tx> {
 const NAME = /^[a-z][\w.-]{0,99}$/i
 const START = { minMs: 20, maxMs: 1_000 }
 const STARTS_MAX = 5
-const WHEN_EXISTS = ['refuse', 'replace', 'keepTime', 'latest'] as const
-const DELAY = { min: 0, max: 315_360_000_000, default: 0 }
 
 const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
 
@@ -140,12 +137,12 @@ export function defineKind<Tx, Payload, Result>(
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw new TypeError('once.define: the name of a kind takes 1 to 100 of letters, digits and . _ -')
   }
-  refuseUnknownOptions('once.define', options, ['handler', 'earlier', 'encryption', ...LEASE_OPTIONS])
+  const checked = KIND_OPTIONS.read<typeof options>('once.define', options)
   if (typeof options.handler !== 'function') throw new TypeError('once.define needs handler, a function')
   const ring = options.encryption === undefined ? undefined : keyRing(options.encryption)
   if (ring !== undefined) rememberRing(engine, ring)
   const encryption = ring && { ring, outcome: true }
-  const settings: LeaseSettings = { ...leaseSettings(options), encryption }
+  const settings: LeaseSettings = { ...checked, encryption }
   const handlers = handlersOf(options, settings.version)
   const wantedOf = (job: Job<Payload>): Wanted => {
     // A delay that is given here would be none.
@@ -197,8 +194,7 @@ export function defineKind<Tx, Payload, Result>(
       return 'exists'
     },
     run(job, runOptions = {}) {
-      refuseUnknownOptions(`${name}.run`, runOptions, WAIT_OPTIONS)
-      const run = { ...settings, ...waitSettings(runOptions) }
+      const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions) }
       return encrypted(wantedOf(job)).then((wanted) =>
         runWanted(engine, wanted, (op) => options.handler(op, job.payload), run),
       )
@@ -290,9 +286,7 @@ interface StartSettings {
 }
 
 function startSettings(options: StartOptions): StartSettings {
-  refuseUnknownOptions('start', options, ['delayMs', 'whenExists'])
-  const delayMs = integerOption('delayMs', options.delayMs, DELAY)
-  const whenExists = choiceOption('whenExists', options.whenExists, WHEN_EXISTS, 'refuse')
+  const { delayMs, whenExists } = START_OPTIONS.read('start', options)
   const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
   return { delayMs, replaceInMs: replaceInMs[whenExists], latest: whenExists === 'latest' }
 }

@@ -20,7 +20,8 @@ import type { Storable } from '../operation/storable.ts'
 import type { OwnerEngine } from './encrypted.ts'
 import type { StartedStep, StepHistory } from './history.ts'
 import type { HeldLease } from './lease.ts'
-import { runStepTransaction, type StepTransactionOptions } from './step-transaction.ts'
+import type { StepTransactionOptions } from './settings.ts'
+import { runStepTransaction } from './step-transaction.ts'
 
 /** The argument of a handler: the steps of an operation. */
 export interface Op<Tx> {

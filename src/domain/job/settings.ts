@@ -1,11 +1,11 @@
 /**
- * Settings of leased operations, with their bounds and defaults.
+ * Options of `once.run`, of its steps and of jobs.
  *
  * @module
  */
 
-import { booleanOption, choiceOption, integerOption, refuseUnknownOptions, signalOption } from '../../shared/options.ts'
-import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../operation/retention.ts'
+import { boolean, choice, integer, OptionTable, type Settings, SIGNAL } from '../../shared/option-table.ts'
+import { RETENTION } from '../operation/options.ts'
 import type { Encryption } from './encrypted.ts'
 
 /** Options of `once.run` and `once.define`. */
@@ -47,72 +47,82 @@ export interface RunOptions extends LeaseOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Options that were checked. */
-export interface LeaseSettings {
-  readonly leaseMs: number
-  readonly timeoutMs: number
-  readonly version: number
-  readonly claimsMax: number
-  readonly failuresMax: number
-  readonly unordered: boolean
-  readonly retentionMs: number
+type WaitOptions = Omit<RunOptions, keyof LeaseOptions>
+
+export const LEASE_OPTIONS: OptionTable<LeaseOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  leaseMs: integer(1_000, 3_600_000, 30_000),
+  timeoutMs: integer(100, 86_400_000, 3_600_000),
+  version: integer(1, 1_000_000, 1),
+  claimsMax: integer(1, 1_000, 10),
+  failuresMax: integer(1, 1_000, 20),
+  unordered: boolean(false),
+  retentionMs: RETENTION,
+}))
+
+export const WAIT_OPTIONS: OptionTable<WaitOptions, 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
+  whenInProgress: choice(['reject', 'wait'], 'reject'),
+  waitMs: integer(1, 3_600_000, 10_000),
+  signal: SIGNAL,
+}))
+
+export const RUN_OPTIONS: OptionTable<RunOptions, 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
+  ...LEASE_OPTIONS.rows(),
+  ...WAIT_OPTIONS.rows(),
+}))
+
+export interface LeaseSettings extends Settings<LeaseOptions> {
   /** The caller has its answer from the handler itself, so an outcome that cannot be stored now is stored later. */
   readonly saveLater?: boolean
-  /** undefined: what it stores is not encrypted. */
+  /** If undefined, stored data is not encrypted. */
   readonly encryption?: Encryption | undefined
 }
 
-export interface RunSettings extends LeaseSettings {
-  readonly whenInProgress: 'reject' | 'wait'
-  readonly waitMs: number
-  readonly signal: AbortSignal | undefined
-}
+export interface RunSettings extends LeaseSettings, Settings<WaitOptions, 'signal'> {}
 
-export const LEASE_OPTIONS = [
-  'leaseMs',
-  'timeoutMs',
-  'version',
-  'claimsMax',
-  'failuresMax',
-  'unordered',
-  'retentionMs',
-] as const
-export const WAIT_OPTIONS = ['whenInProgress', 'waitMs', 'signal'] as const
-
-export function leaseSettings(options: LeaseOptions): LeaseSettings {
-  return {
-    leaseMs: integerOption('leaseMs', options.leaseMs, { min: 1_000, max: 3_600_000, default: 30_000 }),
-    timeoutMs: integerOption('timeoutMs', options.timeoutMs, { min: 100, max: 86_400_000, default: 3_600_000 }),
-    version: integerOption('version', options.version, { min: 1, max: 1_000_000, default: 1 }),
-    claimsMax: integerOption('claimsMax', options.claimsMax, { min: 1, max: 1_000, default: 10 }),
-    failuresMax: integerOption('failuresMax', options.failuresMax, { min: 1, max: 1_000, default: 20 }),
-    unordered: booleanOption('unordered', options.unordered, false),
-    retentionMs: integerOption('retentionMs', options.retentionMs, {
-      min: 1,
-      max: RETENTION_MAX_MS,
-      default: RETENTION_DEFAULT_MS,
-    }),
-  }
-}
-
-export function waitSettings(
-  options: Pick<RunOptions, 'whenInProgress' | 'waitMs' | 'signal'>,
-): Omit<RunSettings, keyof LeaseSettings> {
-  return {
-    whenInProgress: choiceOption('whenInProgress', options.whenInProgress, ['reject', 'wait'], 'reject'),
-    waitMs: integerOption('waitMs', options.waitMs, { min: 1, max: 3_600_000, default: 10_000 }),
-    signal: signalOption('signal', options.signal),
-  }
-}
+let defaults: RunSettings | undefined
 
 export function runSettings(options: RunOptions | undefined): RunSettings {
-  if (options === undefined) {
-    defaults ??= { ...leaseSettings({}), ...waitSettings({}) }
-    return defaults
-  }
-  refuseUnknownOptions('once.run', options, [...LEASE_OPTIONS, ...WAIT_OPTIONS])
-  return { ...leaseSettings(options), ...waitSettings(options) }
+  defaults ??= RUN_OPTIONS.read('once.run', {})
+  return options === undefined ? defaults : RUN_OPTIONS.read('once.run', options)
 }
 
-/** Read at their first use, and not by an import. */
-let defaults: RunSettings | undefined
+export interface StepTransactionOptions {
+  /** Time limit of one attempt, milliseconds. Default 30_000. */
+  readonly timeoutMs?: number | undefined
+  /** Attempts after deadlocks, serialization failures and connection errors. Default 3; 1 to 10. */
+  readonly attemptsMax?: number | undefined
+}
+
+export const STEP_OPTIONS: OptionTable<StepTransactionOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  timeoutMs: integer(100, 3_600_000, 30_000),
+  attemptsMax: integer(1, 10, 3),
+}))
+
+export interface StartOptions {
+  /** Milliseconds before a worker may start the job. Default 0; at most 10 years. */
+  readonly delayMs?: number | undefined
+  /**
+   * If a job with this key exists: `refuse` (default) returns `exists` for the same payload and throws
+   * IDEMPOTENCY_KEY_REUSED for another one. `replace` gives the job this payload, version and time, `keepTime` only the
+   * payload and version; a job that has started or finished is never replaced. `latest` also replaces a waiting job, and
+   * adds another one after a job that has started or finished, so that the latest request is always carried out.
+   */
+  readonly whenExists?: 'refuse' | 'replace' | 'keepTime' | 'latest' | undefined
+}
+
+export const START_OPTIONS: OptionTable<StartOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  delayMs: integer(0, 315_360_000_000, 0),
+  whenExists: choice(['refuse', 'replace', 'keepTime', 'latest'], 'refuse'),
+}))
+
+export interface StopOptions {
+  /** How long `stop` waits for running handlers before it aborts them, milliseconds. Default 10_000; 0 to 600_000. */
+  readonly stopTimeoutMs?: number | undefined
+  /** @deprecated Use `stopTimeoutMs`. */
+  readonly graceMs?: number | undefined
+}
+
+export const STOP_OPTIONS: OptionTable<StopOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  stopTimeoutMs: ({ graceMs }) => integer(0, 600_000, graceMs),
+  graceMs: { ...integer(0, 600_000, 10_000), deprecated: true },
+}))

@@ -10,7 +10,6 @@
 
 import type { NewStep, OpenStep, StepFinish, StepRecord } from '../../contracts/store/job.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import { runWork, serverLimitMs, type WorkContext } from '../operation/attempt.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
@@ -18,13 +17,7 @@ import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OwnerEngine } from './encrypted.ts'
 import type { StartedStep } from './history.ts'
 import type { HeldLease } from './lease.ts'
-
-export interface StepTransactionOptions {
-  /** Time limit of one attempt, milliseconds. Default 30_000. */
-  readonly timeoutMs?: number | undefined
-  /** Attempts after deadlocks, serialization failures and connection errors. Default 3; 1 to 10. */
-  readonly attemptsMax?: number | undefined
-}
+import { STEP_OPTIONS, type StepTransactionOptions } from './settings.ts'
 
 const RETRY = { minMs: 5, maxMs: 250 }
 
@@ -45,9 +38,7 @@ export async function runStepTransaction<Tx, W>(
   work: (context: WorkContext<Tx>) => W,
   options: StepTransactionOptions = {},
 ): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
-  refuseUnknownOptions('op.transaction', options, ['timeoutMs', 'attemptsMax'])
-  const timeoutMs = integerOption('timeoutMs', options.timeoutMs, { min: 100, max: 3_600_000, default: 30_000 })
-  const attemptsMax = integerOption('attemptsMax', options.attemptsMax, { min: 1, max: 10, default: 3 })
+  const { timeoutMs, attemptsMax } = STEP_OPTIONS.read('op.transaction', options)
   const { jobs } = engine.store
   let unresolved = false
   for (let tries = 1; ; tries++) {

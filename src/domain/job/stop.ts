@@ -4,24 +4,20 @@
  * @module
  */
 
-import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
 import { owner } from './run.ts'
+import { STOP_OPTIONS, type StopOptions } from './settings.ts'
 import { Stopping } from './stopping.ts'
 
 const STOP_POLL_MS = 20
 /** How long aborted handlers, calls that do not listen, and claims without an answer are waited for. */
 const STOP_ABORTED_MS = 2_000
 
-export async function stopRuns<Tx>(
-  engine: Engine<Tx>,
-  options: { readonly graceMs?: number | undefined } = {},
-): Promise<void> {
-  refuseUnknownOptions('once.stop', options, ['graceMs'])
-  const graceMs = integerOption('graceMs', options.graceMs, { min: 0, max: 600_000, default: 10_000 })
+export async function stopRuns<Tx>(engine: Engine<Tx>, options: StopOptions = {}): Promise<void> {
+  const { stopTimeoutMs } = STOP_OPTIONS.read('once.stop', options)
   engine.runs.stop()
-  await untilIdle(engine, graceMs)
+  await untilIdle(engine, stopTimeoutMs)
   owner.value?.keeperOf(engine).stop(new Stopping())
   await untilIdle(engine, STOP_ABORTED_MS)
 }

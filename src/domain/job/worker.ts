@@ -18,29 +18,14 @@ import type { Wake } from '../../shared/wake.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type Attempted, runClaimed } from './attempt.ts'
 import { decryptedPayload } from './encrypted.ts'
-import { type WorkerEvent, type WorkerReport, workerEvent } from './events.ts'
-import { type DefinedKind, jobOf, type Kind } from './kind.ts'
+import { type WorkerReport, workerEvent } from './events.ts'
+import { type DefinedKind, jobOf } from './kind.ts'
 import { LeaseKeeper } from './lease.ts'
 import { endOutdated } from './outdated.ts'
 import { IdlePoll } from './poll.ts'
 import type { LeaseSettings } from './settings.ts'
 import { Stopping } from './stopping.ts'
-
-/** A kind with any payload and result. */
-export type WorkableKind<Tx> = Pick<Kind<Tx, unknown, unknown>, 'name' | 'version' | 'startIn'>
-
-export interface WorkerOptions<Tx> {
-  /** The kinds to work on, as `once.define` returns them. */
-  readonly kinds: readonly WorkableKind<Tx>[]
-  /** Jobs that run at the same time. Default 10; 1 to 1_000. */
-  readonly concurrency?: number | undefined
-  /** Longest pause between two looks for due jobs, milliseconds; shorter after work. Default 1_000; 10 to 60_000. */
-  readonly pollMs?: number | undefined
-  /** How long `stop()` waits for running handlers before it aborts them, milliseconds. Default 10_000; 0 to 600_000. */
-  readonly graceMs?: number | undefined
-  /** Called with each event. Errors that it throws are ignored. */
-  readonly onEvent?: ((event: WorkerEvent) => void) | undefined
-}
+import type { DrainOptions, WorkerSettings } from './worker-options.ts'
 
 export interface Worker {
   /**
@@ -56,16 +41,9 @@ export interface Worker {
    * @throws {TypeError} An unknown option, or a value out of range.
    */
   drain(options?: DrainOptions | AbortSignal): Promise<void>
-  /** Takes no new jobs, waits up to `graceMs` for running ones, aborts the rest and releases them for other workers. */
+  /** Takes no new jobs, waits up to `stopTimeoutMs` for running ones, aborts the rest and releases them for other workers. */
   stop(): Promise<void>
   health(): WorkerHealth
-}
-
-/** Options of `drain`. */
-export interface DrainOptions {
-  /** Milliseconds. */
-  readonly timeoutMs?: number | undefined
-  readonly signal?: AbortSignal | undefined
 }
 
 export interface WorkerHealth {
@@ -81,14 +59,6 @@ const UNCLAIMED_MS = 60_000
 const DRAIN_POLL_MS = 20
 /** How long an aborted handler is waited for before its lease is given back all the same. */
 const ABORTED_MS = 1_000
-
-/** Options that were checked. */
-export interface WorkerSettings {
-  readonly concurrency: number
-  readonly pollMs: number
-  readonly graceMs: number
-  readonly onEvent: ((event: WorkerEvent) => void) | undefined
-}
 
 export class JobWorker<Tx> implements Worker {
   readonly #engine: Engine<Tx>
@@ -144,11 +114,11 @@ export class JobWorker<Tx> implements Worker {
   }
 
   async stop(...given: readonly never[]): Promise<void> {
-    refuseBound('worker.stop', given, 'set graceMs of once.worker instead')
+    refuseBound('worker.stop', given, 'set stopTimeoutMs of once.worker instead')
     await this.#loop.stop(async () => {
-      await bounded(this.#idle(), this.#settings.graceMs)
+      await bounded(this.#idle(), this.#settings.stopTimeoutMs)
       this.#keeper.stop(new Stopping())
-      await bounded(this.#idle(), ABORTED_MS + this.#settings.graceMs)
+      await bounded(this.#idle(), ABORTED_MS + this.#settings.stopTimeoutMs)
       this.#wakes.delete(this.#loop.wake)
     })
   }

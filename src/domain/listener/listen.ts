@@ -17,7 +17,7 @@ import {
 } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
-import type { DrainOptions } from '../job/worker.ts'
+import type { DrainOptions } from '../job/worker-options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type Relay, RunningRelay } from '../outbox/relay.ts'
 import { relaySettings } from '../outbox/relay-options.ts'

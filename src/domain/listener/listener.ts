@@ -15,7 +15,8 @@ import type { Handler } from '../inbox/options.ts'
 import { checkedSettings } from '../inbox/settings.ts'
 import { unprocessable } from '../inbox/unprocessable.ts'
 import { createWorker } from '../job/create-worker.ts'
-import type { WorkableKind, Worker } from '../job/worker.ts'
+import type { Worker } from '../job/worker.ts'
+import type { WorkableKind } from '../job/worker-options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { withoutWork } from '../operation/running.ts'
 import { shortText } from '../outbox/message.ts'
@@ -162,7 +163,7 @@ function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<
     kinds: [job as WorkableKind<Tx>],
     concurrency,
     pollMs,
-    graceMs: host.stopTimeoutMs,
+    stopTimeoutMs: host.stopTimeoutMs,
     onEvent(event) {
       if (event.event === 'completed' || event.event === 'released') host.worked()
       if (event.event === 'released' && event.error !== undefined) reportError(host, name, event.error)

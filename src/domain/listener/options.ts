@@ -7,7 +7,8 @@
 import type { Broker } from '../../contracts/broker/contract.ts'
 import type { ConsumerHealth, ConsumerOptions, Handler } from '../inbox/options.ts'
 import type { Job } from '../job/kind.ts'
-import type { DrainOptions, WorkerHealth } from '../job/worker.ts'
+import type { WorkerHealth } from '../job/worker.ts'
+import type { DrainOptions } from '../job/worker-options.ts'
 import type { RelayHealth } from '../outbox/relay.ts'
 import type { RelayOptions } from '../outbox/relay-options.ts'
 

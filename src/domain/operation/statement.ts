@@ -10,19 +10,11 @@
 import { isFinished, type UserStatement } from '../../contracts/store/operation.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'
-import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { Engine } from './engine.ts'
 import { newAttempt, newRecord, type Operation, type Outcome, outcomeOf, ownOutcome } from './operation.ts'
-import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './retention.ts'
+import { STATEMENT_OPTIONS, type StatementOptions } from './options.ts'
 import { refuseNesting } from './running.ts'
-
-export interface StatementOptions {
-  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
-  readonly retentionMs?: number | undefined
-  /** Attempts after deadlocks and lost connections. Default 3; 1 to 10. */
-  readonly attemptsMax?: number | undefined
-}
 
 const RETRY = { minMs: 5, maxMs: 250 }
 
@@ -33,17 +25,11 @@ export async function runStatement<Tx, Row>(
   statement: UserStatement,
   options: StatementOptions = {},
 ): Promise<Outcome<Row[]>> {
-  refuseUnknownOptions('once.statement', options, ['retentionMs', 'attemptsMax'])
+  const { attemptsMax, retentionMs } = STATEMENT_OPTIONS.read('once.statement', options)
   const first = newAttempt(operation, engine.reporter)
   refuseNesting()
   if (typeof statement?.text !== 'string') throw new TypeError('once.statement takes { text, values }')
-  const attemptsMax = integerOption('attemptsMax', options.attemptsMax, { min: 1, max: 10, default: 3 })
   const { secrets, outcomeBytesMax: bytesMax } = engine
-  const retentionMs = integerOption('retentionMs', options.retentionMs, {
-    min: 1,
-    max: RETENTION_MAX_MS,
-    default: RETENTION_DEFAULT_MS,
-  })
   const { operations } = engine.store
   const tokens: string[] = []
   let unresolved = false

@@ -7,10 +7,9 @@
  * @module
  */
 
-import { type Attempt, type Isolation, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
+import { type Attempt, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { booleanOption, choiceOption, integerOption, refuseUnknownOptions, signalOption } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
 import { type AttemptOptions, type AttemptResult, runAttempt, type WorkContext } from './attempt.ts'
@@ -25,36 +24,8 @@ import {
   reused,
   unfinished,
 } from './operation.ts'
-import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './retention.ts'
+import { TRANSACTION_OPTIONS, type TransactionOptions } from './options.ts'
 import { refuseNesting } from './running.ts'
-
-export interface TransactionOptions {
-  /**
-   * If another process works on the operation: `reject` (default) throws OPERATION_IN_PROGRESS at once, `wait` waits
-   * for the result for up to `waitMs`.
-   */
-  readonly whenInProgress?: 'reject' | 'wait' | undefined
-  /** How long to wait for another process, milliseconds. Default 10_000; 1 to 300_000. */
-  readonly waitMs?: number | undefined
-  /**
-   * Skips the check for duplicates before the work, which makes the guard about a quarter cheaper. A duplicate then
-   * runs in the database and is rolled back at the end. Default false.
-   */
-  readonly optimistic?: boolean | undefined
-  /** Isolation level of the transaction. Default: the setting of the database. */
-  readonly isolation?: Isolation | undefined
-  /**
-   * Time limit of one attempt, milliseconds. If a process crashes, its key also becomes free after this time. Default
-   * 30_000.
-   */
-  readonly timeoutMs?: number | undefined
-  /** Attempts after deadlocks, serialization failures and lost connections. Default 3; 1 to 10. */
-  readonly attemptsMax?: number | undefined
-  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
-  readonly retentionMs?: number | undefined
-  /** Aborts the waiting for another process. It does not abort running work. */
-  readonly signal?: AbortSignal | undefined
-}
 
 /** How long a lost COMMIT is looked for before COMMIT_UNRESOLVED, milliseconds. */
 const VERIFY_MS = 10_000
@@ -317,36 +288,8 @@ class Transaction<Tx, W> {
 }
 
 function readOptions(options: TransactionOptions): TransactionSettings {
-  refuseUnknownOptions('once.transaction', options, [
-    'whenInProgress',
-    'waitMs',
-    'optimistic',
-    'isolation',
-    'timeoutMs',
-    'attemptsMax',
-    'retentionMs',
-    'signal',
-  ])
-  const { isolation } = options
-  if (isolation !== undefined) {
-    choiceOption('isolation', isolation, ['read committed', 'repeatable read', 'serializable'], isolation)
-  }
-  return {
-    whenInProgress: choiceOption('whenInProgress', options.whenInProgress, ['reject', 'wait'], 'reject'),
-    waitMs: integerOption('waitMs', options.waitMs, { min: 1, max: 300_000, default: 10_000 }),
-    gated: !booleanOption('optimistic', options.optimistic, false),
-    eager: false,
-    decided: false,
-    isolation,
-    timeoutMs: integerOption('timeoutMs', options.timeoutMs, { min: 100, max: 3_600_000, default: 30_000 }),
-    attemptsMax: integerOption('attemptsMax', options.attemptsMax, { min: 1, max: 10, default: 3 }),
-    retentionMs: integerOption('retentionMs', options.retentionMs, {
-      min: 1,
-      max: RETENTION_MAX_MS,
-      default: RETENTION_DEFAULT_MS,
-    }),
-    signal: signalOption('signal', options.signal),
-  }
+  const settings = TRANSACTION_OPTIONS.read('once.transaction', options)
+  return Object.assign(settings, { gated: !settings.optimistic, eager: false, decided: false })
 }
 
 /** Read by the first transaction, and not by an import. */

@@ -9,7 +9,8 @@
 
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { OnceError } from '../../shared/errors.ts'
-import { type Message, type OutboxLimits, toRow } from './message.ts'
+import { type Message, toRow } from './message.ts'
+import type { OutboxLimits } from './options.ts'
 
 /** Adds messages to a transaction. */
 export interface Outbox {

@@ -9,8 +9,9 @@
 
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
-import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { isPlain, jsonPayload } from './json-payload.ts'
+import type { OutboxLimits } from './options.ts'
 
 /** A message to publish after the transaction has committed. */
 export interface Message {
@@ -26,48 +27,6 @@ export interface Message {
   readonly id?: string | undefined
   /** Default `application/json`; required if the payload is bytes. */
   readonly contentType?: string | undefined
-}
-
-/** Lanes and limits of messages. */
-export interface OutboxOptions {
-  /**
-   * Number of lanes. Messages with the same ordering key are in the same lane, and one relay at a time publishes a lane
-   * in order. More lanes let several relays work in parallel. Change this only when no messages are pending, otherwise
-   * messages of one key may be published in the wrong order. Default 1; 1 to 256.
-   */
-  readonly lanes?: number | undefined
-  /** Largest payload of a message, bytes. Default 8 MiB; up to 128 MiB. Brokers have their own limits. */
-  readonly payloadBytesMax?: number | undefined
-  /** Largest number of messages in one transaction. Default 10_000; up to 1_000_000. */
-  readonly messagesMax?: number | undefined
-  /** Largest total size of the messages in one transaction, bytes. Default 64 MiB; up to 512 MiB. */
-  readonly bytesMax?: number | undefined
-}
-
-/** The options with their defaults. */
-export interface OutboxLimits {
-  readonly lanes: number
-  readonly payloadBytesMax: number
-  readonly messagesMax: number
-  readonly bytesMax: number
-}
-
-const MIB = 1_048_576
-
-/** Checks the options and fills in the defaults. @throws {TypeError} naming the option. */
-export function outboxLimits(options: OutboxOptions = {}): OutboxLimits {
-  refuseUnknownOptions('outbox', options, ['lanes', 'payloadBytesMax', 'messagesMax', 'bytesMax'])
-  const { lanes, payloadBytesMax, messagesMax, bytesMax } = options
-  return {
-    lanes: integerOption('outbox.lanes', lanes, { min: 1, max: 256, default: 1 }),
-    payloadBytesMax: integerOption('outbox.payloadBytesMax', payloadBytesMax, {
-      min: 1,
-      max: 128 * MIB,
-      default: 8 * MIB,
-    }),
-    messagesMax: integerOption('outbox.messagesMax', messagesMax, { min: 1, max: 1_000_000, default: 10_000 }),
-    bytesMax: integerOption('outbox.bytesMax', bytesMax, { min: 1, max: 512 * MIB, default: 64 * MIB }),
-  }
 }
 
 const MEMBERS = ['topic', 'payload', 'orderingKey', 'headers', 'id', 'contentType']

@@ -10,8 +10,8 @@ import { refuseUnknownOptions } from '../../shared/options.ts'
 import type { WorkContext } from '../operation/attempt.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { ScopeInput } from '../operation/identity.ts'
+import type { TransactionOptions } from '../operation/options.ts'
 import { encodeOutcome } from '../operation/outcome.ts'
-import type { TransactionOptions } from '../operation/transaction.ts'
 import { advance, progressOf } from './progress.ts'
 
 /** Names a stream. */

@@ -13,8 +13,8 @@
 
 import type { PurgeBatch, Purged } from '../../contracts/store/retention.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { integerOption, refuseUnknownOptions, signalOption } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
+import { PURGE_OPTIONS, type PurgeOptions, type PurgeSettings } from './options.ts'
 
 /**
  * How long an expired record stays: an attempt whose answer to COMMIT was lost still looks for its own record, however
@@ -23,23 +23,6 @@ import { pause } from '../../shared/waiting.ts'
 const RECORD_GRACE_MS = 60_000
 /** As for consumers, which remove their marks by themselves. */
 const MARK_GRACE_MS = 24 * 3_600_000
-const HISTORY_MAX_MS = 3_650 * 24 * 3_600_000
-
-export interface PurgeOptions {
-  /** Rows to delete in one transaction. Default 1_000; 1 to 4_000. */
-  readonly batchRows?: number | undefined
-  /** Pause between transactions, milliseconds. Default 10; 0 to 10_000. */
-  readonly restMs?: number | undefined
-  /** Start no new transaction after this time, milliseconds. Default 60_000; 1 to 86_400_000. */
-  readonly timeMs?: number | undefined
-  /**
-   * Also delete published messages from the history if they are older than this, milliseconds. Default: keep them. 0 to
-   * ten years.
-   */
-  readonly historyMs?: number | undefined
-  /** Stops the purge. The report contains what was deleted until then. */
-  readonly signal?: AbortSignal | undefined
-}
 
 /** The result of a purge. */
 export interface PurgeReport {
@@ -60,20 +43,12 @@ export interface PurgeReport {
   readonly complete: boolean
 }
 
-interface Settings {
-  readonly batchRows: number
-  readonly restMs: number
-  readonly timeMs: number
-  readonly historyMs: number | undefined
-  readonly signal: AbortSignal | undefined
-}
-
 /** One batch of one kind of row, counted. */
 type Part = (batch: PurgeBatch) => Promise<Purged>
 
 /** @see Once.purge */
 export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): Promise<PurgeReport> {
-  const settings = readOptions(options)
+  const settings = PURGE_OPTIONS.read('once.purge', options)
   const { historyMs } = settings
   const counts = { records: 0, responses: 0, marks: 0, history: 0 }
   const parts = new Map<Part, number>()
@@ -105,7 +80,7 @@ export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): P
 }
 
 /** The parts take turns, so that a backlog of one does not take all the time. Whether nothing was left due. */
-async function untilDone(parts: ReadonlyMap<Part, number>, settings: Settings): Promise<boolean> {
+async function untilDone(parts: ReadonlyMap<Part, number>, settings: PurgeSettings): Promise<boolean> {
   const { batchRows: limit, restMs, timeMs, signal } = settings
   const endsAt = performance.now() + timeMs
   const stopped = () => signal?.aborted === true || performance.now() >= endsAt
@@ -120,17 +95,4 @@ async function untilDone(parts: ReadonlyMap<Part, number>, settings: Settings): 
     }
   }
   return true
-}
-
-function readOptions(options: PurgeOptions): Settings {
-  refuseUnknownOptions('once.purge', options, ['batchRows', 'restMs', 'timeMs', 'historyMs', 'signal'])
-  const { historyMs } = options
-  return {
-    batchRows: integerOption('batchRows', options.batchRows, { min: 1, max: 4_000, default: 1_000 }),
-    restMs: integerOption('restMs', options.restMs, { min: 0, max: 10_000, default: 10 }),
-    timeMs: integerOption('timeMs', options.timeMs, { min: 1, max: 86_400_000, default: 60_000 }),
-    historyMs:
-      historyMs && integerOption('historyMs', historyMs, { min: 0, max: HISTORY_MAX_MS, default: HISTORY_MAX_MS }),
-    signal: signalOption('signal', options.signal),
-  }
 }

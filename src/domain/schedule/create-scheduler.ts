@@ -5,27 +5,15 @@
  */
 
 import { FirstUse } from '../../shared/first-use.ts'
-import { choiceOption, functionOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { progressOf } from '../progress/progress.ts'
 import { everySchedule } from './every.ts'
+import type { SchedulerOptions } from './options.ts'
+import { SCHEDULER_OPTIONS } from './options.ts'
 import { cronSchedule, type Schedule } from './schedule.ts'
-import type { Scheduler, SchedulerOptions, SchedulerSettings } from './scheduler.ts'
+import type { Scheduler, SchedulerSettings } from './scheduler.ts'
 
 const NAME = /^[a-z][\w.-]{0,99}$/i
-const OPTIONS = [
-  'cron',
-  'everyMs',
-  'timeZone',
-  'kind',
-  'payload',
-  'scope',
-  'catchUp',
-  'overlap',
-  'catchUpMaxMs',
-  'pollMs',
-  'onEvent',
-]
 
 export function createScheduler<Tx, Payload>(
   engine: Engine<Tx>,
@@ -36,10 +24,6 @@ export function createScheduler<Tx, Payload>(
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw new TypeError('once.schedule: a name takes 1 to 100 of letters, digits and . _ -')
   }
-  refuseUnknownOptions('once.schedule', options, OPTIONS)
-  if (typeof options.kind?.startIn !== 'function') throw new TypeError('once.schedule needs kind, from once.define()')
-  if (options.payload === undefined) throw new TypeError('once.schedule needs payload (null if there is none)')
-  functionOption('onEvent', options.onEvent)
   const settings = settingsOf(name, options)
   const scheduler = new FirstUse(
     async () => new (await import('./scheduler.ts')).TickLoop(engine, workers, name, settings, options),
@@ -52,18 +36,13 @@ export function createScheduler<Tx, Payload>(
 }
 
 function settingsOf<Tx, Payload>(name: string, options: SchedulerOptions<Tx, Payload>): SchedulerSettings {
+  const { catchUp, catchUpMaxMs, overlap, pollMs } = SCHEDULER_OPTIONS.read<typeof options>('once.schedule', options)
+  if (typeof options.kind?.startIn !== 'function') throw new TypeError('once.schedule needs kind, from once.define()')
+  if (options.payload === undefined) throw new TypeError('once.schedule needs payload (null if there is none)')
   const schedule = scheduleOf(options)
-  const catchUp = choiceOption('catchUp', options.catchUp, ['all', 'last', 'none'], 'last')
-  const catchUpMaxMs = integerOption('catchUpMaxMs', options.catchUpMaxMs, {
-    min: 60_000,
-    max: 2_592_000_000,
-    default: 86_400_000,
-  })
-  const overlap = choiceOption('overlap', options.overlap, ['beside', 'skip', 'replace'], 'beside')
   if (overlap !== 'beside' && catchUp === 'all') {
     throw new TypeError(`once.schedule: overlap ${overlap} needs catchUp last or none`)
   }
-  const pollMs = integerOption('pollMs', options.pollMs, { min: 10, max: 3_600_000, default: 30_000 })
   const scope = options.scope ?? 'schedule'
   const identity = progressOf('schedule', scope, name)
   return { schedule, policy: { catchUp, catchUpMaxMs }, overlap, pollMs, scope, identity }

@@ -6,6 +6,7 @@
 
 export { createScheduler } from './create-scheduler.ts'
 export type { SchedulerEvent } from './events.ts'
+export type { SchedulerOptions } from './options.ts'
 export type { Overlap } from './overlap.ts'
 export { cronSchedule, type Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
-export type { Scheduler, SchedulerOptions } from './scheduler.ts'
+export type { Scheduler } from './scheduler.ts'

@@ -15,46 +15,15 @@ import { tell } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { refuseBound } from '../../shared/options.ts'
 import { backoffMs, lookAgainMs } from '../../shared/waiting.ts'
-import type { Kind, Started } from '../job/kind.ts'
+import type { Started } from '../job/kind.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import { advance } from '../progress/progress.ts'
 import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
-import { type SchedulerEvent, type SchedulerReport, schedulerEvent } from './events.ts'
+import { type SchedulerReport, schedulerEvent } from './events.ts'
+import type { SchedulerOptions } from './options.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
 import type { Schedule, Tick } from './schedule.ts'
-
-export interface SchedulerOptions<Tx, Payload> {
-  /** Five fields as in crontab(5). Give either `cron` or `everyMs`. */
-  readonly cron?: string | undefined
-  /** Interval in milliseconds. Ticks are multiples of it since 1970. 1_000 to 366 days. */
-  readonly everyMs?: number | undefined
-  /** Time zone of `cron`. Default `UTC`. */
-  readonly timeZone?: string | undefined
-  /** The kind of job to start, as `once.define` returns it. A worker has to run with this kind. */
-  readonly kind: Pick<Kind<Tx, Payload, unknown>, 'name' | 'startIn'>
-  /** The payload of the job, or a function that makes it from the tick. */
-  readonly payload: Payload | ((tick: Tick) => Payload)
-  /** Scope of the jobs. Default `schedule`. */
-  readonly scope?: ScopeInput | undefined
-  /**
-   * What to do with ticks that were missed because no process was running: `last` (default) starts a job for the
-   * latest, `all` for each, `none` only for a tick that is less than a minute late.
-   */
-  readonly catchUp?: CatchUp | undefined
-  /**
-   * If the job of the previous tick is unfinished: `beside` (default) starts the next one anyway, `skip` leaves it out,
-   * `replace` ends the previous job as rejected with `{ code: 'REPLACED', by }`. The last two need `catchUp` to be
-   * `last` or `none`.
-   */
-  readonly overlap?: Overlap | undefined
-  /** How far back to look for missed ticks, milliseconds. Default 86_400_000; 60_000 to 30 days. */
-  readonly catchUpMaxMs?: number | undefined
-  /** Longest pause between two looks at the clock, milliseconds. Default 30_000; 10 to 3_600_000. */
-  readonly pollMs?: number | undefined
-  /** Called with each event. Errors that it throws are ignored. */
-  readonly onEvent?: ((event: SchedulerEvent) => void) | undefined
-}
 
 export interface Scheduler {
   readonly name: string

@@ -6,7 +6,7 @@
 
 import type { LeaseOptions } from '../../../domain/job/settings.ts'
 import type { ScopeInput } from '../../../domain/operation/identity.ts'
-import type { TransactionOptions } from '../../../domain/operation/transaction.ts'
+import type { TransactionOptions } from '../../../domain/operation/options.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import type { Poison } from './poison.ts'
 

@@ -5,11 +5,11 @@
  */
 
 import type { Store } from '../../../contracts/store/store.ts'
-import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../shared/identifier.ts'
-import { booleanOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import { quoted } from '../../../shared/identifier.ts'
+import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { Connections, watch } from './connection/connections.ts'
 import type { ClientOf, PgClient, PgPool } from './connection/handle.ts'
-import { type PostgresSettings } from './connection/settings.ts'
+import type { PostgresSettings } from './connection/settings.ts'
 import { storePool } from './guarded/guarded-pool.ts'
 import { PostgresInbox } from './inbox/store.ts'
 import { PostgresProgress } from './job/progress.ts'
@@ -17,6 +17,7 @@ import { PostgresJobs } from './job/store.ts'
 import { PostgresReferences } from './operation/references.ts'
 import { PostgresRoutes } from './operation/routes.ts'
 import { PostgresOperations } from './operation/store.ts'
+import { type PostgresOptions, poolMax, poolOption, postgresOptions } from './options.ts'
 import { PostgresOutbox } from './outbox/store.ts'
 import { migrate } from './schema/migrate.ts'
 import { checkSchema } from './schema/schema.ts'
@@ -30,33 +31,10 @@ export {
   madeOrExisting,
   uniqueViolation,
 } from './operation/existing.ts'
+export type { PostgresOptions } from './options.ts'
 export type { PostgresMigrateOptions } from './schema/migrate.ts'
 
-export interface PostgresOptions {
-  /** Schema of the tables: lower-case letters, digits and `_`. Default `effectively_once`. */
-  readonly schema?: string | undefined
-  /**
-   * Transactions that this package runs at the same time. Default: one less than the pool's `max`, so that a connection is
-   * left for other queries of the application; 9 if the pool has no `max`.
-   */
-  readonly transactionsMax?: number | undefined
-  /**
-   * How long a call waits for a connection before it fails with TOO_BUSY, milliseconds; 1 to 60_000. Default 5_000, or the
-   * pool's `connectionTimeoutMillis` if that is shorter.
-   */
-  readonly acquireTimeoutMs?: number | undefined
-  /** How long to wait for the result of a statement of this package, milliseconds. Default 10_000; 100 to 300_000. */
-  readonly answerTimeoutMs?: number | undefined
-  /**
-   * Use named prepared statements. They are switched off automatically if a connection pooler does not support them.
-   * Default true.
-   */
-  readonly preparedStatements?: boolean | undefined
-}
-
 const WAITERS_MAX = 10_000
-const ACQUIRE_TIMEOUT_MS = 5_000
-const POOL_MAX_UNKNOWN = 10
 
 /**
  * Stores everything in PostgreSQL, through your `pg.Pool`. Create the pool with `pipeline: true` for full speed; it also works
@@ -75,39 +53,21 @@ export function postgres<P extends PgPool>(pool: P, options: PostgresOptions = {
 }
 
 function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<ClientOf<P>> {
-  refuseUnknownOptions('postgres', options, [
-    'schema',
-    'transactionsMax',
-    'acquireTimeoutMs',
-    'answerTimeoutMs',
-    'preparedStatements',
-  ])
+  const checked = postgresOptions(pool).read('postgres', options)
   if (poolOption(pool, 'binary') === true) {
     throw new TypeError('postgres() takes a pool without binary: true, with which the driver misreads bytes and ids')
   }
-  const schema = schemaName('schema', options.schema === undefined ? SCHEMA_DEFAULT : options.schema)
+  const { schema } = checked
   const settings: PostgresSettings = {
     schema: quoted(schema),
     pool,
-    answerTimeoutMs: integerOption('answerTimeoutMs', options.answerTimeoutMs, {
-      min: 100,
-      max: 300_000,
-      default: 10_000,
-    }),
-    prepare: booleanOption('preparedStatements', options.preparedStatements, true),
+    answerTimeoutMs: checked.answerTimeoutMs,
+    prepare: checked.preparedStatements,
   }
   keepProcessAlive(pool)
   const connections = new Connections<ClientOf<P> & PgClient>(pool, {
-    limit: integerOption('transactionsMax', options.transactionsMax, {
-      min: 1,
-      max: 10_000,
-      default: Math.max(1, poolMax(pool) - 1),
-    }),
-    acquireTimeoutMs: integerOption('acquireTimeoutMs', options.acquireTimeoutMs, {
-      min: 1,
-      max: 60_000,
-      default: poolPatienceMs(pool),
-    }),
+    limit: checked.transactionsMax,
+    acquireTimeoutMs: checked.acquireTimeoutMs,
     waitersMax: WAITERS_MAX,
   })
   const store: Store<ClientOf<P> & PgClient> = {
@@ -128,23 +88,6 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
   }
   // Each client of a PgPool is a PgClient; the driver's own type alone is easier to read in an editor.
   return store
-}
-
-function poolMax(pool: PgPool): number {
-  const max = poolOption(pool, 'max')
-  return typeof max === 'number' ? max : POOL_MAX_UNKNOWN
-}
-
-/** Who has told the pool how long to wait for a connection means the wait in front of it too. */
-function poolPatienceMs(pool: PgPool): number {
-  const patienceMs = poolOption(pool, 'connectionTimeoutMillis')
-  const told = typeof patienceMs === 'number' && Number.isFinite(patienceMs) && patienceMs >= 1
-  return told ? Math.min(ACQUIRE_TIMEOUT_MS, Math.ceil(patienceMs)) : ACQUIRE_TIMEOUT_MS
-}
-
-function poolOption(pool: PgPool, name: string): unknown {
-  const configured: unknown = 'options' in pool ? pool.options : undefined
-  return typeof configured === 'object' && configured !== null ? (Reflect.get(configured, name) as unknown) : undefined
 }
 
 /** A pool may be given to many stores: one for each tenant's schema, or for each request. */

@@ -1,0 +1,60 @@
+/**
+ * Options of `postgres`. Two defaults follow the options of the pool.
+ *
+ * @module
+ */
+
+import { SCHEMA_DEFAULT, schemaName } from '../../../shared/identifier.ts'
+import { boolean, integer, OptionTable } from '../../../shared/option-table.ts'
+
+export interface PostgresOptions {
+  /** Schema of the tables: lower-case letters, digits and `_`. Default `effectively_once`. */
+  readonly schema?: string | undefined
+  /**
+   * Transactions that this package runs at the same time. Default: one less than the pool's `max`, so that a connection is
+   * left for other queries of the application; 9 if the pool has no `max`.
+   */
+  readonly transactionsMax?: number | undefined
+  /**
+   * How long a call waits for a connection before it fails with TOO_BUSY, milliseconds; 1 to 60_000. Default 5_000, or the
+   * pool's `connectionTimeoutMillis` if that is shorter.
+   */
+  readonly acquireTimeoutMs?: number | undefined
+  /** How long to wait for the result of a statement of this package, milliseconds. Default 10_000; 100 to 300_000. */
+  readonly answerTimeoutMs?: number | undefined
+  /**
+   * Use named prepared statements. They are switched off automatically if a connection pooler does not support them.
+   * Default true.
+   */
+  readonly preparedStatements?: boolean | undefined
+}
+
+const ACQUIRE_TIMEOUT_MS = 5_000
+const POOL_MAX_UNKNOWN = 10
+
+export function postgresOptions(pool: object): OptionTable<PostgresOptions> {
+  return new OptionTable(() => ({
+    schema: { default: SCHEMA_DEFAULT, check: schemaName },
+    transactionsMax: integer(1, 10_000, Math.max(1, poolMax(pool) - 1)),
+    acquireTimeoutMs: integer(1, 60_000, poolPatienceMs(pool)),
+    answerTimeoutMs: integer(100, 300_000, 10_000),
+    preparedStatements: boolean(true),
+  }))
+}
+
+export function poolMax(pool: object): number {
+  const max = poolOption(pool, 'max')
+  return typeof max === 'number' ? max : POOL_MAX_UNKNOWN
+}
+
+/** The pool's own time limit for getting a connection also applies to our queue for the pool. */
+function poolPatienceMs(pool: object): number {
+  const patienceMs = poolOption(pool, 'connectionTimeoutMillis')
+  const isSet = typeof patienceMs === 'number' && Number.isFinite(patienceMs) && patienceMs >= 1
+  return isSet ? Math.min(ACQUIRE_TIMEOUT_MS, Math.ceil(patienceMs)) : ACQUIRE_TIMEOUT_MS
+}
+
+export function poolOption(pool: object, name: string): unknown {
+  const configured: unknown = 'options' in pool ? pool.options : undefined
+  return typeof configured === 'object' && configured !== null ? (Reflect.get(configured, name) as unknown) : undefined
+}

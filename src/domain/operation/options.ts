@@ -1,0 +1,67 @@
+/**
+ * Options of `once.transaction` and `once.statement`.
+ *
+ * @module
+ */
+
+import type { Isolation } from '../../contracts/store/operation.ts'
+import { boolean, choice, integer, OptionTable, type Rule, SIGNAL } from '../../shared/option-table.ts'
+import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './retention.ts'
+
+export interface TransactionOptions {
+  /**
+   * If another process works on the operation: `reject` (default) throws OPERATION_IN_PROGRESS at once, `wait` waits
+   * for the result for up to `waitMs`.
+   */
+  readonly whenInProgress?: 'reject' | 'wait' | undefined
+  /** How long to wait for another process, milliseconds. Default 10_000; 1 to 300_000. */
+  readonly waitMs?: number | undefined
+  /**
+   * Skips the check for duplicates before the work, which makes the guard about a quarter cheaper. A duplicate then
+   * runs in the database and is rolled back at the end. Default false.
+   */
+  readonly optimistic?: boolean | undefined
+  /** Isolation level of the transaction. Default: the setting of the database. */
+  readonly isolation?: Isolation | undefined
+  /**
+   * Time limit of one attempt, milliseconds. If a process crashes, its key also becomes free after this time. Default
+   * 30_000.
+   */
+  readonly timeoutMs?: number | undefined
+  /** Attempts after deadlocks, serialization failures and lost connections. Default 3; 1 to 10. */
+  readonly attemptsMax?: number | undefined
+  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
+  readonly retentionMs?: number | undefined
+  /** Aborts the waiting for another process. It does not abort running work. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export const TRANSACTION_OPTIONS: OptionTable<TransactionOptions, 'isolation' | 'signal'> =
+  /* @__PURE__ */ new OptionTable(() => ({
+    whenInProgress: choice(['reject', 'wait'], 'reject'),
+    waitMs: integer(1, 300_000, 10_000),
+    optimistic: boolean(false),
+    isolation: ISOLATION,
+    timeoutMs: integer(100, 3_600_000, 30_000),
+    attemptsMax: integer(1, 10, 3),
+    retentionMs: RETENTION,
+    signal: SIGNAL,
+  }))
+
+export interface StatementOptions {
+  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
+  readonly retentionMs?: number | undefined
+  /** Attempts after deadlocks and lost connections. Default 3; 1 to 10. */
+  readonly attemptsMax?: number | undefined
+}
+
+export const STATEMENT_OPTIONS: OptionTable<StatementOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  retentionMs: RETENTION,
+  attemptsMax: integer(1, 10, 3),
+}))
+
+export const ISOLATION: Rule<Isolation | undefined> = /* @__PURE__ */ choice(
+  ['read committed', 'repeatable read', 'serializable'],
+  undefined,
+)
+export const RETENTION: Rule<number> = /* @__PURE__ */ integer(1, RETENTION_MAX_MS, RETENTION_DEFAULT_MS)

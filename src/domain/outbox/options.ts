@@ -1,0 +1,38 @@
+/**
+ * The option `outbox` of `createOnce`.
+ *
+ * @module
+ */
+
+import { integer, OptionTable, type Settings } from '../../shared/option-table.ts'
+
+/** Lanes and limits of messages. */
+export interface OutboxOptions {
+  /**
+   * Number of lanes. Messages with the same ordering key are in the same lane, and one relay at a time publishes a lane
+   * in order. More lanes let several relays work in parallel. Change this only when no messages are pending, otherwise
+   * messages of one key may be published in the wrong order. Default 1; 1 to 256.
+   */
+  readonly lanes?: number | undefined
+  /** Largest payload of a message, bytes. Default 8 MiB; up to 128 MiB. Brokers have their own limits. */
+  readonly payloadBytesMax?: number | undefined
+  /** Largest number of messages in one transaction. Default 10_000; up to 1_000_000. */
+  readonly messagesMax?: number | undefined
+  /** Largest total size of the messages in one transaction, bytes. Default 64 MiB; up to 512 MiB. */
+  readonly bytesMax?: number | undefined
+}
+
+const MIB = 1_048_576
+
+export const OUTBOX_OPTIONS: OptionTable<OutboxOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  lanes: integer(1, 256, 1),
+  payloadBytesMax: integer(1, 128 * MIB, 8 * MIB),
+  messagesMax: integer(1, 1_000_000, 10_000),
+  bytesMax: integer(1, 512 * MIB, 64 * MIB),
+}))
+
+export type OutboxLimits = Settings<OutboxOptions>
+
+export function outboxLimits(options: OutboxOptions = {}): OutboxLimits {
+  return OUTBOX_OPTIONS.read('outbox', options, 'outbox.')
+}
