@@ -1,6 +1,6 @@
 /** Leased operations behind a pooler in transaction mode. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { failureOf } from '../../src/adapters/stores/postgres/operation/store.ts'
+import { failureOf } from '../../src/adapters/stores/postgres/transaction/failure.ts'
 import { POOLS } from '../operation/guard.ts'
 import { type JobsDatabase, newJob, newStep, openJobs, recordOf } from '../postgres/jobs.ts'
 import { canStartPgBouncer, startPgBouncer } from '../services/pgbouncer.ts'

@@ -2,11 +2,13 @@
  * A pooler in transaction mode does not keep named statements with the client: the server has one of that name
  * already (42P05) or does not know it (26000). Ours then do without names, whoever finds out first.
  */
+
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { statements } from '../../src/adapters/stores/postgres/inbox/marks.sql.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { statements as transactionStatements } from '../../src/adapters/stores/postgres/transaction/transaction.sql.ts'
 import { type Guard, openGuard, POOLS } from '../operation/guard.ts'
 
 let guard: Guard
@@ -43,7 +45,7 @@ test('names of statements fit the 63 bytes that the server compares, in a schema
   const claim = { id: randomUUID(), owner: randomUUID(), attempts: 1 }
   const names = [
     sql.sealClaim({ ...claim, transactionId: '1' }),
-    sql.seal({ transactionId: '1' }),
+    transactionStatements('"effectively_once"').seal({ transactionId: '1' }),
     sql.ifNewer({ id: randomUUID(), consumer: 'c', entity: 'e', version: 1 }),
     sql.lookup({ ids: [] }),
   ].map((statement) => statement.name ?? '')

@@ -10,9 +10,10 @@
  */
 
 import type { Act } from './act.ts'
+import type { LegacyInbox, Opens } from './legacy.ts'
 import type { Isolation, WorkFailure } from './operation.ts'
-import type { OutboxRow } from './outbox.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
+import type { InboxTransaction } from './transaction.ts'
 
 /** What names a message to one consumer, and what it contains. */
 export interface InboxMark {
@@ -26,16 +27,7 @@ export interface InboxMark {
   readonly fingerprint: Uint8Array
 }
 
-/**
- * What the store says about one delivery.
- * - `new`: the mark is in this transaction; the work may run.
- * - `duplicate`: applied before with the same content.
- * - `mismatch`: applied before, or waiting, with other content.
- * - `expired`: applied before, but the mark's retention is over.
- * - `busy`: the same message is being worked on elsewhere; ask again later.
- * - `behind`: an earlier message of its key waits.
- */
-export type InboxVerdict = 'new' | 'duplicate' | 'mismatch' | 'expired' | 'busy' | 'behind'
+export type { InboxVerdict } from './transaction.ts'
 
 /** A claim on a waiting row: owner and attempts together are the fence. */
 export interface WaitingClaim {
@@ -61,7 +53,7 @@ export interface InboxOpenOptions {
   /** Milliseconds after which the store ends a transaction whose owner is silent. */
   readonly idleTimeoutMs: number
   /**
-   * true = the caller awaits `begin` before it uses `tx`; false = a refusal aborts the transaction, so that a first
+   * true = the caller awaits `ask` before it uses `tx`; false = a refusal aborts the transaction, so that a first
    * statement of the work sent in the same trip does nothing. Of several runs without it either all are `new` or all
    * are `busy`: then one of them may be anything else, and asking with marks first tells. Runs with `stopKey` or
    * `override` need it.
@@ -70,38 +62,7 @@ export interface InboxOpenOptions {
   readonly isolation?: Isolation | undefined
 }
 
-/**
- * How finishing ended.
- * - `committed`: marks, outputs, the work's writes and the end of the claims are durable.
- * - `fenced`: a claim was taken over; all rolled back.
- * - `ended`: the work itself ended the transaction; what it committed by itself stays.
- * - `retry`: serialization failure or deadlock; all rolled back, a fresh transaction may succeed.
- * - `unresolved`: the answer to COMMIT was lost; the mark decides when the message comes again.
- */
-export type InboxFinish = 'committed' | 'fenced' | 'ended' | 'retry' | 'unresolved'
-
-/** One transaction around one message or one batch. Nothing is sent before its first statement. */
-export interface OpenInbox<Tx> {
-  /** The user's own handle; its first statement carries BEGIN and the marks. Dead after finish or rollback. */
-  readonly tx: Tx
-  /** Database time, through the same transaction. */
-  now(): Promise<Date>
-  /**
-   * Takes the marks and returns one verdict per run, in the order of the runs. Of the same mark twice in one
-   * batch the first is `new` and the others are `duplicate` (or `mismatch`).
-   */
-  begin(): Promise<readonly InboxVerdict[]>
-  /** The verdicts when they were asked for or a statement was sent; undefined while nothing was sent. */
-  verdicts(): Promise<readonly InboxVerdict[]> | undefined
-  /** Raises the entity's version; false = this version or a higher one was seen before. (R35) */
-  ifNewer(consumer: string, entity: string, version: bigint): Promise<boolean>
-  /** Writes the outputs, ends the claims and commits, in one trip; takes the marks first when nothing was sent yet. */
-  finish(outbox: readonly OutboxRow[]): Promise<InboxFinish | readonly InboxVerdict[]>
-  /** Ends without a trace. `lost` = the connection was gone before, so the failure is the store's. Never throws. */
-  rollback(): Promise<'rolledBack' | 'lost'>
-  /** Cuts the connection at once (time-out): the store rolls back by itself. */
-  abort(reason: Error): void
-}
+export type OpenInbox<Tx> = LegacyInbox<Tx>
 
 /** A delivery as it is kept while it waits or is quarantined; enough to deliver it again byte for byte. */
 export interface KeptDelivery {
@@ -230,10 +191,10 @@ export interface RedriveOptions {
  */
 export type RedriveResult = 'redriven' | 'no-identity' | 'waiting' | 'absent'
 
-export interface InboxStore<Tx> {
+export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOptions, InboxTransaction<Tx>> {
   /** What an error thrown by a handler means for its transaction. */
   failureOf(error: unknown): WorkFailure
-  /** Takes a connection (bounded) and prepares one transaction for these runs; at least one. */
+  /** `openGuarded` in the words of release 0.1.0 (./legacy.ts). */
   open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<Tx>>
   /** One verdict per mark from the primary, without taking anything; `new` = no mark is there. */
   lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | 'duplicate' | 'mismatch' | 'expired')[]>

@@ -15,9 +15,10 @@
 import type { StoredFingerprint } from '../../fingerprint/stored.ts'
 import type { Act } from './act.ts'
 import type { JobReplacing } from './job-replace.ts'
+import type { LegacyStep, Opens } from './legacy.ts'
 import type { NewRecord, OperationIdentity } from './operation.ts'
-import type { OutboxRow } from './outbox.ts'
 import type { Overdue } from './overdue.ts'
+import type { GuardedTransaction, StepVerdict } from './transaction.ts'
 import type { Unaccounted } from './unaccounted.ts'
 
 /** One ownership of an operation. */
@@ -203,31 +204,13 @@ export interface Release {
   readonly reason: string
 }
 
-/**
- * How a step's transaction ended.
- * - `stored`: the step, its outbox rows and its writes are committed.
- * - `exists`: a step of this name is stored; ours is rolled back.
- * - `fenced`: the lease is not ours any more; rolled back.
- * - `ended`: the work itself ended the transaction.
- * - `retry`: deadlock or serialization failure; rolled back, a fresh transaction may succeed.
- * - `unresolved`: the answer to COMMIT was lost: look at the steps, or run it again; the name is unique.
- */
-export type StepFinish = 'stored' | 'exists' | 'fenced' | 'ended' | 'retry' | 'unresolved'
+/** The transaction of a step. Its commit compares the fence again, and blocks a takeover until it is done. */
+export type StepTransaction<Tx> = GuardedTransaction<Tx, StepVerdict, NewStep>
+export type OpenStep<Tx> = LegacyStep<Tx, NewStep>
 
-/** A transaction in which a step works. Nothing is sent before its first statement. */
-export interface OpenStep<Tx> {
-  /** The user's own handle; its first statement carries BEGIN and the fence's check. Dead after the end. */
-  readonly tx: Tx
-  /** As in an operation: the conflict by which the store has rolled the work back. */
-  readonly conflict: unknown
-  /** Database time, through the same transaction. */
-  now(): Promise<Date>
-  /** Whether the lease was live when the transaction opened; undefined while nothing was sent. */
-  held(): Promise<boolean> | undefined
-  /** Writes the step, the outbox rows and COMMIT, with the fence compared and the lease kept from takeover until then. */
-  finish(step: NewStep, outbox: readonly OutboxRow[]): Promise<StepFinish>
-  rollback(): Promise<'rolledBack' | 'lost'>
-  abort(reason: Error): void
+export interface StepOpenOptions {
+  /** Milliseconds after which the store ends a transaction whose owner is silent. */
+  readonly idleTimeoutMs: number
 }
 
 /** Names an effect for whoever resolves it. */
@@ -331,7 +314,11 @@ export interface JobEvent {
   readonly detail: string | null
 }
 
-export interface JobStore<Tx> extends JobReplacing<Tx>, Unaccounted, Overdue {
+export interface JobStore<Tx>
+  extends Opens<Lease, StepOpenOptions, StepTransaction<Tx>>,
+    JobReplacing<Tx>,
+    Unaccounted,
+    Overdue {
   /**
    * Claims an operation that nobody has claimed before: inserts it as `processing` under the unique constraint.
    * Claims of one moment share a statement; each has its own answer and its own error.
@@ -378,7 +365,8 @@ export interface JobStore<Tx> extends JobReplacing<Tx>, Unaccounted, Overdue {
   renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]>
   /** The steps of an operation in the order of their positions. */
   steps(id: string): Promise<readonly StepRecord[]>
-  openStep(lease: Lease, options: { readonly idleTimeoutMs: number }): Promise<OpenStep<Tx>>
+  /** `openGuarded` in the words of release 0.1.0 (./legacy.ts). */
+  openStep(lease: Lease, options: StepOpenOptions): Promise<OpenStep<Tx>>
   /**
    * Stores a step that needs no transaction of the user: an intent (its first attempt is counted), a memo, an effect that is recorded afterwards. Grouped.
    * `exists`: a step of this name is there.

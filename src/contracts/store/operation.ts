@@ -9,8 +9,10 @@
 
 import type { Fingerprint } from '../../fingerprint/fingerprint.ts'
 import type { StoredFingerprint } from '../../fingerprint/stored.ts'
+import type { LegacyOperation, Opens, OTHER_TRANSACTION } from './legacy.ts'
 import type { OutboxRow } from './outbox.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
+import type { GuardedTransaction, OperationVerdict } from './transaction.ts'
 
 /** What names an operation inside a store. */
 export interface OperationIdentity {
@@ -27,15 +29,6 @@ export interface Attempt extends OperationIdentity {
   /** Unkeyed fingerprint, computed before the first trip. */
   readonly fingerprint: Fingerprint
 }
-
-/**
- * What the store says about an attempt.
- * - `claimed`: this attempt owns the operation until its transaction ends.
- * - `recorded`: a live record exists; look it up.
- * - `busy`: the same payload is being worked on.
- * - `otherPayload`: another payload is being worked on under this key.
- */
-export type Verdict = 'claimed' | 'recorded' | 'busy' | 'otherPayload'
 
 /** A completed operation as it is stored. */
 export interface OperationRecord extends OperationIdentity {
@@ -75,16 +68,6 @@ export interface NewRecord extends OperationRecord {
   readonly responseRetentionMs?: number | undefined
 }
 
-/**
- * How finishing ended.
- * - `stored`: record, outbox rows and the work's writes are committed.
- * - `lost`: somebody else's record is there; ours and the work's writes are rolled back.
- * - `fenced`: the work itself ended the transaction; nothing is recorded.
- * - `retry`: serialization failure or deadlock; all rolled back, a fresh transaction may succeed.
- * - `unresolved`: the answer to COMMIT was lost; ask `verifyCommit`.
- */
-export type FinishResult = 'stored' | 'lost' | 'fenced' | 'retry' | 'unresolved'
-
 /** Result of deciding a COMMIT whose answer was lost. `other` = somebody else's record is there. */
 export type CommitVerdict = 'committed' | 'notCommitted' | 'other' | 'unresolved'
 
@@ -98,41 +81,13 @@ export interface OpenOptions {
   readonly idleTimeoutMs: number
 }
 
-/** An attempt on one connection. Nothing is sent before its first statement. */
-export interface OpenOperation<Tx> {
-  /** The user's own handle; its first statement carries BEGIN and the gate. Dead after finish or rollback. */
-  readonly tx: Tx
-  /** The deadlock or serialization failure by which the store has rolled the work back; undefined when there was none. */
-  readonly conflict: unknown
-  /** Database time, through the same transaction. */
-  now(): Promise<Date>
-  /** The store's decision; undefined while nothing was sent. Rejects when the store cannot be asked. */
-  verdict(): Promise<Verdict> | undefined
-  /** Opens and decides now, before any statement of the work. Rejects when the store cannot be asked. */
-  decide(): Promise<Verdict>
-  /**
-   * Writes the record, the outbox rows and COMMIT in one trip; opens and decides first when nothing was sent yet.
-   * Throws when the store refused for certain (rolled back) for another reason than a race. Without a record it
-   * commits the work and the messages alone.
-   */
-  finish(
-    record: NewRecord | undefined,
-    outbox: readonly OutboxRow[],
-  ): Promise<FinishResult | Exclude<Verdict, 'claimed'>>
-  /** Whether the transaction is still the one that was opened: false when the work has ended it itself. */
-  untouched(): Promise<boolean>
-  /**
-   * Ends the transaction without a trace; never throws, and gives the connection back or destroys it. `lost`: the
-   * connection was gone, so the store rolls back by itself, maybe later.
-   */
-  rollback(): Promise<'rolledBack' | 'lost'>
-  /** Cuts the connection at once (time-out): the store rolls back by itself. */
-  abort(reason: Error): void
-}
+/** Without a record it commits the work and the messages alone. */
+export type OperationTransaction<Tx> = GuardedTransaction<Tx, OperationVerdict, NewRecord | undefined>
+export type OpenOperation<Tx> = LegacyOperation<Tx, NewRecord | undefined>
 
 /** Answer to a claim in the caller's own transaction. */
 export interface InnerClaim {
-  readonly verdict: Verdict
+  readonly verdict: OperationVerdict
   /** Names the transaction, so that `succeedIn` can tell whether it is still the same one. */
   readonly transactionId: string | undefined
 }
@@ -148,8 +103,8 @@ export interface PurgedOperations extends Purged {
   readonly erased: number
 }
 
-export interface OperationStore<Tx> {
-  /** Takes a connection (bounded) and prepares an attempt on it. */
+export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, OperationTransaction<Tx>> {
+  /** `openGuarded` in the words of release 0.1.0 (./legacy.ts). */
   open(attempt: Attempt, options: OpenOptions): Promise<OpenOperation<Tx>>
   /** The live record, by the store's clock, from the primary; grouped with other look-ups of the same moment. */
   lookup(id: string): Promise<FoundRecord | undefined>
@@ -180,8 +135,8 @@ export interface OperationStore<Tx> {
   claimIn(tx: Tx, attempt: Attempt): Promise<InnerClaim>
   /** The live record, read through the caller's own transaction. */
   lookupIn(tx: Tx, id: string): Promise<FoundRecord | undefined>
-  /** Writes the record in the caller's transaction. `fenced` = it is not the transaction that claimed. */
-  succeedIn(tx: Tx, record: NewRecord, transactionId: string): Promise<'stored' | 'lost' | 'fenced'>
+  /** Writes the record in the caller's transaction. `lost`: another record exists. */
+  succeedIn(tx: Tx, record: NewRecord, transactionId: string): Promise<'stored' | 'lost' | typeof OTHER_TRANSACTION>
   /**
    * Removes records that are past their retention, and erases responses that are past theirs from records that are not,
    * at most `limit` together, the longest overdue first. Never anything else, and never a record that an attempt is

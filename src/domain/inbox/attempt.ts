@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { InboxFinish, InboxOpenOptions, InboxVerdict, OpenInbox } from '../../contracts/store/inbox.ts'
+import type { InboxOpenOptions, InboxVerdict, OpenInbox } from '../../contracts/store/inbox.ts'
 import { type ErrorCode, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'
 import { startWork } from '../operation/running.ts'
@@ -259,7 +259,7 @@ class Attempt<Tx> {
   async #finish(known: readonly InboxVerdict[] | undefined): Promise<void> {
     this.#finishing = true
     const rows = this.#context.buffer.end()
-    let finished: InboxFinish | readonly InboxVerdict[]
+    let finished: Awaited<ReturnType<OpenInbox<Tx>['finish']>>
     try {
       finished = await this.#opened.finish(rows)
     } catch (error) {
@@ -271,7 +271,7 @@ class Attempt<Tx> {
   }
 
   #finished(
-    finished: InboxFinish | readonly InboxVerdict[],
+    finished: Awaited<ReturnType<OpenInbox<Tx>['finish']>>,
     known: readonly InboxVerdict[] | undefined,
     outputs: number,
   ): AttemptResult {

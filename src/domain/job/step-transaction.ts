@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { NewStep, OpenStep, StepFinish, StepRecord } from '../../contracts/store/job.ts'
+import type { NewStep, OpenStep, StepRecord } from '../../contracts/store/job.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import { runWork, serverLimitMs, type WorkContext } from '../operation/attempt.ts'
@@ -106,7 +106,7 @@ async function tryOnce<Tx, W>(
   }
 }
 
-function triedOf(ended: StepFinish, step: NewStep): Tried {
+function triedOf(ended: Awaited<ReturnType<OpenStep<unknown>['finish']>>, step: NewStep): Tried {
   switch (ended) {
     case 'stored':
       return { kind: 'stored', step }

@@ -7,8 +7,9 @@
  * @module
  */
 
-import type { Attempt, Isolation, NewRecord, OpenOperation, Verdict } from '../../contracts/store/operation.ts'
+import type { Attempt, Isolation, NewRecord, OpenOperation } from '../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { OperationVerdict as Verdict } from '../../contracts/store/transaction.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import { OperationContext } from './context.ts'

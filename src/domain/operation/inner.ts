@@ -7,6 +7,7 @@
  * @module
  */
 
+import { OTHER_TRANSACTION } from '../../contracts/store/legacy.ts'
 import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
 import type { Attempt, CommitVerdict } from '../../contracts/store/operation.ts'
 import { OnceError } from '../../shared/errors.ts'
@@ -117,7 +118,7 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
           return ownOutcome<T, never>(record)
         case 'lost':
           throw new OnceError('OPERATION_IN_PROGRESS', 'Another process stored its outcome first')
-        case 'fenced':
+        case OTHER_TRANSACTION:
           throw new OnceError('NOT_A_TRANSACTION', 'Another transaction claimed this operation')
       }
     },

@@ -1,61 +1,66 @@
 /**
- * One inbox transaction in memory: all of it becomes true at once, or nothing.
+ * The guard of messages in memory: marks, versions and the end of a claim are written together at the commit.
  *
  * @module
  */
 
 import type {
-  InboxFinish,
   InboxMark,
   InboxOpenOptions,
   InboxRun,
   InboxVerdict,
-  OpenInbox,
+  WaitingClaim,
 } from '../../../contracts/store/inbox.ts'
-import type { OutboxRow } from '../../../contracts/store/outbox.ts'
-import { OnceError } from '../../../shared/errors.ts'
+import type { InboxTransaction } from '../../../contracts/store/transaction.ts'
 import { same } from './bytes.ts'
-import { MemoryTransaction, type MemoryTx } from './database.ts'
-import type { MemoryInbox } from './inbox.ts'
+import type { MemoryDatabase, MemoryTx } from './database.ts'
+import { type MemoryGuard, MemoryGuardedTransaction, type MemoryHost } from './transaction.ts'
 
-export class MemoryOpenInbox implements OpenInbox<MemoryTx> {
-  readonly tx: MemoryTx
-  readonly #store: MemoryInbox
+/** The part of the memory inbox that a transaction uses. */
+interface InboxTables {
+  readonly database: MemoryDatabase
+  readonly marks: Map<string, { readonly fingerprint: Uint8Array; readonly expiresAtMs: number }>
+  readonly waiting: Map<string, unknown>
+  readonly working: Set<string>
+  readonly versions: Map<string, bigint>
+  readonly locks: Map<string, Promise<void>>
+  held(claim: WaitingClaim): unknown
+  known(mark: InboxMark): InboxVerdict | undefined
+  isBehind(mark: InboxMark, stopKey: string | undefined): boolean
+}
+
+export function inboxTransaction(
+  host: MemoryHost,
+  store: InboxTables,
+  runs: readonly InboxRun[],
+  options: InboxOpenOptions,
+): InboxTransaction<MemoryTx> {
+  const guard = new MemoryInboxGuard(store, runs, options)
+  const transaction = new MemoryGuardedTransaction(host, guard)
+  return Object.assign(transaction, {
+    async ifNewer(consumer: string, entity: string, version: bigint) {
+      transaction.statement()
+      return await guard.ifNewer(JSON.stringify([consumer, entity]), version)
+    },
+  })
+}
+
+class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined> {
+  readonly #store: InboxTables
   readonly #runs: readonly InboxRun[]
   readonly #options: InboxOpenOptions
-  readonly #transaction: MemoryTransaction
   readonly #versions: Map<string, bigint> = new Map()
   /** Ends the waiting of others for the entities that were looked at. */
   readonly #unlocks: (() => void)[] = []
   #verdicts: readonly InboxVerdict[] | undefined
 
-  constructor(store: MemoryInbox, runs: readonly InboxRun[], options: InboxOpenOptions) {
+  constructor(store: InboxTables, runs: readonly InboxRun[], options: InboxOpenOptions) {
     this.#store = store
     this.#runs = runs
     this.#options = options
-    this.#transaction = new MemoryTransaction(store.database)
-    this.tx = {
-      get: (name) => this.#opened().get(name),
-      put: (name, value) => this.#opened().put(name, value),
-    }
   }
 
-  async now(): Promise<Date> {
-    this.#opened()
-    return new Date(this.#store.database.now())
-  }
-
-  async begin(): Promise<readonly InboxVerdict[]> {
-    return this.#decide()
-  }
-
-  verdicts(): Promise<readonly InboxVerdict[]> | undefined {
-    return this.#verdicts === undefined ? undefined : Promise.resolve(this.#verdicts)
-  }
-
-  async ifNewer(consumer: string, entity: string, version: bigint): Promise<boolean> {
-    this.#opened()
-    const name = JSON.stringify([consumer, entity])
+  async ifNewer(name: string, version: bigint): Promise<boolean> {
     if (!this.#versions.has(name)) await this.#lock(name)
     const seen = this.#versions.get(name) ?? this.#store.versions.get(name)
     if (seen !== undefined && seen >= version) return false
@@ -63,43 +68,19 @@ export class MemoryOpenInbox implements OpenInbox<MemoryTx> {
     return true
   }
 
-  async finish(outbox: readonly OutboxRow[]): Promise<InboxFinish | readonly InboxVerdict[]> {
-    const verdicts = this.#decide()
-    if (!verdicts.includes('new')) {
-      await this.rollback()
-      return verdicts
-    }
-    if (this.#transaction.ended) return 'ended'
+  record(): 'committed' | 'fenced' {
     const claim = this.#runs[0]?.claim
-    if (claim !== undefined && this.#store.held(claim) === undefined) {
-      await this.rollback()
-      return 'fenced'
-    }
-    this.#transaction.commit()
+    if (claim !== undefined && this.#store.held(claim) === undefined) return 'fenced'
     const expiresAtMs = this.#store.database.now() + this.#options.retentionMs
     for (const { mark } of this.#fresh()) {
       this.#store.marks.set(mark.id, { fingerprint: mark.fingerprint, expiresAtMs })
     }
     for (const [name, version] of this.#versions) this.#store.versions.set(name, version)
     if (claim !== undefined) this.#store.waiting.delete(claim.id)
-    if (outbox.length > 0) this.#store.insert(outbox)
-    this.#letGo()
     return 'committed'
   }
 
-  async rollback(): Promise<'rolledBack' | 'lost'> {
-    this.abort()
-    return 'rolledBack'
-  }
-
-  abort(): void {
-    if (this.#transaction.ended) return
-    this.#transaction.rollback()
-    this.#letGo()
-  }
-
-  #decide(): readonly InboxVerdict[] {
-    if (this.#verdicts !== undefined) return this.#verdicts
+  ask(): readonly InboxVerdict[] {
     const own = new Map<string, InboxMark>()
     const verdicts = this.#runs.map(({ mark, stopKey, override }): InboxVerdict => {
       const twin = own.get(mark.id)
@@ -136,15 +117,8 @@ export class MemoryOpenInbox implements OpenInbox<MemoryTx> {
     await before
   }
 
-  #letGo(): void {
+  release(): void {
     for (const { mark } of this.#fresh()) this.#store.working.delete(mark.id)
     for (const unlock of this.#unlocks) unlock()
-  }
-
-  #opened(): MemoryTransaction {
-    if (this.#transaction.ended || !this.#decide().includes('new')) {
-      throw new OnceError('NOT_A_TRANSACTION', 'tx was used after its transaction had ended')
-    }
-    return this.#transaction
   }
 }

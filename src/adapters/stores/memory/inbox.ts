@@ -26,13 +26,15 @@ import type {
   WaitingEntry,
   WaitingReason,
 } from '../../../contracts/store/inbox.ts'
+import { asLegacyInbox } from '../../../contracts/store/legacy.ts'
 import type { WorkFailure } from '../../../contracts/store/operation.ts'
-import type { OutboxRow } from '../../../contracts/store/outbox.ts'
 import type { PurgeBatch, Purged } from '../../../contracts/store/retention.ts'
+import type { InboxTransaction } from '../../../contracts/store/transaction.ts'
 import { same } from './bytes.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
-import { MemoryOpenInbox } from './inbox-open.ts'
+import { inboxTransaction } from './inbox-open.ts'
 import { batchOf, overdueMs } from './retention.ts'
+import type { MemoryHost } from './transaction.ts'
 
 interface Mark {
   readonly fingerprint: Uint8Array
@@ -65,8 +67,6 @@ interface Quarantined {
   readonly quarantinedAtMs: number
 }
 
-/** Takes the rows of a commit. */
-type InsertRows = (rows: readonly OutboxRow[]) => void
 /** Writes down an act of an operator. */
 type Audit = (act: string, subject: string, by: { readonly actor: string; readonly reason: string }) => void
 
@@ -77,7 +77,7 @@ const HISTORY_MAX = 50
 
 export class MemoryInbox implements InboxStore<MemoryTx> {
   readonly database: MemoryDatabase
-  readonly insert: InsertRows
+  readonly #host: MemoryHost
   readonly marks: Map<string, Mark> = new Map()
   readonly waiting: Map<string, Waiting> = new Map()
   /** Messages that an open transaction works on. */
@@ -89,9 +89,9 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
   #seq = 0
   #entries = 0
 
-  constructor(database: MemoryDatabase, insert: InsertRows, audit: Audit) {
-    this.database = database
-    this.insert = insert
+  constructor(host: MemoryHost, audit: Audit) {
+    this.database = host.database
+    this.#host = host
     this.#audit = audit
   }
 
@@ -99,12 +99,17 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
     return 'other'
   }
 
-  async open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<MemoryTx>> {
+  async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<MemoryTx>> {
     if (runs.length === 0) throw new TypeError('an inbox transaction needs at least one run')
     if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
       throw new TypeError('a claimed message runs in a transaction of its own')
     }
-    return new MemoryOpenInbox(this, runs, options)
+    return inboxTransaction(this.#host, this, runs, options)
+  }
+
+  readonly ownOpen: unknown = Reflect.get(this, 'open')
+  open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<MemoryTx>> {
+    return this.openGuarded(runs, options).then(asLegacyInbox)
   }
 
   async lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | 'duplicate' | 'mismatch' | 'expired')[]> {

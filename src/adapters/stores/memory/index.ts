@@ -42,7 +42,7 @@ export function memory(): MemoryStore {
   const audit: Audit = (act, subject, { actor, reason }) => outbox.audit.push({ act, subject, actor, reason })
   const operations = new MemoryOperations(database, new MemoryRecords(database), (rows) => outbox.insert(rows))
   const jobs = new MemoryJobs(operations, audit)
-  const inbox = new MemoryInbox(database, (rows) => outbox.insert(rows), audit)
+  const inbox = new MemoryInbox(operations, audit)
   const secret = randomBytes(32)
   const nothingToMigrate: MigrationReport = { schema: 'memory', dryRun: false, before: null, after: null, steps: [] }
   return {

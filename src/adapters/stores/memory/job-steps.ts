@@ -11,16 +11,14 @@ import type {
   FencedAnswer,
   Lease,
   NewStep,
-  OpenStep,
-  StepFinish,
   StepRecord,
+  StepTransaction,
   StoredEffect,
 } from '../../../contracts/store/job.ts'
-import type { OutboxRow } from '../../../contracts/store/outbox.ts'
-import { OnceError } from '../../../shared/errors.ts'
-import { MemoryTransaction, type MemoryTx } from './database.ts'
+import type { MemoryTx } from './database.ts'
 import type { MemoryJobs } from './jobs.ts'
 import type { EffectRow, JobRow, StepRow } from './records.ts'
+import { MemoryGuardedTransaction } from './transaction.ts'
 
 export class MemorySteps {
   readonly jobs: MemoryJobs
@@ -38,8 +36,16 @@ export class MemorySteps {
       )
   }
 
-  async openStep(lease: Lease): Promise<OpenStep<MemoryTx>> {
-    return new MemoryOpenStep(this, lease)
+  async openGuarded(lease: Lease): Promise<StepTransaction<MemoryTx>> {
+    return new MemoryGuardedTransaction(this.jobs.operations, {
+      ask: () => (this.jobs.owned(lease) === undefined ? 'fenced' : 'held'),
+      record: (step: NewStep) => {
+        const answer = this.add(lease, step)
+        if (answer === 'stored') return 'committed'
+        // Another transaction has locked the job.
+        return answer === 'unresolved' ? 'conflict' : answer
+      },
+    })
   }
 
   async writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {
@@ -62,8 +68,8 @@ export class MemorySteps {
     return 'stored'
   }
 
-  /** Adds a step that is not there yet; `write` is what becomes true with it. */
-  add(lease: Lease, step: NewStep, write: () => void = () => {}): FencedAnswer | 'exists' {
+  /** Adds a step that is not there yet. */
+  add(lease: Lease, step: NewStep): FencedAnswer | 'exists' {
     const job = this.jobs.owned(lease)
     if (job === undefined) return 'fenced'
     if (this.jobs.isLocked(lease.id)) return 'unresolved'
@@ -73,69 +79,7 @@ export class MemorySteps {
     this.jobs.put(
       withStep(job, effect === undefined ? row : { ...row, effect: firstAttempt(step, effect, this.jobs.now) }),
     )
-    write()
     return 'stored'
-  }
-}
-
-class MemoryOpenStep implements OpenStep<MemoryTx> {
-  readonly tx: MemoryTx
-  readonly conflict: undefined = undefined
-  readonly #steps: MemorySteps
-  readonly #lease: Lease
-  readonly #transaction: MemoryTransaction
-  #held: boolean | undefined
-
-  constructor(steps: MemorySteps, lease: Lease) {
-    this.#steps = steps
-    this.#lease = lease
-    this.#transaction = new MemoryTransaction(steps.jobs.operations.database)
-    this.tx = {
-      get: (name) => this.#opened().get(name),
-      put: (name, value) => this.#opened().put(name, value),
-    }
-  }
-
-  async now(): Promise<Date> {
-    this.#opened()
-    return new Date(this.#steps.jobs.now)
-  }
-
-  held(): Promise<boolean> | undefined {
-    return this.#held === undefined ? undefined : Promise.resolve(this.#held)
-  }
-
-  async finish(step: NewStep, outbox: readonly OutboxRow[]): Promise<StepFinish> {
-    if (!this.#begin()) return 'fenced'
-    if (this.#transaction.ended) return 'ended'
-    const answer = this.#steps.add(this.#lease, step, () => {
-      this.#transaction.commit()
-      if (outbox.length > 0) this.#steps.jobs.operations.insert(outbox)
-    })
-    if (answer !== 'stored') this.#transaction.rollback()
-    return answer === 'unresolved' ? 'retry' : answer
-  }
-
-  async rollback(): Promise<'rolledBack'> {
-    this.#transaction.rollback()
-    return 'rolledBack'
-  }
-
-  abort(): void {
-    this.#transaction.rollback()
-  }
-
-  #begin(): boolean {
-    this.#held ??= this.#steps.jobs.owned(this.#lease) !== undefined
-    return this.#held
-  }
-
-  #opened(): MemoryTransaction {
-    if (!this.#begin()) throw new OnceError('LEASE_LOST', 'The lease ended before the step began')
-    if (this.#transaction.ended) {
-      throw new OnceError('NOT_A_TRANSACTION', 'tx was used after its transaction had ended')
-    }
-    return this.#transaction
   }
 }
 

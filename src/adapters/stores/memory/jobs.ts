@@ -19,6 +19,7 @@ import type {
   TakeOverAnswer,
 } from '../../../contracts/store/job.ts'
 import type { JobReplacing } from '../../../contracts/store/job-replace.ts'
+import { asLegacyStep } from '../../../contracts/store/legacy.ts'
 import type { NewRecord } from '../../../contracts/store/operation.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
@@ -46,7 +47,7 @@ type Operator = Pick<
 
 export class MemoryJobs implements JobStore<MemoryTx> {
   readonly operations: MemoryOperations
-  readonly #steps: Steps
+  readonly #steps: MemorySteps
   readonly #operator: Required<Operator>
   readonly #replacing: MemoryJobReplacing
 
@@ -144,7 +145,9 @@ export class MemoryJobs implements JobStore<MemoryTx> {
   }
 
   steps: Steps['steps'] = (id) => this.#steps.steps(id)
-  openStep: Steps['openStep'] = (lease, options) => this.#steps.openStep(lease, options)
+  openGuarded: MemorySteps['openGuarded'] = (lease) => this.#steps.openGuarded(lease)
+  openStep: Steps['openStep'] = (lease) => this.openGuarded(lease).then(asLegacyStep)
+  readonly ownOpen: unknown = this.openStep
   writeStep: Steps['writeStep'] = (lease, step) => this.#steps.writeStep(lease, step)
   changeEffect: Steps['changeEffect'] = (lease, name, change) => this.#steps.changeEffect(lease, name, change)
 

@@ -4,26 +4,28 @@
  * @module
  */
 
+import { asLegacyOperation, OTHER_TRANSACTION } from '../../../contracts/store/legacy.ts'
 import type {
   Attempt,
   CommitVerdict,
-  FinishResult,
   FoundRecord,
   InnerClaim,
   NewRecord,
   OpenOperation,
   OpenOptions,
   OperationStore,
+  OperationTransaction,
   PurgedOperations,
   StatementResult,
-  Verdict,
   WorkFailure,
 } from '../../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../../contracts/store/outbox.ts'
 import type { PurgeBatch } from '../../../contracts/store/retention.ts'
+import type { OperationVerdict } from '../../../contracts/store/transaction.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
 import { leftMs, type MemoryRecords } from './records.ts'
+import { MemoryGuardedTransaction } from './transaction.ts'
 
 /** Takes the rows of a commit. */
 export type InsertRows = (rows: readonly OutboxRow[]) => void
@@ -44,8 +46,22 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
     this.insert = insert
   }
 
-  async open(attempt: Attempt, options: OpenOptions): Promise<OpenOperation<MemoryTx>> {
-    return new MemoryOpenOperation(this, attempt, options, (tx, transaction) => this.#join(tx, transaction))
+  async openGuarded(attempt: Attempt, { gated }: OpenOptions): Promise<OperationTransaction<MemoryTx>> {
+    return new MemoryGuardedTransaction(this, {
+      ask: () => (gated ? this.decide(attempt) : 'claimed'),
+      record: (record: NewRecord | undefined) => {
+        if (record === undefined) return 'committed'
+        if (this.find(record.id) !== undefined) return 'exists'
+        this.records.keep(record)
+        return 'committed'
+      },
+      release: () => this.release(attempt),
+    })
+  }
+
+  readonly ownOpen: unknown = Reflect.get(this, 'open')
+  open(attempt: Attempt, options: OpenOptions): Promise<OpenOperation<MemoryTx>> {
+    return this.openGuarded(attempt, options).then(asLegacyOperation)
   }
 
   async lookup(id: string): Promise<FoundRecord | undefined> {
@@ -84,7 +100,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
       commit: () => transaction.commit(),
       rollback: () => transaction.rollback(),
     }
-    this.#join(handle, transaction)
+    this.join(handle, transaction)
     return handle
   }
 
@@ -128,9 +144,13 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
     return this.find(id)
   }
 
-  async succeedIn(tx: MemoryTx, record: NewRecord, transactionId: string): Promise<'stored' | 'lost' | 'fenced'> {
+  async succeedIn(
+    tx: MemoryTx,
+    record: NewRecord,
+    transactionId: string,
+  ): Promise<'stored' | 'lost' | typeof OTHER_TRANSACTION> {
     const inner = this.#innerOf(tx)
-    if (inner.id !== transactionId) return 'fenced'
+    if (inner.id !== transactionId) return OTHER_TRANSACTION
     if (this.find(record.id) !== undefined) return 'lost'
     inner.atCommit.push(() => this.records.keep(record))
     return 'stored'
@@ -154,7 +174,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
   }
 
   /** The gate. */
-  decide(attempt: Attempt): Verdict {
+  decide(attempt: Attempt): OperationVerdict {
     const payload = Buffer.from(attempt.fingerprint.value).toString('hex')
     const owner = this.#owners.get(attempt.id)
     if (owner !== undefined) return owner.payload === payload ? 'busy' : 'otherPayload'
@@ -168,7 +188,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
   }
 
   /** Lets `tx` be used with `once.in(tx)`: what is added there is done with the commit, and keys are held until the end. */
-  #join(tx: MemoryTx, transaction: MemoryTransaction): void {
+  join(tx: MemoryTx, transaction: MemoryTransaction): void {
     this.#transactions += 1
     const inner: InnerTransaction = { transaction, id: String(this.#transactions), atCommit: [], claims: [] }
     this.#inner.set(tx, inner)
@@ -192,89 +212,4 @@ interface InnerTransaction {
   readonly id: string
   readonly atCommit: (() => void)[]
   readonly claims: Attempt[]
-}
-
-class MemoryOpenOperation implements OpenOperation<MemoryTx> {
-  readonly tx: MemoryTx
-  readonly conflict: undefined = undefined
-  readonly #store: MemoryOperations
-  readonly #attempt: Attempt
-  readonly #gated: boolean
-  readonly #transaction: MemoryTransaction
-  #verdict: Verdict | undefined
-
-  constructor(
-    store: MemoryOperations,
-    attempt: Attempt,
-    options: OpenOptions,
-    join: (tx: MemoryTx, transaction: MemoryTransaction) => void,
-  ) {
-    this.#store = store
-    this.#attempt = attempt
-    this.#gated = options.gated
-    this.#transaction = new MemoryTransaction(store.database)
-    this.tx = {
-      get: (name) => this.#opened().get(name),
-      put: (name, value) => this.#opened().put(name, value),
-    }
-    join(this.tx, this.#transaction)
-  }
-
-  async now(): Promise<Date> {
-    this.#opened()
-    return new Date(this.#store.database.now())
-  }
-
-  verdict(): Promise<Verdict> | undefined {
-    return this.#verdict === undefined ? undefined : Promise.resolve(this.#verdict)
-  }
-
-  async decide(): Promise<Verdict> {
-    return this.#begin()
-  }
-
-  async finish(
-    record: NewRecord | undefined,
-    outbox: readonly OutboxRow[],
-  ): Promise<FinishResult | Exclude<Verdict, 'claimed'>> {
-    const verdict = this.#begin()
-    if (verdict !== 'claimed') return verdict
-    if (this.#transaction.ended) return 'fenced'
-    if (record !== undefined && this.#store.find(record.id) !== undefined) {
-      await this.rollback()
-      return 'lost'
-    }
-    this.#transaction.commit()
-    if (record !== undefined) this.#store.records.keep(record)
-    if (outbox.length > 0) this.#store.insert(outbox)
-    this.#store.release(this.#attempt)
-    return 'stored'
-  }
-
-  async untouched(): Promise<boolean> {
-    return !this.#transaction.ended
-  }
-
-  async rollback(): Promise<'rolledBack'> {
-    this.#transaction.rollback()
-    this.#store.release(this.#attempt)
-    return 'rolledBack'
-  }
-
-  abort(): void {
-    this.#transaction.rollback()
-    this.#store.release(this.#attempt)
-  }
-
-  #begin(): Verdict {
-    this.#verdict ??= this.#gated ? this.#store.decide(this.#attempt) : 'claimed'
-    return this.#verdict
-  }
-
-  #opened(): MemoryTransaction {
-    if (this.#begin() !== 'claimed' || this.#transaction.ended) {
-      throw new OnceError('NOT_A_TRANSACTION', 'tx was used after its transaction had ended')
-    }
-    return this.#transaction
-  }
 }

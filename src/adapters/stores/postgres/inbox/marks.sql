@@ -164,15 +164,8 @@ end, '' order by given.position) as letters
 from unnest(:ids::uuid[], :stopKeys::text[]) with ordinality as given(id, key, position)
 left join :schema.inbox mark on mark.id = given.id;
 
--- name: inbox.seal
--- Runs before COMMIT, and fails (EO004) if the handler has ended the transaction that inserted the mark.
-select case
-  when pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8 then null
-  else :schema.inbox_refuse('ended')
-end;
-
 -- name: inbox.seal_claim
--- inbox.seal for a claimed message. It also deletes the waiting row, and fails if the claim was taken over.
+-- transaction.seal for a claimed message. It also deletes the waiting row, and fails if the claim was taken over.
 select :schema.inbox_seal(:transactionId::text, :id::uuid, :owner::uuid, :attempts::int);
 
 -- name: inbox.if_newer

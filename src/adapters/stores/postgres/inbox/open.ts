@@ -1,21 +1,16 @@
 /**
- * One inbox transaction: BEGIN and the marks in one trip (with the work's first statement), outputs, seal and COMMIT
- * in another.
+ * The guard of messages: the gate writes their marks, and a message that waited gives up its row before COMMIT.
  *
  * @module
  */
 
 import { hash } from 'node:crypto'
-import type { InboxFinish, InboxRun, InboxVerdict, OpenInbox } from '../../../../contracts/store/inbox.ts'
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
-import { OnceError } from '../../../../shared/errors.ts'
-import { classify, sqlState } from '../connection/classify.ts'
-import { toOnceError } from '../connection/errors.ts'
-import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
+import type { InboxRun, InboxVerdict } from '../../../../contracts/store/inbox.ts'
+import { sqlState } from '../connection/classify.ts'
+import type { PgResult, PgStatement } from '../connection/handle.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import type { Endings } from '../connection/wire/endings.ts'
-import { outboxInsertIf } from '../outbox/insert.ts'
-import type { GatedTransaction } from '../transaction/gated-transaction.ts'
+import { failureOf } from '../transaction/failure.ts'
+import type { GuardSession, PostgresGuard } from '../transaction/transaction.ts'
 import type { Statements } from './marks.sql.ts'
 
 /** Letters of the statement `verdicts`. */
@@ -25,167 +20,89 @@ const LETTERS: Readonly<Record<string, InboxVerdict>> = {
   m: 'mismatch',
   e: 'expired',
   b: 'behind',
-  // There when the mark was refused, and purged since: another look will tell.
+  // The mark existed at the insert and has been purged since. A later attempt decides.
   g: 'busy',
 }
 
 const ONE_NEW: readonly InboxVerdict[] = ['new']
 
-/** What the marks came to: the transaction they are in (undefined when none is new) and the verdicts. */
-interface MarksAnswer {
-  readonly transactionId: string | undefined
-  readonly verdicts: readonly InboxVerdict[]
-}
+const DOING = { ask: 'looking for earlier deliveries', commit: 'committing a message' }
 
-/** What the transaction is for. */
+type Verdicts = readonly InboxVerdict[]
+
+/** The messages of one transaction. */
 export interface InboxWork {
   readonly runs: readonly InboxRun[]
   /** The first run of each mark. */
   readonly distinct: readonly InboxRun[]
   /** The verdict on a single run, from outside. */
   readonly lookup: () => Promise<readonly InboxVerdict[]>
-  /** Of the connection, where they can be watched. */
-  readonly endings: Endings | undefined
 }
 
-export class PostgresOpenInbox<C extends PgClient> implements OpenInbox<C> {
-  readonly tx: C
-  readonly #transaction: GatedTransaction<C>
+export class InboxGuard implements PostgresGuard<Verdicts, undefined> {
+  readonly doing: PostgresGuard<Verdicts, undefined>['doing'] = DOING
+  readonly asksBeforeCommit = true
   readonly #work: InboxWork
   readonly #sql: Statements
   readonly #settings: PostgresSettings
-  /** Endings seen on the connection before the transaction. */
-  readonly #endedBefore: number
-  #answer: Promise<MarksAnswer> | undefined
 
-  constructor(transaction: GatedTransaction<C>, work: InboxWork, sql: Statements, settings: PostgresSettings) {
-    this.tx = transaction.tx
-    this.#transaction = transaction
+  constructor(work: InboxWork, sql: Statements, settings: PostgresSettings) {
     this.#work = work
     this.#sql = sql
     this.#settings = settings
-    this.#endedBefore = work.endings?.seen ?? 0
   }
 
-  async now(): Promise<Date> {
-    const { rows } = await this.#transaction.query({
-      text: 'select (extract(epoch from pg_catalog.clock_timestamp()) * 1000)::float8 as ms',
-    })
-    return new Date(Math.floor(Number(rows[0]?.['ms'])))
+  verdictOfRow({ rows: [answer] }: PgResult, session: GuardSession): Verdicts | Promise<Verdicts> {
+    const { runs, distinct } = this.#work
+    // Absent if an existing mark makes the statement fail.
+    const taken = answer?.['marks']
+    if (taken !== undefined && Number(taken) !== distinct.length) return this.#askEach(session)
+    return runs.length === 1 ? ONE_NEW : this.#spread(distinct.map(() => 'new'))
   }
 
-  async begin(): Promise<readonly InboxVerdict[]> {
-    return (await this.#read(this.#transaction.begin())).verdicts
+  verdictOfError(error: unknown, session: GuardSession): Verdicts | Promise<Verdicts> | undefined {
+    const { runs } = this.#work
+    const state = sqlState(error)
+    // For a batch, the consumer finds the known message by asking again with the marks first.
+    if (state === '23505' && runs.length === 1) return this.#lookUp(session)
+    // Another transaction works on the message, or the database ended a race. A later attempt decides.
+    const isBusy =
+      state === '23505' || state === '23502' || state === '55P03' || failureOf(error, this.#settings) === 'retry'
+    return isBusy ? runs.map(() => 'busy') : undefined
   }
 
-  verdicts(): Promise<readonly InboxVerdict[]> | undefined {
-    const { gate } = this.#transaction
-    return gate === undefined ? undefined : this.#read(gate).then((answer) => answer.verdicts)
+  record(_record: undefined, transactionId: string | undefined): PgStatement[] {
+    const claim = this.#work.runs[0]?.claim
+    return claim === undefined ? [] : [this.#sql.sealClaim({ ...claim, transactionId: transactionId ?? null })]
   }
 
-  async ifNewer(consumer: string, entity: string, version: bigint): Promise<boolean> {
+  endOfError(error: unknown): 'fenced' | undefined {
+    return sqlState(error) === 'EO004' && (error as Error).message === 'fenced' ? 'fenced' : undefined
+  }
+
+  async ifNewer(session: GuardSession, consumer: string, entity: string, version: bigint): Promise<boolean> {
     const id = versionId(consumer, entity)
-    const statement = this.#sql.ifNewer({ id, consumer, entity, version: version.toString() })
-    const { rowCount } = await this.#transaction.query(statement)
+    const { rowCount } = await session.query(this.#sql.ifNewer({ id, consumer, entity, version: version.toString() }))
     return rowCount === 1
   }
 
-  async finish(outbox: readonly OutboxRow[]): Promise<InboxFinish | readonly InboxVerdict[]> {
-    const { passed } = this.#transaction
-    const taken = passed === undefined || this.#answer !== undefined ? undefined : this.#allTaken(passed)
-    const { transactionId, verdicts } = taken ?? (await this.#read(this.#transaction.begin()))
-    if (transactionId === undefined) {
-      await this.rollback()
-      return verdicts
-    }
-    const claim = this.#work.runs[0]?.claim
-    const untouched = claim === undefined && this.#endedSince() === 0
-    const statements: PgStatement[] = []
-    if (claim !== undefined) statements.push(this.#sql.sealClaim({ ...claim, transactionId }))
-    else if (!untouched) statements.push(this.#sql.seal({ transactionId }))
-    if (outbox.length > 0) statements.push(outboxInsertIf(this.#settings.schema, outbox, transactionId))
-    const result = await this.#transaction.commit(statements)
-    switch (result.kind) {
-      case 'committed':
-        // Ours alone, or a statement that the work did not wait for was another: then the marks decide.
-        return untouched && this.#endedSince() !== 1 ? 'unresolved' : 'committed'
-      case 'unknown':
-        return 'unresolved'
-      case 'rolledBack':
-        return refusedFinish(result.error, this.#settings)
-    }
-  }
-
-  rollback(): Promise<'rolledBack' | 'lost'> {
-    return this.#transaction.rollback()
-  }
-
-  abort(reason: Error): void {
-    this.#transaction.abort(reason)
-  }
-
-  /** Endings that were seen since the transaction began; undefined where that is not known, or never worked so far. */
-  #endedSince(): number | undefined {
-    const { endings } = this.#work
-    return endings === undefined || this.#endedBefore === 0 ? undefined : endings.seen - this.#endedBefore
-  }
-
-  #read(gate: Promise<PgResult>): Promise<MarksAnswer> {
-    this.#answer ??= this.#marksTaken(gate)
-    return this.#answer
-  }
-
-  async #marksTaken(gate: Promise<PgResult>): Promise<MarksAnswer> {
-    try {
-      return this.#allTaken(await gate) ?? (await this.#verdicts())
-    } catch (error) {
-      return await this.#refused(error)
-    }
-  }
-
-  /** What the gate's answer comes to when every mark was taken; undefined when some were not. */
-  #allTaken({ rows: [answer] }: PgResult): MarksAnswer | undefined {
-    const { runs, distinct } = this.#work
-    // Absent where a mark that is there fails the statement.
-    const taken = answer?.['marks']
-    if (taken !== undefined && Number(taken) !== distinct.length) return undefined
-    return {
-      transactionId: String(answer?.['xid']),
-      verdicts: runs.length === 1 ? ONE_NEW : this.#spread(distinct.map(() => 'new')),
-    }
-  }
-
-  /** A statement of its own: its snapshot is younger than the rows that the insert has met (B83). */
-  async #verdicts(): Promise<MarksAnswer> {
+  /** A statement of its own, so that its snapshot includes the rows that the insert met (B83). */
+  async #askEach(session: GuardSession): Promise<Verdicts> {
     const { distinct } = this.#work
     const statement = this.#sql.verdicts({
       ids: distinct.map((run) => run.mark.id),
       fingerprints: Buffer.concat(distinct.map((run) => run.mark.fingerprint)),
       stopKeys: distinct.map((run) => run.stopKey ?? null),
     })
-    const { rows } = await this.#transaction.query(statement)
+    const { rows } = await session.query(statement)
     const letters = String(rows[0]?.['letters']).split('')
-    const verdicts = letters.map((letter) => LETTERS[letter] ?? 'busy')
-    const transactionId = verdicts.includes('new') ? String(rows[0]?.['xid']) : undefined
-    return { transactionId, verdicts: this.#spread(verdicts) }
+    return this.#spread(letters.map((letter) => LETTERS[letter] ?? 'busy'))
   }
 
-  async #refused(error: unknown): Promise<MarksAnswer> {
-    const { runs, lookup } = this.#work
-    const state = sqlState(error)
-    // Which of many it was is asked with their marks first.
-    if (state === '23505' && runs.length === 1) {
-      await this.#transaction.rollback()
-      const [verdict] = await lookup()
-      return { transactionId: undefined, verdicts: [verdict === undefined || verdict === 'new' ? 'busy' : verdict] }
-    }
-    const kind = classify(error)
-    if (kind === 'statement') this.#settings.prepare = false
-    // Worked on elsewhere, or a race that the database ended: another look will tell.
-    if (state === '23505' || state === '23502' || state === '55P03' || kind === 'retry' || kind === 'statement') {
-      return { transactionId: undefined, verdicts: runs.map(() => 'busy') }
-    }
-    throw toOnceError(error, 'looking for earlier deliveries', this.#settings)
+  async #lookUp(session: GuardSession): Promise<Verdicts> {
+    await session.rollback()
+    const [verdict] = await this.#work.lookup()
+    return [verdict === undefined || verdict === 'new' ? 'busy' : verdict]
   }
 
   /** Verdicts of the distinct runs spread over all: a repeated mark is judged against the first. */
@@ -201,25 +118,6 @@ export class PostgresOpenInbox<C extends PgClient> implements OpenInbox<C> {
       return known.verdict === 'new' ? 'duplicate' : known.verdict
     })
   }
-}
-
-/** What a certain refusal of the last trip means. Throws when it is no race. */
-function refusedFinish(error: unknown, settings: PostgresSettings): InboxFinish {
-  if (sqlState(error) === 'EO004') return (error as { message: string }).message === 'fenced' ? 'fenced' : 'ended'
-  const kind = classify(error)
-  if (error !== undefined && kind === 'retry') return 'retry'
-  if (error !== undefined && kind === 'statement') {
-    settings.prepare = false
-    return 'retry'
-  }
-  if (error === undefined || kind === 'aborted') {
-    throw new OnceError(
-      'NOT_A_TRANSACTION',
-      'A statement in the handler failed and the handler caught its error, so everything was rolled back',
-      { cause: error, hint: 'Let the error leave the handler, or run that statement inside a savepoint.' },
-    )
-  }
-  throw toOnceError(error, 'committing a message', settings)
 }
 
 /** First 16 bytes of SHA-256 over length-prefixed consumer and entity. */

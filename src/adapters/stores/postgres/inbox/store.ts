@@ -25,8 +25,10 @@ import type {
   WaitingClaim,
   WaitingEntry,
 } from '../../../../contracts/store/inbox.ts'
+import { asLegacyInbox } from '../../../../contracts/store/legacy.ts'
 import type { WorkFailure } from '../../../../contracts/store/operation.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
 import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
 import { actError, readOnly, toOnceError } from '../connection/errors.ts'
@@ -36,12 +38,11 @@ import { SchemaLocks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { PgArray } from '../connection/wire/array.ts'
-import { endingsOf } from '../connection/wire/endings.ts'
-import { failureOf } from '../operation/store.ts'
 import { overdueMs, purgeBatch, type RetentionStatements, retentionStatements } from '../retention/batch.ts'
-import { GatedTransaction } from '../transaction/gated-transaction.ts'
+import { failureOf } from '../transaction/failure.ts'
+import { PostgresTransaction } from '../transaction/transaction.ts'
 import * as marksSql from './marks.sql.ts'
-import { PostgresOpenInbox, sameBytes } from './open.ts'
+import { InboxGuard, sameBytes } from './open.ts'
 import * as quarantineSql from './quarantine.sql.ts'
 import { claimColumns, messageColumns, toClaimed, toKeptDelivery, toQuarantineEntry, toWaitingEntry } from './rows.ts'
 import * as waitingSql from './waiting.sql.ts'
@@ -72,7 +73,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     return failureOf(error, this.#settings)
   }
 
-  async open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<C>> {
+  async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<C>> {
     const [only] = runs
     if (only === undefined) throw new TypeError('an inbox transaction needs at least one run')
     if (!options.marksFirst && runs.some((run) => run.stopKey !== undefined || run.override === true)) {
@@ -84,16 +85,20 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     // Without marks first, the same mark twice is a mark that is there.
     const distinct = options.marksFirst ? distinctRuns(runs) : runs
     const gate = distinct.length === 1 ? this.#gateOfOne(only, options) : this.#gateOfBatch(distinct, options)
-    const begin =
-      options.isolation === undefined ? 'begin deferrable' : `begin isolation level ${options.isolation}, deferrable`
-    const client = await this.#connections.acquire()
-    const transaction = new GatedTransaction(client, this.#connections, { begin, gate }, this.#settings)
-    return new PostgresOpenInbox(
-      transaction,
-      { runs, distinct, lookup: () => this.lookup([only.mark]), endings: endingsOf(client) },
+    const guard = new InboxGuard(
+      { runs, distinct, lookup: () => this.lookup([only.mark]) },
       this.#marks,
       this.#settings,
     )
+    const question = { gate, isolation: options.isolation }
+    const client = await this.#connections.acquire()
+    const transaction = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
+    return Object.assign(transaction, { ifNewer: guard.ifNewer.bind(guard, transaction) })
+  }
+
+  readonly ownOpen: unknown = Reflect.get(this, 'open')
+  open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<C>> {
+    return this.openGuarded(runs, options).then(asLegacyInbox)
   }
 
   #gateOfOne({ mark, stopKey, override }: InboxRun, options: InboxOpenOptions): PgStatement {

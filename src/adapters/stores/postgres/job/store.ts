@@ -22,10 +22,13 @@ import type {
   OpenStep,
   Release,
   RenewAnswer,
+  StepOpenOptions,
   StepRecord,
+  StepTransaction,
   TakeOverAnswer,
 } from '../../../../contracts/store/job.ts'
 import type { EndAnswer, LatestAnswer, ReplaceAnswer } from '../../../../contracts/store/job-replace.ts'
+import { asLegacyStep } from '../../../../contracts/store/legacy.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { OnceError } from '../../../../shared/errors.ts'
@@ -36,7 +39,7 @@ import { owned } from '../connection/own-types.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { LookupGroup } from '../operation/lookup.ts'
-import { GatedTransaction } from '../transaction/gated-transaction.ts'
+import { PostgresTransaction } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import * as effects from './effects.sql.ts'
 import { Group } from './group.ts'
@@ -46,7 +49,7 @@ import { PostgresJobOperator } from './operator.ts'
 import * as queue from './queue.sql.ts'
 import { JobRenewals } from './renewals.ts'
 import { flagsOf, fromPrimary, positionsOf, toDueJob, toJob, toStep } from './rows.ts'
-import { BEGIN_STEP, PostgresOpenStep } from './step.ts'
+import { STEP_ISOLATION, stepGuard } from './step.ts'
 import * as steps from './steps.sql.ts'
 import {
   columnsOf,
@@ -205,14 +208,20 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return fromPrimary(rows, 'name', this.#settings).map(toStep)
   }
 
-  async openStep(lease: Lease, { idleTimeoutMs }: { readonly idleTimeoutMs: number }): Promise<OpenStep<C>> {
-    const client = await this.#connections.acquire(lease.scope)
-    const opening = {
-      begin: BEGIN_STEP,
+  openGuarded(lease: Lease, { idleTimeoutMs }: StepOpenOptions): Promise<StepTransaction<C>> {
+    const question = {
       gate: this.#sql.gate({ ...leaseValues(lease), timeoutMs: String(idleTimeoutMs) }),
+      isolation: STEP_ISOLATION,
     }
-    const transaction = new GatedTransaction(client, this.#connections, opening, this.#settings)
-    return new PostgresOpenStep(transaction, lease, this.#sql, this.#settings)
+    const guard = stepGuard(lease, this.#sql, this.#settings)
+    return this.#connections
+      .acquire(lease.scope)
+      .then((client) => new PostgresTransaction(client, this.#connections, this.#settings, question, guard))
+  }
+
+  readonly ownOpen: unknown = Reflect.get(this, 'openStep')
+  openStep(lease: Lease, options: StepOpenOptions): Promise<OpenStep<C>> {
+    return this.openGuarded(lease, options).then(asLegacyStep)
   }
 
   writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {

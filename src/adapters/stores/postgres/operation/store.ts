@@ -4,10 +4,10 @@
  * @module
  */
 
+import { asLegacyOperation, OTHER_TRANSACTION } from '../../../../contracts/store/legacy.ts'
 import type {
   Attempt,
   CommitVerdict,
-  FinishResult,
   FoundRecord,
   InnerClaim,
   NewRecord,
@@ -15,39 +15,39 @@ import type {
   OpenOptions,
   OperationRecord,
   OperationStore,
+  OperationTransaction,
   PurgedOperations,
   StatementResult,
   UnfinishedRecord,
   UserStatement,
-  Verdict,
   WorkFailure,
 } from '../../../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch } from '../../../../contracts/store/retention.ts'
+import type { OperationVerdict } from '../../../../contracts/store/transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
-import { type Connections, insideAnother } from '../connection/connections.ts'
+import type { Connections } from '../connection/connections.ts'
 import { readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { asBytes, owned } from '../connection/own-types.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { batchPort, sendBatch } from '../connection/wire/batch.ts'
 import { isPlainValue } from '../connection/wire/wire.ts'
-import { causesOf } from '../libraries/causes.ts'
 import { libraryClient } from '../libraries/transaction.ts'
-import { outboxInsert, outboxInsertIf } from '../outbox/insert.ts'
+import { outboxInsertIf } from '../outbox/insert.ts'
 import { overdueMs, purgeBatch, type RetentionStatements, retentionStatements } from '../retention/batch.ts'
-import { GatedTransaction } from '../transaction/gated-transaction.ts'
+import { failureOf } from '../transaction/failure.ts'
+import { type PostgresGuard, PostgresTransaction } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import { type HandledTransaction, transactionBehind } from '../transaction/user-handle.ts'
 import { LookupGroup } from './lookup.ts'
 import { OPERATION_CONSTRAINT, type OperationStatements, operationStatements } from './statements.ts'
 import { verifyCommit } from './verify-commit.ts'
 
-/** DEFERRABLE is refused by a transaction in which statements ran; it is rolled back with the attempt. */
-const INSIDE_ANOTHER = '25001'
+type OperationGuard = PostgresGuard<OperationVerdict, NewRecord | undefined>
 
-const VERDICTS: Readonly<Record<string, Exclude<Verdict, 'claimed'>>> = {
+const VERDICTS: Readonly<Record<string, Exclude<OperationVerdict, 'claimed'>>> = {
   EO001: 'busy',
   EO002: 'recorded',
   EO003: 'otherPayload',
@@ -58,6 +58,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   readonly #settings: PostgresSettings
   readonly #sql: OperationStatements
   readonly #retention: RetentionStatements
+  readonly #guard: OperationGuard
   readonly #lookups: LookupGroup<FoundRecord>
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
@@ -65,20 +66,20 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     this.#settings = settings
     this.#sql = operationStatements(settings.schema)
     this.#retention = retentionStatements(settings.schema)
+    this.#guard = operationGuard(this.#sql, settings)
     this.#lookups = new LookupGroup((ids) => this.#fetch(ids))
   }
 
-  open(attempt: Attempt, options: OpenOptions): Promise<OpenOperation<C>> {
-    return this.#connections.acquire(attempt.scope).then((client) => this.#opened(client, attempt, options))
+  openGuarded(attempt: Attempt, { gated, isolation, idleTimeoutMs }: OpenOptions): Promise<OperationTransaction<C>> {
+    return this.#connections.acquire(attempt.scope).then((client) => {
+      const gate = gated ? this.#sql.gate(attempt, idleTimeoutMs) : this.#sql.open(idleTimeoutMs)
+      return new PostgresTransaction(client, this.#connections, this.#settings, { gate, isolation }, this.#guard)
+    })
   }
 
-  #opened(client: C, attempt: Attempt, options: OpenOptions): OpenOperation<C> {
-    const gate = options.gated ? this.#sql.gate(attempt, options.idleTimeoutMs) : this.#sql.open(options.idleTimeoutMs)
-    // DEFERRABLE is what tells the gate that BEGIN has run (sql/postgres/0001_operation.sql).
-    const begin =
-      options.isolation === undefined ? 'begin deferrable' : `begin isolation level ${options.isolation}, deferrable`
-    const transaction = new GatedTransaction(client, this.#connections, { begin, gate }, this.#settings)
-    return new PostgresOpenOperation(transaction, this.#sql, this.#settings)
+  readonly ownOpen: unknown = Reflect.get(this, 'open')
+  open(attempt: Attempt, options: OpenOptions): Promise<OpenOperation<C>> {
+    return this.openGuarded(attempt, options).then(asLegacyOperation)
   }
 
   lookup(id: string): Promise<FoundRecord | undefined> {
@@ -182,7 +183,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     try {
       const { rows } = await tx.query(owned(this.#sql.claim(attempt)))
       const [verdict, transactionId] = String(rows[0]?.['answer']).split(' ')
-      return { verdict: verdict as Verdict, transactionId }
+      return { verdict: verdict as OperationVerdict, transactionId }
     } catch (error) {
       throw inYourTransaction(error, 'claiming an operation', this.#settings)
     }
@@ -197,10 +198,14 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     }
   }
 
-  async succeedIn(tx: C, record: NewRecord, transactionId: string): Promise<'stored' | 'lost' | 'fenced'> {
+  async succeedIn(
+    tx: C,
+    record: NewRecord,
+    transactionId: string,
+  ): Promise<'stored' | 'lost' | typeof OTHER_TRANSACTION> {
     try {
       const { rowCount } = await tx.query(withoutName(this.#sql.recordIf(record, transactionId)))
-      return rowCount === 1 ? 'stored' : 'fenced'
+      return rowCount === 1 ? 'stored' : OTHER_TRANSACTION
     } catch (error) {
       if (isOurConflict(error, this.#settings)) return 'lost'
       throw inYourTransaction(error, 'storing the outcome', this.#settings)
@@ -248,157 +253,19 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   }
 }
 
-const CLAIMED: Promise<Verdict> = Promise.resolve('claimed')
-
-class PostgresOpenOperation<C extends PgClient> implements OpenOperation<C> {
-  readonly tx: C
-  readonly #transaction: GatedTransaction<C>
-  readonly #sql: OperationStatements
-  readonly #settings: PostgresSettings
-
-  constructor(transaction: GatedTransaction<C>, sql: OperationStatements, settings: PostgresSettings) {
-    this.tx = transaction.tx
-    this.#transaction = transaction
-    this.#sql = sql
-    this.#settings = settings
+/** The gate asks whether the key is free, and the primary key of the record has the last word. */
+function operationGuard(sql: OperationStatements, settings: PostgresSettings): OperationGuard {
+  return {
+    doing: { ask: 'claiming the operation', commit: 'storing the outcome' },
+    asksBeforeCommit: false,
+    verdictOfRow: () => 'claimed',
+    verdictOfError: (error) => VERDICTS[sqlState(error) ?? ''],
+    record(record, transactionId) {
+      if (record === undefined) return []
+      return [transactionId === undefined ? sql.record(record) : sql.recordIf(record, transactionId)]
+    },
+    endOfError: (error) => (isOurConflict(error, settings) ? 'exists' : undefined),
   }
-
-  get conflict(): unknown {
-    return this.#transaction.conflict
-  }
-
-  async now(): Promise<Date> {
-    const { rows } = await this.#transaction.query({
-      text: 'select (extract(epoch from pg_catalog.clock_timestamp()) * 1000)::float8 as ms',
-    })
-    return new Date(Math.floor(Number(rows[0]?.['ms'])))
-  }
-
-  verdict(): Promise<Verdict> | undefined {
-    const verdict = this.#verdict()
-    // Who only looks whether there is one does not wait for it, and an unhandled rejection would end the process.
-    if (verdict !== CLAIMED) verdict?.catch(() => {})
-    return verdict
-  }
-
-  decide(): Promise<Verdict> {
-    this.#transaction.open()
-    return this.#verdict() ?? CLAIMED
-  }
-
-  #verdict(): Promise<Verdict> | undefined {
-    return this.#transaction.passed === undefined
-      ? this.#transaction.gate?.then(claimed, (error: unknown) => refusedGate(error, this.#settings))
-      : CLAIMED
-  }
-
-  async finish(
-    record: NewRecord | undefined,
-    outbox: readonly OutboxRow[],
-  ): Promise<FinishResult | Exclude<Verdict, 'claimed'>> {
-    // A promise is made for whoever waits for the gate, so it is asked for only while there is no answer.
-    const gate = this.#transaction.passed ?? this.#transaction.gate
-    let statements: PgStatement[]
-    if (record === undefined) {
-      if (gate === undefined && outbox.length === 0) return 'stored'
-      const transactionId = transactionIdOf(await this.#transaction.begin())
-      statements = outbox.length === 0 ? [] : [outboxInsertIf(this.#settings.schema, outbox, transactionId)]
-    } else if (gate === undefined) {
-      // No statement of the user ran, so the transaction is certainly still the one that opens in this trip.
-      statements = [this.#sql.record(record)]
-      if (outbox.length > 0) statements.push(outboxInsert(this.#settings.schema, outbox))
-    } else {
-      const transactionId = transactionIdOf(this.#transaction.passed ?? (await gate))
-      statements = [this.#sql.recordIf(record, transactionId)]
-      if (outbox.length > 0) statements.push(outboxInsertIf(this.#settings.schema, outbox, transactionId))
-    }
-    const result = await this.#transaction.commit(statements)
-    switch (result.kind) {
-      case 'committed': {
-        const written = record === undefined ? outbox.length : 1
-        return statements.length === 0 || result.results[0]?.rowCount === written ? 'stored' : 'fenced'
-      }
-      case 'unknown':
-        return 'unresolved'
-      case 'rolledBack':
-        return refusedFinish(result.error, this.#settings)
-    }
-  }
-
-  untouched(): Promise<boolean> {
-    return this.#transaction.untouched()
-  }
-
-  rollback(): Promise<'rolledBack' | 'lost'> {
-    return this.#transaction.rollback()
-  }
-
-  abort(reason: Error): void {
-    this.#transaction.abort(reason)
-  }
-}
-
-function claimed(): Verdict {
-  return 'claimed'
-}
-
-/** What an error of the gate means. Throws when it is no decision. */
-function refusedGate(error: unknown, settings: PostgresSettings): Verdict {
-  const verdict = verdictOf(error)
-  if (verdict !== undefined) return verdict
-  if (sqlState(error) === INSIDE_ANOTHER) throw insideAnother(error)
-  throw toOnceError(error, 'claiming the operation', settings)
-}
-
-/** What a certain refusal of the last trip means. Throws when it is no race. */
-function refusedFinish(error: unknown, settings: PostgresSettings): FinishResult | Exclude<Verdict, 'claimed'> {
-  const verdict = verdictOf(error)
-  if (verdict !== undefined) return verdict
-  if (sqlState(error) === INSIDE_ANOTHER) throw insideAnother(error)
-  if (isOurConflict(error, settings)) return 'lost'
-  if (failureOf(error, settings) === 'retry') return 'retry'
-  if (error === undefined || classify(error) === 'aborted') {
-    throw new OnceError(
-      'NOT_A_TRANSACTION',
-      'A statement in the callback failed and the callback caught its error, so everything was rolled back',
-      { cause: error, hint: 'Let the error leave the callback, or run that statement inside a savepoint.' },
-    )
-  }
-  throw toOnceError(error, 'storing the outcome', settings)
-}
-
-/** The transaction took longer than a limit that the application has set on its server: it would again. */
-const TIME_LIMIT = '25P04'
-
-/** What an error met inside a transaction of ours means for it. */
-export function failureOf(error: unknown, settings: PostgresSettings): WorkFailure {
-  for (const current of causesOf(error)) {
-    const state = sqlState(current)
-    if (state === TIME_LIMIT) return 'other'
-    if (state !== undefined) {
-      const kind = classify(current)
-      if (kind === 'retry') return 'retry'
-      if (kind === 'statement') {
-        settings.prepare = false
-        return 'retry'
-      }
-      return kind === 'connection' ? 'connectionLost' : 'other'
-    }
-    if (isDriverConnectionError(current)) return 'connectionLost'
-  }
-  return 'other'
-}
-
-/** node-postgres reports a lost connection as a plain Error or a socket error. */
-function isDriverConnectionError(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
-  if ('code' in error && typeof error.code === 'string') return /^(ECONN|EPIPE|ETIMEDOUT|EHOST|ENET)/.test(error.code)
-  return /^(Connection terminated|Client has encountered a connection error|Client was closed)/.test(error.message)
-}
-
-function verdictOf(error: unknown): Exclude<Verdict, 'claimed'> | undefined {
-  const state = sqlState(error)
-  return state === undefined ? undefined : VERDICTS[state]
 }
 
 function isOurConflict(error: unknown, settings: PostgresSettings): boolean {
@@ -406,10 +273,6 @@ function isOurConflict(error: unknown, settings: PostgresSettings): boolean {
     classify(error) === 'conflict' &&
     violatedConstraint(error, settings.schema.replaceAll('"', '')) === OPERATION_CONSTRAINT
   )
-}
-
-function transactionIdOf(gate: PgResult): string {
-  return String(gate.rows[0]?.['xid'])
 }
 
 /** One row without an id says that there is no record; a standby is refused whatever it has. */

@@ -1,0 +1,38 @@
+/**
+ * Failure: whether an error of a work means a conflict or a lost connection, also if a library has wrapped it.
+ *
+ * @module
+ */
+
+import type { WorkFailure } from '../../../../contracts/store/operation.ts'
+import { classify, sqlState } from '../connection/classify.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import { causesOf } from '../libraries/causes.ts'
+
+/** The transaction took longer than a limit that the application has set on its server: it would again. */
+const TIME_LIMIT = '25P04'
+
+export function failureOf(error: unknown, settings: PostgresSettings): WorkFailure {
+  for (const current of causesOf(error)) {
+    const state = sqlState(current)
+    if (state === TIME_LIMIT) return 'other'
+    if (state !== undefined) {
+      const kind = classify(current)
+      if (kind === 'retry') return 'retry'
+      if (kind === 'statement') {
+        settings.prepare = false
+        return 'retry'
+      }
+      return kind === 'connection' ? 'connectionLost' : 'other'
+    }
+    if (isDriverConnectionError(current)) return 'connectionLost'
+  }
+  return 'other'
+}
+
+/** node-postgres reports a lost connection as a plain Error or a socket error. */
+function isDriverConnectionError(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  if ('code' in error && typeof error.code === 'string') return /^(ECONN|EPIPE|ETIMEDOUT|EHOST|ENET)/.test(error.code)
+  return /^(Connection terminated|Client has encountered a connection error|Client was closed)/.test(error.message)
+}

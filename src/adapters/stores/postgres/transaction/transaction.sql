@@ -1,0 +1,12 @@
+-- name: transaction.seal
+-- Raises EO004 if the work has ended our transaction, so that the COMMIT after it is not reached. The function was
+-- released with the inbox, but only raises.
+select
+  case
+    when pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8 then null
+    else :schema.inbox_refuse('ended')
+  end;
+
+-- name: transaction.now
+-- prepared: no
+select (extract(epoch from pg_catalog.clock_timestamp()) * 1000)::float8 as ms;

@@ -1,0 +1,228 @@
+/**
+ * The guarded transaction on PostgreSQL, for every kind: it turns the server's answers into verdicts and ends.
+ *
+ * A `PostgresGuard` has the statements of one kind. ./gated-transaction.ts decides in which round trip they travel.
+ *
+ * @module
+ */
+
+import type { Isolation } from '../../../../contracts/store/operation.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import {
+  type AnyVerdict,
+  type CommitEnd,
+  endByVerdict,
+  type GuardedTransaction,
+} from '../../../../contracts/store/transaction.ts'
+import { OnceError } from '../../../../shared/errors.ts'
+import { classify, sqlState } from '../connection/classify.ts'
+import { type Connections, insideAnother } from '../connection/connections.ts'
+import { toOnceError } from '../connection/errors.ts'
+import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import { type Endings, endingsOf } from '../connection/wire/endings.ts'
+import { outboxInsert, outboxInsertIf } from '../outbox/insert.ts'
+import { failureOf } from './failure.ts'
+import { type CommitResult, GatedTransaction } from './gated-transaction.ts'
+import { type Statements, statements } from './transaction.sql.ts'
+
+/** The question and the record of one kind. */
+export interface PostgresGuard<Verdict, Record> {
+  /** For error messages: "while claiming the operation". */
+  readonly doing: { readonly ask: string; readonly commit: string }
+  /** True if the gate writes, or can refuse without an error. It then never shares a round trip with COMMIT. */
+  readonly asksBeforeCommit: boolean
+  /** The verdict if the gate returned a row. */
+  verdictOfRow(answer: PgResult, session: GuardSession): Verdict | Promise<Verdict>
+  /** The verdict if the gate raised an error; undefined if the error is not a verdict. */
+  verdictOfError(error: unknown, session: GuardSession): Verdict | Promise<Verdict> | undefined
+  /**
+   * The statements before COMMIT, if any. Outside the transaction `transactionId` the first one must raise EO004 or touch
+   * no row. Without an id the work has sent nothing, so it cannot have ended the transaction.
+   */
+  record(record: Record, transactionId: string | undefined): PgStatement[]
+  /** The end if an error of those statements is a lost race. */
+  endOfError(error: unknown): 'exists' | 'fenced' | undefined
+}
+
+/** Lets a guard ask a further question. */
+export type GuardSession = Pick<GatedTransaction<PgClient>, 'query' | 'rollback'>
+
+export interface Question {
+  /** The first statement after BEGIN. Its row has the transaction's id as `xid`. */
+  readonly gate: PgStatement
+  readonly isolation: Isolation | undefined
+}
+
+/** BEGIN DEFERRABLE fails with this code if the pool gave us a client inside another transaction. */
+const INSIDE_ANOTHER = '25001'
+const ENDED_BY_WORK = 'EO004'
+
+export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict, Record>
+  implements GuardedTransaction<C, Verdict, Record>
+{
+  readonly tx: C
+  readonly #gated: GatedTransaction<C>
+  readonly #guard: PostgresGuard<Verdict, Record>
+  readonly #settings: PostgresSettings
+  readonly #endings: Endings | undefined
+  readonly #endingsBefore: number
+  /** A plain value where possible, so that the usual commit waits for no promise. */
+  #verdict: Verdict | Promise<Verdict> | undefined
+
+  constructor(
+    client: C,
+    connections: Connections<C>,
+    settings: PostgresSettings,
+    { gate, isolation }: Question,
+    guard: PostgresGuard<Verdict, Record>,
+  ) {
+    // The gate checks DEFERRABLE to see that BEGIN has run (sql/postgres/0001_operation.sql).
+    const begin = isolation === undefined ? 'begin deferrable' : `begin isolation level ${isolation}, deferrable`
+    this.#gated = new GatedTransaction(client, connections, { begin, gate }, settings)
+    this.tx = this.#gated.tx
+    this.#guard = guard
+    this.#settings = settings
+    this.#endings = endingsOf(client)
+    this.#endingsBefore = this.#endings?.seen ?? 0
+  }
+
+  get isAsked(): boolean {
+    return (this.#verdict ?? this.#gated.passed ?? this.#gated.gate) !== undefined
+  }
+
+  get conflict(): unknown {
+    return this.#gated.conflict
+  }
+
+  ask(): Promise<Verdict> {
+    return Promise.resolve(this.#ask())
+  }
+
+  commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    if (!this.isAsked && !this.#guard.asksBeforeCommit) return this.#commit(record, outbox, undefined)
+    const verdict = this.#ask()
+    if (verdict instanceof Promise) return verdict.then((known) => this.#commitIfAllowed(known, record, outbox))
+    return this.#commitIfAllowed(verdict, record, outbox)
+  }
+
+  async now(): Promise<Date> {
+    const { rows } = await this.query(sqlOf(this.#settings).now())
+    return new Date(Math.floor(Number(rows[0]?.['ms'])))
+  }
+
+  /** One of our own statements in this transaction. */
+  query(statement: PgStatement): Promise<PgResult> {
+    return this.#gated.query(statement)
+  }
+
+  untouched(): Promise<boolean> {
+    return this.#gated.untouched()
+  }
+
+  rollback(): Promise<'rolledBack' | 'lost'> {
+    return this.#gated.rollback()
+  }
+
+  abort(reason: Error): void {
+    this.#gated.abort(reason)
+  }
+
+  #ask(): Verdict | Promise<Verdict> {
+    const { passed } = this.#gated
+    this.#verdict ??=
+      passed === undefined
+        ? this.#gated.begin().then(
+            (answer) => this.#verdictOfRow(answer),
+            (error: unknown) => this.#verdictOfError(error),
+          )
+        : this.#verdictOfRow(passed)
+    return this.#verdict
+  }
+
+  #verdictOfRow(answer: PgResult): Verdict | Promise<Verdict> {
+    const verdict = this.#guard.verdictOfRow(answer, this.#gated)
+    if (verdict instanceof Promise) return verdict.catch((error: unknown) => this.#verdictOfError(error))
+    this.#verdict = verdict
+    return verdict
+  }
+
+  #verdictOfError(error: unknown): Verdict | Promise<Verdict> {
+    const verdict = this.#guard.verdictOfError(error, this.#gated)
+    if (verdict === undefined) throw this.#storeError(error, this.#guard.doing.ask)
+    return verdict
+  }
+
+  #commitIfAllowed(verdict: Verdict, record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    const refusal = endByVerdict(verdict)
+    if (refusal !== undefined) return this.rollback().then(() => refusal)
+    return this.#commit(record, outbox, String(this.#gated.passed?.rows[0]?.['xid']))
+  }
+
+  /** Without `transactionId` nothing has been sent, and BEGIN and the gate travel with COMMIT. */
+  #commit(record: Record, outbox: readonly OutboxRow[], transactionId: string | undefined): Promise<CommitEnd> {
+    const { schema } = this.#settings
+    const last = this.#guard.record(record, transactionId)
+    if (transactionId === undefined) {
+      if (outbox.length > 0) last.push(outboxInsert(schema, outbox))
+      if (last.length === 0) return this.rollback().then(() => 'committed')
+      return this.#gated.commit(last).then((result) => this.#endOf(result, false))
+    }
+    // A record checks that the transaction is still ours. Without one the tags of the answers show it, or else the seal.
+    const trustsTags = last.length === 0 && this.#endingsSinceBegin() === 0
+    if (last.length === 0 && !trustsTags) last.push(sqlOf(this.#settings).seal({ transactionId }))
+    if (outbox.length > 0) last.push(outboxInsertIf(schema, outbox, transactionId))
+    return this.#gated.commit(last).then((result) => this.#endOf(result, trustsTags))
+  }
+
+  #endOf(result: CommitResult, trustsTags: boolean): CommitEnd | Promise<CommitEnd> {
+    switch (result.kind) {
+      case 'committed':
+        // A second ending came from a statement that the work did not await. It may have been COMMIT or ROLLBACK.
+        if (trustsTags) return this.#endingsSinceBegin() === 1 ? 'committed' : 'unresolved'
+        return result.results[0]?.rowCount === 0 ? 'endedByWork' : 'committed'
+      case 'unknown':
+        return 'unresolved'
+      case 'rolledBack':
+        return this.#whyRolledBack(result.error)
+    }
+  }
+
+  /** Throws if the reason is not a race. `error` is undefined if the server answered COMMIT with ROLLBACK. */
+  async #whyRolledBack(error: unknown): Promise<CommitEnd> {
+    // Without a verdict so far, the gate travelled with COMMIT and the error may be its own.
+    this.#verdict ??= this.#guard.verdictOfError(error, this.#gated)
+    const refusal = this.#verdict === undefined ? undefined : endByVerdict(await this.#verdict)
+    const end = refusal ?? this.#guard.endOfError(error)
+    if (end !== undefined) return end
+    if (sqlState(error) === ENDED_BY_WORK) return 'endedByWork'
+    if (failureOf(error, this.#settings) === 'retry') return 'conflict'
+    if (error === undefined || classify(error) === 'aborted') {
+      throw new OnceError(
+        'NOT_A_TRANSACTION',
+        'A statement in the callback failed and the callback caught its error, so everything was rolled back',
+        { cause: error, hint: 'Let the error leave the callback, or run that statement inside a savepoint.' },
+      )
+    }
+    throw this.#storeError(error, this.#guard.doing.commit)
+  }
+
+  #storeError(error: unknown, doing: string): unknown {
+    return sqlState(error) === INSIDE_ANOTHER ? insideAnother(error) : toOnceError(error, doing, this.#settings)
+  }
+
+  /** Undefined if the connection cannot be watched, or has not yet shown that watching works. */
+  #endingsSinceBegin(): number | undefined {
+    return this.#endings === undefined || this.#endingsBefore === 0
+      ? undefined
+      : this.#endings.seen - this.#endingsBefore
+  }
+}
+
+const sqlOfStores = new WeakMap<PostgresSettings, Statements>()
+
+function sqlOf(settings: PostgresSettings): Statements {
+  const sql = sqlOfStores.get(settings) ?? statements(settings.schema)
+  sqlOfStores.set(settings, sql)
+  return sql
+}
