@@ -165,22 +165,22 @@ export const operationMutants: readonly Mutant[] = [
       'B105, I1: the gate ends the session when BEGIN failed in front of a statement that is on its way alone',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/operation/statements.ts', {
+  ...inFile('src/adapters/stores/postgres/operation/operation.sql', {
     'record-without-transaction-id': [
-      'where pg_catalog.pg_current_xact_id_if_assigned() = $11::xid8',
-      'where $11::xid8 is not null',
+      'where pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8',
+      'where :transactionId::xid8 is not null',
       SUITE,
       on('in(tx): succeeding in another transaction than the one that claimed writes nothing'),
     ],
     'expired-record-is-replayed': [
-      'on o.id = any($1::uuid[]) and o.expires_at > pg_catalog.clock_timestamp()',
-      'on o.id = any($1::uuid[])',
+      ' and record.expires_at > pg_catalog.clock_timestamp()',
+      '',
       SUITE,
       on('SC9: a record is live until its deadline'),
     ],
     'expired-response-is-replayed': [
-      'case when o.response_expires_at > pg_catalog.clock_timestamp() then o.response end as response',
-      'o.response',
+      'case when record.response_expires_at > pg_catalog.clock_timestamp() then record.response end as response',
+      'record.response',
       SUITE,
       on('R41: a response is found with its record, then gone while the record stays'),
     ],
@@ -207,16 +207,16 @@ export const operationMutants: readonly Mutant[] = [
       on('verifyCommit says committed to its own token, other to a foreign one'),
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/outbox/insert.ts', {
+  ...inFile('src/adapters/stores/postgres/outbox/insert.sql', {
     'messages-without-transaction-id': [
-      'select ${ONE} where ${SAME_TRANSACTION}',
-      'select ${ONE} where $9::text is not null',
+      'if_assigned();',
+      'if_assigned() or true;',
       'test/outbox/insert.test.ts',
       '1 rows are not inserted when the work ended our transaction',
     ],
     'notify-in-the-transaction': [
-      'select ${ONE} where ${SAME_TRANSACTION}',
-      "select ${ONE} where ${SAME_TRANSACTION} and pg_catalog.pg_notify('effectively_once_outbox', '') is not null",
+      'if_assigned();',
+      "if_assigned() and pg_catalog.pg_notify('effectively_once_outbox', '') is not null;",
       'test/outbox/bell.test.ts',
       'no transaction of the application notifies',
     ],

@@ -1,0 +1,31 @@
+-- The messages of one work, sent together with its COMMIT.
+--
+-- `seq` is drawn after the work's own statements, and so after the locks that serialise the writers of one ordering key.
+-- The order of `seq` is therefore the order of their commits (I8).
+--
+-- No row is written if the work has ended the transaction that was opened for it. The transaction's id is null only if
+-- BEGIN travels in the same batch.
+
+-- name: outbox.insert_one
+insert into :schema.outbox (lane, id, topic, ordering_key, payload, encoding, content_type, headers)
+select
+  :lane::smallint, :id::uuid, :topic::text, :orderingKey::text, :payload::text,
+  :encoding::text, :contentType::text, :headers::text
+where :transactionId::xid8 is null or :transactionId::xid8 = pg_catalog.pg_current_xact_id_if_assigned();
+
+-- name: outbox.insert
+-- The rows are sorted before `seq` is drawn, so they keep the order of the arrays.
+insert into :schema.outbox (lane, id, topic, ordering_key, payload, encoding, content_type, headers)
+select lane, id, topic, ordering_key, payload, encoding, content_type, headers
+from rows from (
+  pg_catalog.unnest(:lanes::smallint[]),
+  pg_catalog.unnest(:ids::uuid[]),
+  pg_catalog.unnest(:topics::text[]),
+  pg_catalog.unnest(:orderingKeys::text[]),
+  pg_catalog.unnest(:payloads::text[]),
+  pg_catalog.unnest(:encodings::text[]),
+  pg_catalog.unnest(:contentTypes::text[]),
+  pg_catalog.unnest(:headers::text[])
+) with ordinality as message (lane, id, topic, ordering_key, payload, encoding, content_type, headers, position)
+where :transactionId::xid8 is null or :transactionId::xid8 = pg_catalog.pg_current_xact_id_if_assigned()
+order by position;
