@@ -6,6 +6,7 @@
 
 import type { Kind as DefinedKind } from './domain/job/kind.ts'
 
+export { type OnceAdmin } from './admin.ts'
 export type {
   Broker,
   ConnectionState,
@@ -22,6 +23,7 @@ export type { Act } from './contracts/store/act.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 export type { LibraryTransaction } from './contracts/store/library-transaction.ts'
 export type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
+export { createOnce, type OnceOptions } from './create-once.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
 export {
   type CallContext,
@@ -120,7 +122,7 @@ export {
   type RequestHeaders,
   requestFingerprint,
 } from './fingerprint/request.ts'
-export { createOnce, type Once, type OnceAdmin, type OnceOptions } from './once.ts'
+export { type Once } from './once.ts'
 export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from './shared/errors.ts'
 export type { Warning } from './shared/reporter.ts'
 

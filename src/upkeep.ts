@@ -1,5 +1,5 @@
 /**
- * Upkeep: acts of people and what is past its time. Loaded at its first use.
+ * Upkeep: the code of `once.admin`, as one module that is loaded at its first use.
  *
  * @module
  */

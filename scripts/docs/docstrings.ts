@@ -20,7 +20,8 @@ const EXPRESS_USER = `
 declare global { namespace Express { interface Request { user: { tenantId: string } } } }`
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
-  'src/once.ts': `
+  'src/once.ts': APPLICATION,
+  'src/create-once.ts': `
 import pg from 'pg'
 import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'

@@ -15,7 +15,7 @@ interface Section {
 }
 
 const SECTIONS: readonly Section[] = [
-  { title: 'createOnce', options: ['src/once.ts', 'OnceOptions'] },
+  { title: 'createOnce', options: ['src/create-once.ts', 'OnceOptions'] },
   { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/options.ts', 'OutboxOptions'] },
   { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions'] },
   {

@@ -39,6 +39,9 @@ export type Rows<Checked> = {
   readonly [Name in keyof Checked]: Rule<Checked[Name]> | ((others: Checked) => Rule<Checked[Name]>)
 }
 
+/** The same as `NoInfer`, which would make the published declarations need TypeScript 5.4. */
+type NotInferred<T> = [T][T extends unknown ? 0 : never]
+
 type Values = Record<string, unknown>
 
 interface Layout {
@@ -54,7 +57,7 @@ export class OptionTable<Options, Unset extends keyof Options = never> {
   readonly rows: () => Rows<Settings<Options, Unset>>
   #layout: Layout | undefined
 
-  constructor(rows: () => NoInfer<Rows<Settings<Options, Unset>>>) {
+  constructor(rows: () => NotInferred<Rows<Settings<Options, Unset>>>) {
     this.rows = rows
   }
 
@@ -67,9 +70,9 @@ export class OptionTable<Options, Unset extends keyof Options = never> {
    */
   read<Given extends { readonly [Name in keyof Options]: unknown } = Options>(
     where: string,
-    options: NoInfer<Given>,
+    options: NotInferred<Given>,
     prefix = '',
-  ): Settings<NoInfer<Given>, Unset> {
+  ): Settings<NotInferred<Given>, Unset> {
     this.#layout ??= layoutOf(this.rows() as Rows<Values>)
     const { names, deprecated, defaults, fixed, dependent } = this.#layout
     const given = options as Record<string, never>

@@ -29,7 +29,7 @@ export async function withOnce<T>(flags: OnceFlags, io: CliIo, use: (once: Once<
   if (config === undefined) {
     return withDatabase(io, async (pool) => {
       const [{ createOnce }, { postgres }] = await Promise.all([
-        import('../../once.ts'),
+        import('../../create-once.ts'),
         import('../../adapters/stores/postgres/index.ts'),
       ])
       return use(createOnce({ store: postgres(pool, { schema: flags.schema }) }) as Once<unknown>)

@@ -8,9 +8,10 @@ import { type MemoryBroker, memoryBroker } from '../../../adapters/brokers/memor
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../../adapters/brokers/rabbitmq/index.ts'
 import { type PgClient, postgres } from '../../../adapters/stores/postgres/index.ts'
 import type { Broker, Source } from '../../../contracts/broker/contract.ts'
+import { createOnce } from '../../../create-once.ts'
 import type { Outcome } from '../../../domain/operation/operation.ts'
 import { rejected } from '../../../domain/operation/rejected.ts'
-import { createOnce, type Once } from '../../../once.ts'
+import type { Once } from '../../../once.ts'
 import { bridgedBroker, bridgedSource } from './bridge.ts'
 import { type Drivers, loadDrivers } from './drivers.ts'
 

@@ -1,0 +1,108 @@
+/**
+ * Admin: `once.admin`, the functions for operators. Their code is loaded at the first call.
+ *
+ * @module
+ */
+
+import type { Act } from './contracts/store/act.ts'
+import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
+import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
+import type { Reconciled } from './domain/effect/options.ts'
+import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
+import type { Engine } from './domain/operation/engine.ts'
+import type { RouteCounts } from './domain/operation/route-counts.ts'
+import type {
+  DiscardedMessage,
+  DiscardReference,
+  Quarantined,
+  QuarantineFilter,
+  QuarantineReference,
+  RedrivenMessage,
+} from './domain/repair/quarantine.ts'
+import type { PurgeOptions } from './domain/retention/options.ts'
+import type { PurgeReport } from './domain/retention/purge.ts'
+import { FirstUse } from './shared/first-use.ts'
+
+/** Functions for operators. */
+export interface OnceAdmin {
+  /**
+   * Unfinished jobs and operations of `run`, oldest first. By default those that are parked or have an unknown result.
+   */
+  unfinished(filter?: UnfinishedFilter): Promise<readonly JobSummary[]>
+  /** The history of a job or an operation of `run`, oldest entry first. */
+  history(reference: OperationReference): Promise<readonly JobEvent[]>
+  /**
+   * Records the real result of an effect or operation whose result is unknown: `found(value)` or `notApplied()`.
+   * For webhooks, scripts and people; written to the audit log. Every key that the provider ever got names its effect.
+   *
+   * @returns `unaccounted` if the effect already has another result, so that this call happened in addition. See
+   *   `unaccounted`.
+   */
+  resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: Act): Promise<ResolveAnswer>
+  /** Lets a parked operation run again, with new limits for crashes and failures. Written to the audit log. */
+  redrive(reference: OperationReference, act: Act): Promise<'redriven' | 'notFound' | 'busy'>
+  /**
+   * Calls to providers that took effect in addition to the recorded result, or may have: for example a card that was
+   * charged twice, or a payment that arrived after its refusal. Oldest first. Each one stays in the list until
+   * `accountFor`.
+   */
+  unaccounted(filter?: UnaccountedFilter): Promise<readonly UnaccountedEffect[]>
+  /** Marks such a call as handled, because it was refunded or accepted. Written to the audit log. */
+  accountFor(effect: { readonly providerKey: string }, act: Act): Promise<'accounted' | 'notFound' | 'busy'>
+  /** Messages in quarantine: those that could not be published, and those that a consumer could not process. */
+  quarantined(filter?: QuarantineFilter): Promise<Quarantined>
+  /**
+   * Sends messages back from quarantine, to the outbox or to their consumer, with the same ids and new attempts.
+   * Messages of the outbox that wait for their next attempt are sent at once. Written to the audit log.
+   *
+   * @returns One answer for each id.
+   * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
+   */
+  redriveMessages(reference: QuarantineReference, act: Act): Promise<readonly RedrivenMessage[]>
+  /**
+   * Deletes messages in quarantine for good. Messages of the outbox that waited for them are published; a message
+   * that the broker delivers again is treated as new. Written to the audit log.
+   *
+   * @returns One answer for each id.
+   * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
+   */
+  discardMessages(reference: DiscardReference, act: Act): Promise<readonly DiscardedMessage[]>
+  /**
+   * Deletes expired data in short batches: outcomes, stored responses, message ids of consumers and, if you ask for it,
+   * published messages. It never deletes anything that is unfinished, waiting or in quarantine. Call it every few
+   * minutes, or run `effectively-once purge`; several processes may do so at once.
+   *
+   * @throws {OnceError} `STORE_UNAVAILABLE`, `SCHEMA_MISSING`, `REPLICA_REFUSED`. Batches before the error stay
+   *   deleted.
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  purge(options?: PurgeOptions): Promise<PurgeReport>
+  /** Requests to each guarded route in this process since it started: all, without a key, replayed and refused. */
+  routeCounts(): RouteCounts[]
+}
+
+const upkeep = new FirstUse(() => import('./upkeep.ts'))
+
+export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): OnceAdmin {
+  const { store } = engine
+  const relays = { ring: () => store.outbox.bell.ring() }
+  return {
+    unfinished: async (filter) => await (await upkeep.get()).unfinished(engine, filter),
+    history: async (reference) => await (await upkeep.get()).history(engine, reference),
+    resolve: async (...given) => waking(workers, await (await upkeep.get()).resolve(engine, ...given)),
+    redrive: async (...given) => waking(workers, await (await upkeep.get()).redrive(engine, ...given)),
+    unaccounted: async (filter) => await (await upkeep.get()).unaccounted(engine, filter),
+    accountFor: async (effect, act) => await (await upkeep.get()).accountFor(engine, effect, act),
+    quarantined: async (filter) => await (await upkeep.get()).quarantined(store, filter),
+    redriveMessages: async (...given) => waking(relays, await (await upkeep.get()).redriveMessages(store, ...given)),
+    discardMessages: async (...given) => waking(relays, await (await upkeep.get()).discardMessages(store, ...given)),
+    purge: async (options) => await (await upkeep.get()).purge(store, options),
+    routeCounts: () => Array.from(engine.routeCounts.values(), (one) => ({ ...one, refused: { ...one.refused } })),
+  }
+}
+
+/** A repair may have made work due, which should not wait for the next poll. */
+function waking<Result>(sleepers: { ring(): void }, result: Result): Result {
+  sleepers.ring()
+  return result
+}

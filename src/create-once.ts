@@ -1,0 +1,145 @@
+/**
+ * Creates `once`: checks its options and connects each member to the flow that implements it.
+ *
+ * @module
+ */
+
+import { createAdmin } from './admin.ts'
+import type { Store } from './contracts/store/store.ts'
+import { deprecatedMembers } from './deprecated.ts'
+import { createConsumer } from './domain/inbox/create-consumer.ts'
+import { createWorker } from './domain/job/create-worker.ts'
+import { defineKind } from './domain/job/kind.ts'
+import { runLeased } from './domain/job/run.ts'
+import { stopRuns } from './domain/job/stop.ts'
+import { type Engine, lendEngine } from './domain/operation/engine.ts'
+import { InFlight } from './domain/operation/in-flight.ts'
+import { inTransaction } from './domain/operation/inner.ts'
+import { OUTCOME_BYTES_MAX } from './domain/operation/outcome.ts'
+import { Runs } from './domain/operation/runs.ts'
+import { runStatement } from './domain/operation/statement.ts'
+import { runTransaction } from './domain/operation/transaction.ts'
+import { createRelay } from './domain/outbox/create-relay.ts'
+import { type OutboxOptions, outboxLimits } from './domain/outbox/options.ts'
+import { readCheckpoint, runChunk } from './domain/progress/chunk.ts'
+import { createScheduler } from './domain/schedule/index.ts'
+import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
+import type { Once } from './once.ts'
+import { FirstUse } from './shared/first-use.ts'
+import { AS_GIVEN, boolean, integer, OptionTable } from './shared/option-table.ts'
+import { describe } from './shared/options.ts'
+import { Reporter, type Warning } from './shared/reporter.ts'
+import type { Wake } from './shared/wake.ts'
+
+export interface OnceOptions<Tx> {
+  /** The database, for example `postgres(pool)`. */
+  readonly store: Store<Tx>
+  /** Secrets for the stored fingerprints (HMAC-SHA-256). Without them, short payloads can be guessed from the table. */
+  readonly secrets?: FingerprintSecrets | undefined
+  /** Lanes and size limits of messages. */
+  readonly outbox?: OutboxOptions | undefined
+  /** Largest result of an operation, bytes of JSON. Default 262_144; 1_024 to 16_777_216. */
+  readonly outcomeBytesMax?: number | undefined
+  /**
+   * Called with warnings about configuration and use, once for each cause. Default: one line each on the console
+   * (stderr).
+   */
+  readonly onEvent?: ((event: Warning) => unknown) | undefined
+  /** Turns off warnings on the console. Default false. */
+  readonly quiet?: boolean | undefined
+}
+
+export const ONCE_OPTIONS: OptionTable<
+  OnceOptions<unknown>,
+  'secrets' | 'outbox' | 'onEvent'
+> = /* @__PURE__ */ new OptionTable(() => ({
+  store: AS_GIVEN,
+  secrets: AS_GIVEN,
+  outbox: AS_GIVEN,
+  outcomeBytesMax: integer(1_024, 16_777_216, OUTCOME_BYTES_MAX),
+  onEvent: AS_GIVEN,
+  quiet: boolean(false),
+}))
+
+const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
+
+/**
+ * Creates the object that an application uses for everything else. Create one for each process.
+ *
+ * @throws {TypeError} An unknown or invalid option.
+ * @example
+ * const once = createOnce({ store: postgres(pool) })
+ */
+export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
+  const engine = createEngine(options)
+  const { store } = engine
+  const wakes = new Set<Wake>()
+  const workers = {
+    ring() {
+      for (const wake of wakes) wake.ring()
+    },
+  }
+  const admin = createAdmin(engine, workers)
+  const once: Once<Tx> = {
+    transaction: (operation, work, transactionOptions) => runTransaction(engine, operation, work, transactionOptions),
+    statement: (operation, statement, statementOptions) => runStatement(engine, operation, statement, statementOptions),
+    in: (tx) => inTransaction(engine, tx),
+    run: (operation, handler, runOptions) => runLeased(engine, operation, handler, runOptions),
+    define: (name, kindOptions) => defineKind(engine, workers, name, kindOptions),
+    worker: (workerOptions) => createWorker(engine, wakes, workerOptions),
+    schedule: (name, scheduleOptions) => createScheduler(engine, workers, name, scheduleOptions),
+    chunk: (chunkOptions, work) => runChunk(engine, chunkOptions, work),
+    checkpoint: (stream) => readCheckpoint(engine, stream),
+    stop: (stopOptions) => stopRuns(engine, stopOptions),
+    relay: (relayOptions) =>
+      createRelay({ ...relayOptions, store: store.outbox }, async () =>
+        (await import('./domain/listener/routing.ts')).relayRouting(engine),
+      ),
+    listen: async (...given) => await (await listening.get()).listen(engine, wakes, ...given),
+    consumer: (consumerOptions) =>
+      createConsumer(consumerOptions, {
+        store: store.inbox,
+        outbox: engine.outboxLimits,
+        afterCommit: () => store.outbox.bell.ring(),
+      }),
+    wake: () => store.outbox.bell.ring(),
+    migrate: (migrateOptions) => {
+      engine.tables.checked ||= migrateOptions?.dryRun !== true
+      return store.migrate(migrateOptions)
+    },
+    check: () => {
+      engine.tables.checked = true
+      return store.check()
+    },
+    admin,
+    ...deprecatedMembers(admin),
+  }
+  lendEngine(once, engine)
+  return once
+}
+
+function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
+  if (typeof options !== 'object' || options === null) throw new TypeError('createOnce takes { store }')
+  const { store, secrets, outbox, outcomeBytesMax, onEvent, quiet } = ONCE_OPTIONS.read<typeof options>(
+    'createOnce',
+    options,
+  )
+  if (typeof store !== 'object' || store === null || !('operations' in store)) {
+    throw new TypeError('createOnce needs a store, for example postgres(pool)')
+  }
+  if (secrets !== undefined) validateFingerprintSecrets(secrets)
+  if (onEvent !== undefined && typeof onEvent !== 'function') {
+    throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
+  }
+  return {
+    store,
+    secrets,
+    outcomeBytesMax,
+    outboxLimits: outboxLimits(outbox),
+    inFlight: new InFlight(),
+    runs: new Runs(),
+    routeCounts: new Map(),
+    tables: { checked: false },
+    reporter: new Reporter({ onEvent, quiet }),
+  }
+}
