@@ -9,79 +9,100 @@ const CONSUMER = 'test/inbox/consumer.test.ts'
 const outbox = (name: string): string => `postgres, pipelined pool ${name}`
 const inbox = (name: string): string => `postgres, pipelined pool ${name}`
 
+/** The fence of `outbox.settle`, with enough text after it to be unique. */
+const SETTLE = `owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), deleted as (
+  delete from :schema.outbox using held
+  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+)`
+
 export const messageMutants: readonly Mutant[] = [
-  ...inFile('src/adapters/stores/postgres/outbox/statements.ts', {
+  ...inFile('src/adapters/stores/postgres/outbox/rows.sql', {
     'relay-fence-dropped': [
-      'and fence = $3::bigint and lease_until > ${NOW} `',
-      'and $3::bigint is not null and lease_until > ${NOW} `',
+      SETTLE,
+      SETTLE.replace('fence = :fence::bigint', ':fence::bigint is not null'),
       OUTBOX,
       outbox('I5: a made-up fence or owner changes nothing'),
     ],
     'relay-owner-dropped': [
-      'and owner = $2::uuid and fence = $3::bigint and lease_until',
-      'and $2::uuid is not null and fence = $3::bigint and lease_until',
+      SETTLE,
+      SETTLE.replace('owner = :owner::uuid', ':owner::uuid is not null'),
       OUTBOX,
       outbox('I5: a made-up fence or owner changes nothing'),
     ],
     'relay-lease-renewed-without-live-check': [
-      'and fence = $3::bigint and lease_until > ${NOW} `',
-      'and fence = $3::bigint `',
+      SETTLE,
+      SETTLE.replace('lease_until > pg_catalog.clock_timestamp()', 'true'),
       OUTBOX,
       outbox('I5: an owner whose lease has ended changes nothing, although nobody else came'),
     ],
+    'rows-in-flight-read-again': [
+      'not seq <@ :inFlight::pg_catalog.int8multirange\n  order by',
+      ':inFlight::pg_catalog.int8multirange is not null\n  order by',
+      OUTBOX,
+      outbox('R27: rows are read lowest seq first, without those in flight'),
+    ],
+    'highest-seq-read-first': [
+      'seq\n  limit :limit::int\n) pending',
+      'seq desc\n  limit :limit::int\n) pending',
+      OUTBOX,
+      outbox('R27: rows are read lowest seq first, without those in flight'),
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/outbox/lanes.sql', {
     'lane-taken-without-expiry': [
-      '(l.lease_until is null or l.lease_until < ${NOW})',
+      '(lane.lease_until is null or lane.lease_until < pg_catalog.clock_timestamp())',
       'true',
       OUTBOX,
       outbox('SC30: a lane is taken over when its lease has ended, never before'),
     ],
     'lane-taken-with-the-same-fence': [
-      'fence = l.fence + 1',
-      'fence = l.fence',
+      'lane.fence + 1',
+      'lane.fence',
       OUTBOX,
       outbox('SC30: a lane is taken over when its lease has ended, never before'),
     ],
-    'rows-in-flight-read-again': [
-      '`not seq <@ ${parameter}::pg_catalog.int8multirange`',
-      '`${parameter}::pg_catalog.int8multirange is not null`',
+    'claims-alone-not-counted': [
+      'alone_claims || pg_catalog.clock_timestamp()',
+      'alone_claims',
       OUTBOX,
-      outbox('R27: rows are read lowest seq first, without those in flight'),
+      outbox('I15, SC38: a claim alone counts once per ownership'),
     ],
-    'highest-seq-read-first': [
-      '`order by lane, seq limit ${limit}::int`',
-      '`order by lane, seq desc limit ${limit}::int`',
+    'rows-of-a-copied-database-published': [
+      '(lane.system_identifier is null or lane.system_identifier = control.system_identifier)',
+      'true',
       OUTBOX,
-      outbox('R27: rows are read lowest seq first, without those in flight'),
+      outbox('rows of another database cluster are refused until somebody adopts them'),
     ],
+  }),
+  ...inFile('src/adapters/stores/postgres/outbox/aside.sql', {
     'parked-rows-overtake-each-other': [
-      'and e.seq < p.seq)',
-      'and e.seq < 0)',
+      'earlier.seq < parked.seq',
+      'earlier.seq < 0',
       OUTBOX,
       outbox('SC28: rows behind a parked row of their key wait, whatever their own delay'),
     ],
     'quarantine-does-not-stop-its-key': [
-      'and q.ordering_key = p.ordering_key and q.stops_key and q.seq < p.seq)',
-      'and q.ordering_key = p.ordering_key and q.stops_key and q.seq < 0)',
+      'quarantine.seq < parked.seq',
+      'quarantine.seq < 0',
       OUTBOX,
       outbox('SC28: a quarantined message that stops its key holds later rows back until it is redriven'),
     ],
-    'claims-alone-not-counted': [
-      'else alone_claims || ${NOW} end',
-      'else alone_claims end',
-      OUTBOX,
-      outbox('I15, SC38: a claim alone counts once per ownership'),
-    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/outbox/operator.sql', {
     'discarded-without-audit': [
-      "'lastError', q.last_error, 'topic', q.topic)::text from q)",
-      "'lastError', q.last_error, 'topic', q.topic)::text from q where false)",
+      'deleted.topic)::text\n  from deleted',
+      'deleted.topic)::text\n  from deleted where false',
       OUTBOX,
       outbox('I16: a discarded message is gone with an audit row'),
     ],
-    'rows-of-a-copied-database-published': [
-      'and (l.system_identifier is null or l.system_identifier = c.system_identifier) `',
-      '`',
-      OUTBOX,
-      outbox('rows of another database cluster are refused until somebody adopts them'),
+    'outbox-acts-wait-for-locks': [
+      "'2s', true)) is not null\n  returning",
+      "'0', true)) is not null\n  returning",
+      'test/postgres/message-acts.heavy.test.ts',
+      'I16: an act on messages that cannot be done now',
     ],
   }),
   ...inFile('src/domain/outbox/window.ts', {

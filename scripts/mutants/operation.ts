@@ -257,16 +257,16 @@ export const operationMutants: readonly Mutant[] = [
       'once.transaction: each has its own outcome, and nobody sees the other',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/retention/batch.ts', {
+  ...inFile('src/adapters/stores/postgres/retention/batch.sql', {
     'purge-of-live-records': [
-      'o.expires_at <= ${BEFORE} as over',
+      "operation.expires_at <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond') as over",
       'true as over',
       RETENTION,
       on('I13, R41: an expired response is erased, its record stays'),
     ],
     'purge-of-marks-whose-message-waits': [
-      'where m.expires_at < ${BEFORE} and m.expires_at >= ${FROM} and ${mark} ',
-      'where m.expires_at < ${BEFORE} and m.expires_at >= ${FROM} ',
+      '::timestamptz)\n    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)\n    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)',
+      '::timestamptz)',
       'test/conformance/inbox.test.ts',
       on('B81, I13: marks of waiting and quarantined messages outlive their retention'),
     ],

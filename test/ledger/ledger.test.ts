@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { createLedger, type NewEntry, transfer } from '../../src/adapters/ledger/index.ts'
+import { statements } from '../../src/adapters/ledger/ledger.sql.ts'
 import { isOnceError } from '../../src/shared/errors.ts'
 import { type Books, charge, openBooks } from './books.ts'
 
@@ -446,23 +447,18 @@ describe('in the database', () => {
 
   test('balances read one index, also as of an instant', async () => {
     await books.ledger.post(charged('a', 700n))
-    const { ledgerStatements } = await import('../../src/adapters/ledger/statements.ts')
-    const texts = ledgerStatements('effectively_once')
-    const plan = async (text: string, values: unknown[]) => {
+    const sql = statements('effectively_once')
+    const plan = async ({ text, values }: { text: string; values: unknown[] }) => {
       const tx = await books.begin()
       await tx.query('set local enable_seqscan = off; set local enable_bitmapscan = off')
       const { rows } = await tx.query(`explain ${text}`, values)
       await tx.query('rollback')
       return rows.map((row: Record<string, string>) => row['QUERY PLAN']).join('\n')
     }
-    for (const [text, values] of [
-      [texts.balance, [customer, 'EUR']],
-      [texts.balanceAsOf, [customer, 'EUR', '2026-01-01T00:00Z']],
-      [texts.balances, [customer]],
-      [texts.balancesAsOf, [customer, '2026-01-01T00:00Z']],
-    ] as const) {
-      expect(await plan(text, [...values])).toContain('Index Only Scan using ledger_movement_sum')
+    const asked = { account: customer, currency: 'EUR', at: '2026-01-01T00:00Z' }
+    for (const statement of [sql.balance, sql.balanceAsOf, sql.balances, sql.balancesAsOf]) {
+      expect(await plan(statement(asked))).toContain('Index Only Scan using ledger_movement_sum')
     }
-    expect(await plan(texts.entry, [id('a')])).not.toContain('Seq Scan')
+    expect(await plan(sql.entry({ id: id('a') }))).not.toContain('Seq Scan')
   })
 })

@@ -1,12 +1,13 @@
 /** Plans: what is due is found through an index, whether much of the table is due or nothing of it. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
-import { PURGE_BEGIN, retentionStatements } from '../../src/adapters/stores/postgres/retention/batch.ts'
+import { statements } from '../../src/adapters/stores/postgres/retention/batch.sql.ts'
+import { PURGE_BEGIN } from '../../src/adapters/stores/postgres/retention/batch.ts'
 import { type Guard, openGuard } from '../operation/guard.ts'
 
 const ROWS = 100_000
-const sql = retentionStatements('"effectively_once"')
-const batch = { graceMs: 60_000, limit: 1_000 }
+const sql = statements('"effectively_once"')
+const batch = { graceMs: 60_000, limit: 1_000, after: null }
 let guard: Guard
 
 beforeAll(async () => {
@@ -61,11 +62,11 @@ async function ran({ text, values = [] }: PgStatement, passedMs: number): Promis
 
 const STATEMENTS: readonly (readonly [name: string, index: string, statement: PgStatement])[] = [
   ['operations', 'operation_expiry', sql.operations(batch)],
-  ['operationsOverdue', 'operation_expiry', sql.operationsOverdue(batch.graceMs)],
+  ['operationsOverdue', 'operation_expiry', sql.operationsOverdue(batch)],
   ['marks', 'inbox_expires_at', sql.marks(batch)],
-  ['marksOverdue', 'inbox_expires_at', sql.marksOverdue(batch.graceMs)],
+  ['marksOverdue', 'inbox_expires_at', sql.marksOverdue(batch)],
   ['history', 'outbox_history_published', sql.history(batch)],
-  ['historyOverdue', 'outbox_history_published', sql.historyOverdue(batch.graceMs)],
+  ['historyOverdue', 'outbox_history_published', sql.historyOverdue(batch)],
 ]
 
 describe(`at ${ROWS} rows`, () => {

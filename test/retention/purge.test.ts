@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { memory } from '../../src/adapters/stores/memory/index.ts'
-import { PURGE_BEGIN, retentionStatements } from '../../src/adapters/stores/postgres/retention/batch.ts'
+import { statements } from '../../src/adapters/stores/postgres/retention/batch.sql.ts'
+import { PURGE_BEGIN } from '../../src/adapters/stores/postgres/retention/batch.ts'
 import { createOnce, isOnceError, type Once, type PurgeReport } from '../../src/index.ts'
 import { type Guard, insertOrder, openGuard, until } from '../operation/guard.ts'
 import { empty } from '../tables.ts'
@@ -67,7 +68,7 @@ describe('a late retry and a purge at once', () => {
       const purging = await guard.admin.connect()
       try {
         await purging.query(PURGE_BEGIN)
-        const sql = retentionStatements('"effectively_once"').operations({ graceMs: 0, limit: 10 })
+        const sql = statements('"effectively_once"').operations({ graceMs: 0, limit: 10, after: null })
         expect((await purging.query(sql)).rows[0]).toMatchObject({ removed: 1 })
         const retry = order(key)
         await until(async () => {

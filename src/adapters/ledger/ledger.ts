@@ -35,7 +35,10 @@ import type {
   Posted,
 } from './contract.ts'
 import { instantText } from './instant.ts'
-import { type LedgerStatements, ledgerStatements } from './statements.ts'
+import { type Statements, statements } from './ledger.sql.ts'
+
+/** The statements of one schema, with its quoted name for errors. */
+type LedgerStatements = Statements & { readonly schema: string }
 
 /** Tries of a post of our own when the server rolled it back in favour of another transaction. */
 const TRIES_MAX = 5
@@ -58,15 +61,15 @@ const BETWEEN = { minMs: 5, maxMs: 100 }
 export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}): Ledger {
   refuseUnknownOptions('createLedger', options, ['schema', 'settleMs'])
   if (typeof pool?.query !== 'function') throw new TypeError('createLedger takes a pool: an object with query()')
-  const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
-  const texts = ledgerStatements(schema)
+  const schema = quoted(schemaName('schema', options.schema ?? SCHEMA_DEFAULT))
+  const sql = { schema, ...statements(schema) }
   const settleMs = integerOption('settleMs', options.settleMs, { min: 0, max: 600_000, default: 10_000 })
-  const own = ledgerOn(pool, texts, () => Promise.resolve())
+  const own = ledgerOn(pool, sql, () => Promise.resolve())
 
   const settled = async ({ asOf, signal }: AsOf): Promise<string | undefined> => {
     if (asOf === undefined) return undefined
     const at = instantText('asOf', asOf)
-    await settle(pool, texts, at, settleMs, signal)
+    await settle(pool, sql, at, settleMs, signal)
     return at
   }
 
@@ -79,43 +82,43 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
       signalOption('signal', asked.signal)
       const at = await settled(asked)
       if (at === undefined) return own.balance(account, currency)
-      const values = [checkedName('account', account), checkedCurrency('currency', currency), at]
-      return amountOf(await ask(pool, texts.schema, 'reading a balance', { text: texts.balanceAsOf, values }))
+      const values = { account: checkedName('account', account), currency: checkedCurrency('currency', currency), at }
+      return amountOf(await ask(pool, sql.schema, 'reading a balance', sql.balanceAsOf(values)))
     },
     async balances(account, asked = {}) {
       refuseUnknownOptions('balances', asked, ['asOf', 'signal'])
       signalOption('signal', asked.signal)
       const at = await settled(asked)
       if (at === undefined) return own.balances(account)
-      const values = [checkedName('account', account), at]
-      return amountsOf(await ask(pool, texts.schema, 'reading balances', { text: texts.balancesAsOf, values }))
+      const values = { account: checkedName('account', account), at }
+      return amountsOf(await ask(pool, sql.schema, 'reading balances', sql.balancesAsOf(values)))
     },
     in: (tx) => {
       if (typeof tx?.query !== 'function') throw new TypeError('ledger.in takes the client of a transaction')
       // Asked once: a post that is alone by mistake would not vanish with the rest.
       let open: Promise<void> | undefined
-      return ledgerOn(tx, texts, () => (open ??= requireTransaction(tx, { schema: quoted(schema), pool: tx })))
+      return ledgerOn(tx, sql, () => (open ??= requireTransaction(tx, { schema, pool: tx })))
     },
   }
 }
 
 /** The ledger on one connection. `ready` is awaited before anything is written. */
-function ledgerOn(tx: LedgerConnection, texts: LedgerStatements, ready: () => Promise<void>): LedgerInTransaction {
+function ledgerOn(tx: LedgerConnection, sql: LedgerStatements, ready: () => Promise<void>): LedgerInTransaction {
   return {
     async post(entry) {
       const movements = checkedMovements(entry)
       const id = checkedName('id', entry.id)
       const note = checkedNote(entry.note)
-      const values = [
+      const values = {
         id,
-        entryFingerprint(movements, note),
+        fingerprint: entryFingerprint(movements, note),
         note,
-        movements.map(({ account }) => account),
-        movements.map(({ currency }) => currency),
-        movements.map(({ amount }) => String(amount)),
-      ]
+        accounts: movements.map(({ account }) => account),
+        currencies: movements.map(({ currency }) => currency),
+        amounts: movements.map(({ amount }) => String(amount)),
+      }
       await ready()
-      const { rows } = await ask(tx, texts.schema, 'posting an entry', { text: texts.post, values })
+      const { rows } = await ask(tx, sql.schema, 'posting an entry', sql.post(values))
       return posted(id, rows[0])
     },
     async reverse(reversed, reversal) {
@@ -123,33 +126,30 @@ function ledgerOn(tx: LedgerConnection, texts: LedgerStatements, ready: () => Pr
       const id = checkedName('id', reversal.id)
       const original = checkedName('the id of the entry to reverse', reversed)
       const note = checkedNote(reversal.note)
-      const values = [id, reversalFingerprint(original, note), note, original]
+      const values = { id, fingerprint: reversalFingerprint(original, note), note, original }
       await ready()
-      const { rows } = await ask(tx, texts.schema, 'reversing an entry', { text: texts.reverse, values })
+      const { rows } = await ask(tx, sql.schema, 'reversing an entry', sql.reverse(values))
       const kind = rows[0]?.['r_kind']
       if (kind === 'missing') return { kind }
       if (kind === 'reversed') return { kind, by: String(rows[0]?.['r_by']), recordedAt: String(rows[0]?.['r_at']) }
       return posted(id, rows[0])
     },
     async balance(account, currency) {
-      const values = [checkedName('account', account), checkedCurrency('currency', currency)]
-      return amountOf(await ask(tx, texts.schema, 'reading a balance', { text: texts.balance, values }))
+      const values = { account: checkedName('account', account), currency: checkedCurrency('currency', currency) }
+      return amountOf(await ask(tx, sql.schema, 'reading a balance', sql.balance(values)))
     },
     async balances(account) {
-      const values = [checkedName('account', account)]
-      return amountsOf(await ask(tx, texts.schema, 'reading balances', { text: texts.balances, values }))
+      const values = { account: checkedName('account', account) }
+      return amountsOf(await ask(tx, sql.schema, 'reading balances', sql.balances(values)))
     },
     async entry(id) {
-      const { rows } = await ask(tx, texts.schema, 'reading an entry', {
-        text: texts.entry,
-        values: [checkedName('id', id)],
-      })
+      const { rows } = await ask(tx, sql.schema, 'reading an entry', sql.entry({ id: checkedName('id', id) }))
       return rows[0] === undefined ? undefined : entryOf(rows[0])
     },
     async hold(...accounts) {
       const names = accounts.map((account) => checkedName('account', account))
       await ready()
-      await ask(tx, texts.schema, 'locking accounts', { text: texts.hold, values: [names] })
+      await ask(tx, sql.schema, 'locking accounts', sql.hold({ accounts: names }))
     },
   }
 }
@@ -157,7 +157,7 @@ function ledgerOn(tx: LedgerConnection, texts: LedgerStatements, ready: () => Pr
 /** Waits until no open transaction can bring an entry up to `at` any more. */
 async function settle(
   pool: LedgerConnection,
-  texts: LedgerStatements,
+  sql: LedgerStatements,
   at: string,
   settleMs: number,
   signal: AbortSignal | undefined,
@@ -165,7 +165,7 @@ async function settle(
   const until = performance.now() + settleMs
   for (let turn = 1; ; turn += 1) {
     signal?.throwIfAborted()
-    const { rows } = await ask(pool, texts.schema, 'waiting for open entries', { text: texts.open, values: [at] })
+    const { rows } = await ask(pool, sql.schema, 'waiting for open entries', sql.open({ at }))
     const open = Number(rows[0]?.['open'])
     if (open === 0) return
     if (performance.now() >= until) {

@@ -24,18 +24,23 @@ import {
 
 type Step = (outbox: OutboxStore, lease: LaneLease, seqs: readonly number[]) => Promise<LaneStep>
 
-/** Everything that takes a lease, applied to rows. */
+function settleAndRead(history: boolean): Step {
+  return async (outbox, lease, seqs) => {
+    const next = { inFlight: [], limit: 10, bytesMax: BYTES }
+    const { kind, rows } = await outbox.settleAndRead(lease, LEASE_MS, seqs, { history, progress: true }, next)
+    assert.ok(kind === 'done' || rows.length === 0, 'rows without the lane')
+    return kind
+  }
+}
+
+/** Every method that takes a lease, in each variant: a store may have a separate fence in each of them. */
 const STEPS: Readonly<Record<string, Step>> = {
   renew: async (outbox, lease) => (await outbox.renew(lease, LEASE_MS, true)).kind,
   settle: (outbox, lease, seqs) => outbox.settle(lease, LEASE_MS, seqs, SETTLED),
   'settle to the history': (outbox, lease, seqs) =>
     outbox.settle(lease, LEASE_MS, seqs, { history: true, progress: true }),
-  settleAndRead: async (outbox, lease, seqs) => {
-    const next = { inFlight: [], limit: 10, bytesMax: BYTES }
-    const { kind, rows } = await outbox.settleAndRead(lease, LEASE_MS, seqs, SETTLED, next)
-    assert.ok(kind === 'done' || rows.length === 0, 'rows without the lane')
-    return kind
-  },
+  settleAndRead: settleAndRead(false),
+  'settleAndRead to the history': settleAndRead(true),
   stoppedKeys: async (outbox, lease) => (await outbox.stoppedKeys(lease, LEASE_MS)).kind,
   park: (outbox, lease, seqs) =>
     outbox.park(

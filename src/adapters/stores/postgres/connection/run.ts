@@ -58,11 +58,15 @@ export class StatementRunner<C extends PgClient> {
    * @throws {OnceError} COMMIT_UNRESOLVED when its answer was lost: it may have been done, and may be done again.
    */
   async act(statement: PgStatement, doing: string): Promise<string> {
-    const sent = this.#send(statement).catch((error: unknown) => {
+    const result = await unlessBusy(this.change(statement, doing))
+    return result === 'busy' ? result : String(result.rows[0]?.['answer'])
+  }
+
+  /** An act that returns rows. @throws {OnceError} COMMIT_UNRESOLVED if its answer was lost. */
+  change(statement: PgStatement, doing: string): Promise<PgResult> {
+    return this.#send(statement).catch((error: unknown) => {
       throw actError(error, doing, this.#settings)
     })
-    const result = await unlessBusy(sent)
-    return result === 'busy' ? result : String(result.rows[0]?.['answer'])
   }
 
   #send(statement: PgStatement, tries = 1): Promise<PgResult> {

@@ -38,7 +38,7 @@ import { SchemaLocks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { PgArray } from '../connection/wire/array.ts'
-import { overdueMs, purgeBatch, type RetentionStatements, retentionStatements } from '../retention/batch.ts'
+import { PostgresRetention } from '../retention/batch.ts'
 import { failureOf } from '../transaction/failure.ts'
 import { PostgresTransaction } from '../transaction/transaction.ts'
 import * as marksSql from './marks.sql.ts'
@@ -57,7 +57,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   readonly #marks: marksSql.Statements
   readonly #waiting: waitingSql.Statements
   readonly #quarantine: quarantineSql.Statements
-  readonly #retention: RetentionStatements
+  readonly #retention: PostgresRetention<C>
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
     this.#connections = connections
@@ -66,7 +66,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     this.#marks = marksSql.statements(settings.schema)
     this.#waiting = waitingSql.statements(settings.schema)
     this.#quarantine = quarantineSql.statements(settings.schema)
-    this.#retention = retentionStatements(settings.schema)
+    this.#retention = new PostgresRetention(connections, settings)
   }
 
   failureOf(error: unknown): WorkFailure {
@@ -293,13 +293,11 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   }
 
   purgeMarks(batch: PurgeBatch): Promise<Purged> {
-    const statement = this.#retention.marks(batch)
-    return purgeBatch(this.#connections, this.#settings, statement, batch, 'removing old marks')
+    return this.#retention.purge('marks', batch)
   }
 
   overdueMarksMs(graceMs: number): Promise<number> {
-    const statement = this.#retention.marksOverdue(graceMs)
-    return overdueMs(this.#connections, this.#settings, statement, 'looking for old marks')
+    return this.#retention.overdueMs('marks', graceMs)
   }
 
   /** One statement of ours on a connection of its own, with a bound. */

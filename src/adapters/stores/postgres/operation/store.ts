@@ -36,7 +36,7 @@ import { batchPort, sendBatch } from '../connection/wire/batch.ts'
 import { isPlainValue } from '../connection/wire/wire.ts'
 import { libraryClient } from '../libraries/transaction.ts'
 import { outboxInsertIf } from '../outbox/insert.ts'
-import { overdueMs, purgeBatch, type RetentionStatements, retentionStatements } from '../retention/batch.ts'
+import { PostgresRetention } from '../retention/batch.ts'
 import { failureOf } from '../transaction/failure.ts'
 import { type PostgresGuard, PostgresTransaction } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
@@ -57,7 +57,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
   readonly #sql: OperationStatements
-  readonly #retention: RetentionStatements
+  readonly #retention: PostgresRetention<C>
   readonly #guard: OperationGuard
   readonly #lookups: LookupGroup<FoundRecord>
 
@@ -65,7 +65,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     this.#connections = connections
     this.#settings = settings
     this.#sql = operationStatements(settings.schema)
-    this.#retention = retentionStatements(settings.schema)
+    this.#retention = new PostgresRetention(connections, settings)
     this.#guard = operationGuard(this.#sql, settings)
     this.#lookups = new LookupGroup((ids) => this.#fetch(ids))
   }
@@ -213,13 +213,11 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   }
 
   purge(batch: PurgeBatch): Promise<PurgedOperations> {
-    const statement = this.#retention.operations(batch)
-    return purgeBatch(this.#connections, this.#settings, statement, batch, 'removing expired operations')
+    return this.#retention.purge('operations', batch)
   }
 
   overdueMs(graceMs: number): Promise<number> {
-    const statement = this.#retention.operationsOverdue(graceMs)
-    return overdueMs(this.#connections, this.#settings, statement, 'looking for expired operations')
+    return this.#retention.overdueMs('operations', graceMs)
   }
 
   isUsed(tx: C): boolean {

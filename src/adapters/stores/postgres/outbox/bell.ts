@@ -14,11 +14,11 @@ import { randomUUID } from 'node:crypto'
 import type { BellListener, BellState, OutboxBell } from '../../../../contracts/store/outbox.ts'
 import { LocalBell } from '../../../../domain/outbox/bell.ts'
 import { quoted } from '../../../../shared/identifier.ts'
-import { statementName } from '../../../../shared/sql-statement.ts'
 import { backoffMs } from '../../../../shared/waiting.ts'
 import { nameOf } from '../connection/classify.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
-import type { OutboxRunner, OutboxRunSettings, OutboxStatement } from './run.ts'
+import type { StatementRunner } from '../connection/run.ts'
+import { type Statements, statements } from './bell.sql.ts'
 
 /** At most one NOTIFY in this time. */
 const NOTIFY_EVERY_MS = 5
@@ -37,11 +37,11 @@ interface NotifiedClient extends PgClient {
 
 export class PostgresBell implements OutboxBell {
   readonly #pool: PgPool
-  readonly #runner: OutboxRunner
+  readonly #runner: StatementRunner<PgClient>
   readonly #local = new LocalBell()
   readonly #states = new Set<(state: BellState) => void>()
   readonly #channel: string
-  readonly #notify: OutboxStatement
+  readonly #sql: Statements
   /** Payload of our own notifications, so that we do not wake ourselves twice. */
   readonly #self = randomUUID()
   #timer: NodeJS.Timeout | undefined
@@ -50,16 +50,11 @@ export class PostgresBell implements OutboxBell {
   #lastSentAt = Number.NEGATIVE_INFINITY
   #ear: Ear | undefined
 
-  constructor(pool: PgPool, runner: OutboxRunner, settings: OutboxRunSettings) {
+  constructor(pool: PgPool, runner: StatementRunner<PgClient>, schema: string) {
     this.#pool = pool
     this.#runner = runner
-    this.#channel = `${settings.schema.replaceAll('"', '').slice(0, 50)}_outbox`
-    this.#notify = {
-      name: statementName(settings.schema, 'outbox_notify'),
-      text:
-        `/* effectively-once:outbox.notify */ select pg_catalog.set_config('synchronous_commit', 'off', true), ` +
-        `pg_catalog.pg_notify($1::text, $2::text)`,
-    }
+    this.#channel = `${schema.replaceAll('"', '').slice(0, 50)}_outbox`
+    this.#sql = statements(schema)
   }
 
   ring(): void {
@@ -103,7 +98,7 @@ export class PostgresBell implements OutboxBell {
     this.#sending = true
     this.#lastSentAt = performance.now()
     try {
-      await this.#runner.run(this.#notify, [this.#channel, payload], 'waking relays')
+      await this.#runner.ask(this.#sql.notify({ channel: this.#channel, payload }), 'waking relays')
     } catch {
       // The database has worse to tell to those who wait for it.
     } finally {

@@ -1,5 +1,5 @@
 /**
- * Outbox on PostgreSQL: the store contract over the statements beside this file.
+ * Outbox on PostgreSQL: the store contract over the `.sql` files of this folder.
  *
  * @module
  */
@@ -27,37 +27,49 @@ import type {
 } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
-import type { PgPool, PgResult } from '../connection/handle.ts'
+import { Connections } from '../connection/connections.ts'
+import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
 import { unlessBusy } from '../connection/lock-limit.ts'
-import { overdueMs, purgeBatch, type RetentionStatements, retentionStatements } from '../retention/batch.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import { PostgresRetention } from '../retention/batch.ts'
+import * as asideSql from './aside.sql.ts'
 import { PostgresBell } from './bell.ts'
-import { OutboxRunner, type OutboxRunSettings, type OutboxStatement } from './run.ts'
-import { type OutboxStatements, outboxStatements } from './statements.ts'
+import * as lanesSql from './lanes.sql.ts'
+import * as operatorSql from './operator.sql.ts'
+import * as rowsSql from './rows.sql.ts'
 
 type Row = Readonly<Record<string, unknown>>
 
-/** After a large payload was met, so many reads use the exact form. */
+/** A limit of its own, so that a relay can renew its lease while every transaction slot is taken. */
+const CONNECTIONS = { limit: 16, acquireTimeoutMs: 5_000, waitersMax: 1_000 }
+/** After a large payload, this many reads use `readLarge`. */
 const LARGE_READS = 50
 
 export class PostgresOutbox implements OutboxStore {
   readonly bell: OutboxBell
-  readonly #runner: OutboxRunner
-  readonly #sql: OutboxStatements
-  readonly #retention: RetentionStatements
-  readonly #settings: OutboxRunSettings
-  /** Reads left that use the exact form, by lane. */
+  readonly #runner: StatementRunner<PgClient>
+  readonly #sql: lanesSql.Statements & rowsSql.Statements & asideSql.Statements & operatorSql.Statements
+  readonly #retention: PostgresRetention<PgClient>
+  /** Reads left that use `readLarge`, by lane. */
   readonly #largeReads = new Map<number, number>()
 
-  constructor(pool: PgPool, settings: OutboxRunSettings) {
-    this.#runner = new OutboxRunner(pool, settings)
-    this.#sql = outboxStatements(settings.schema)
-    this.#retention = retentionStatements(settings.schema)
-    this.#settings = settings
-    this.bell = new PostgresBell(pool, this.#runner, settings)
+  constructor(pool: PgPool, settings: PostgresSettings) {
+    const { schema } = settings
+    const connections = new Connections<PgClient>(pool, CONNECTIONS)
+    this.#runner = new StatementRunner(connections, settings)
+    this.#sql = {
+      ...lanesSql.statements(schema),
+      ...rowsSql.statements(schema),
+      ...asideSql.statements(schema),
+      ...operatorSql.statements(schema),
+    }
+    this.#retention = new PostgresRetention(connections, settings)
+    this.bell = new PostgresBell(pool, this.#runner, schema)
   }
 
   async lanes(): Promise<readonly LaneView[]> {
-    const { rows } = await this.#runner.run(this.#sql.lanes, [], 'listing outbox lanes')
+    const { rows } = await this.#runner.ask(this.#sql.lanes(), 'listing outbox lanes')
     return rows.map((row) => ({
       lane: Number(row['lane']),
       owner: row['owner'] as string | null,
@@ -67,7 +79,7 @@ export class PostgresOutbox implements OutboxStore {
 
   async acquire(lane: number, owner: string, leaseMs: number): Promise<AcquireResult> {
     const doing = `taking outbox lane ${lane}`
-    const { rows } = await this.#runner.run(this.#sql.acquire, [lane, owner, leaseMs], doing)
+    const { rows } = await this.#runner.ask(this.#sql.acquire({ lane, owner, leaseMs }), doing)
     const row = rows[0]
     if (row !== undefined) {
       return {
@@ -76,31 +88,32 @@ export class PostgresOutbox implements OutboxStore {
         deaths: Number(row['deaths']),
       }
     }
-    const refused = (await this.#runner.run(this.#sql.refused, [lane], doing)).rows[0]
+    const refused = (await this.#runner.ask(this.#sql.refused({ lane }), doing)).rows[0]
     if (refused?.['foreign'] === true) return { kind: 'foreign' }
     return { kind: 'held', retryAfterMs: Math.max(1, Number(refused?.['left_ms'] ?? 0)) }
   }
 
   async renew(lease: LaneLease, leaseMs: number, settled: boolean): Promise<RenewResult> {
-    const { rows } = await this.#step(this.#sql.renew, lease, leaseMs, [settled])
+    const rows = await this.#step(lease, this.#sql.renew({ ...lease, leaseMs, settled }))
     return { kind: heldOf(rows), wanted: rows[0]?.['wanted'] === true }
   }
 
   async release({ lane, owner, fence }: LaneLease): Promise<LaneStep> {
-    const { rowCount } = await this.#runner.run(this.#sql.release, [lane, owner, fence], `handing back lane ${lane}`)
+    const { rowCount } = await this.#runner.ask(this.#sql.release({ lane, owner, fence }), `handing back lane ${lane}`)
     return rowCount === 1 ? 'done' : 'lost'
   }
 
   async askForLane(owner: string, waitMs: number): Promise<void> {
-    await this.#runner.run(this.#sql.ask, [owner, waitMs], 'asking for an outbox lane')
+    await this.#runner.ask(this.#sql.ask({ owner, waitMs }), 'asking for an outbox lane')
   }
 
   async read(lane: number, inFlight: readonly number[], limit: number, bytesMax: number): Promise<ReadResult> {
     const doing = `reading outbox lane ${lane}`
     const left = this.#largeReads.get(lane) ?? 0
     if (left === 0) {
-      const perRow = Math.max(1, Math.floor(bytesMax / limit))
-      const { rows } = await this.#runner.run(this.#sql.read, [lane, ranges(inFlight), limit, perRow], doing)
+      const rowBytesMax = Math.max(1, Math.floor(bytesMax / limit))
+      const statement = this.#sql.read({ lane, inFlight: ranges(inFlight), limit, rowBytesMax })
+      const { rows } = await this.#runner.ask(statement, doing)
       const small = rows.findIndex((row) => row['payload'] === null)
       if (small === -1) return readResult(rows, lane)
       if (small > 0) return { ...readResult(rows.slice(0, small), lane), more: true }
@@ -108,7 +121,8 @@ export class PostgresOutbox implements OutboxStore {
     } else {
       this.#largeReads.set(lane, left - 1)
     }
-    const { rows } = await this.#runner.run(this.#sql.readLarge, [lane, ranges(inFlight), limit, bytesMax], doing)
+    const statement = this.#sql.readLarge({ lane, inFlight: ranges(inFlight), limit, bytesMax })
+    const { rows } = await this.#runner.ask(statement, doing)
     return { ...readResult(rows, lane), more: rows.length > 0 }
   }
 
@@ -119,7 +133,8 @@ export class PostgresOutbox implements OutboxStore {
     options: { readonly history: boolean; readonly progress: boolean },
   ): Promise<LaneStep> {
     const statement = options.history ? this.#sql.settleToHistory : this.#sql.settle
-    return heldOf((await this.#step(statement, lease, leaseMs, [literal(seqs), options.progress])).rows)
+    const values = { ...lease, leaseMs, seqs: literal(seqs), progress: options.progress }
+    return heldOf(await this.#step(lease, statement(values)))
   }
 
   async settleAndRead(
@@ -135,9 +150,9 @@ export class PostgresOutbox implements OutboxStore {
       return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax)) }
     }
     const statement = options.history ? this.#sql.settleToHistoryAndRead : this.#sql.settleAndRead
-    const perRow = Math.max(1, Math.floor(bytesMax / limit))
-    const values = [literal(seqs), options.progress, ranges(inFlight), limit, perRow]
-    const { rows } = await this.#step(statement, lease, leaseMs, values)
+    const rowBytesMax = Math.max(1, Math.floor(bytesMax / limit))
+    const settling = { ...lease, leaseMs, seqs: literal(seqs), progress: options.progress }
+    const rows = await this.#step(lease, statement({ ...settling, inFlight: ranges(inFlight), limit, rowBytesMax }))
     if (rows.length === 0) return { kind: 'lost', rows: [], durable: true }
     if (rows[0]?.['seq'] === null) return { kind: 'done', rows: [], durable: true }
     const large = rows.findIndex((row) => row['payload'] === null)
@@ -145,7 +160,7 @@ export class PostgresOutbox implements OutboxStore {
     if (large === 0) this.#largeReads.set(lease.lane, LARGE_READS)
     return {
       kind: 'done',
-      // They come in this order; no clause of the statement says so, for it would sort them once more.
+      // Already in order, but SQL does not promise it: an outer `order by` would make the server sort again.
       rows: fitting.map((row) => pendingRow(row, lease.lane)).sort((one, other) => one.seq - other.seq),
       // Its commit is on disk, and with it every commit that it saw.
       durable: true,
@@ -157,7 +172,7 @@ export class PostgresOutbox implements OutboxStore {
     lease: LaneLease,
     leaseMs: number,
   ): Promise<{ readonly kind: LaneStep; readonly keys: readonly StoppedKey[] }> {
-    const { rows } = await this.#step(this.#sql.stoppedKeys, lease, leaseMs, [])
+    const rows = await this.#step(lease, this.#sql.stoppedKeys({ ...lease, leaseMs }))
     const keys = rows.filter((row) => row['seq'] !== null)
     return {
       kind: rows.length === 0 ? 'lost' : 'done',
@@ -166,18 +181,18 @@ export class PostgresOutbox implements OutboxStore {
   }
 
   async park(lease: LaneLease, leaseMs: number, rows: readonly Parking[]): Promise<LaneStep> {
-    const values = [
-      literal(rows.map((row) => row.seq)),
-      rows.map((row) => row.reason),
-      rows.map((row) => storable(row.error)),
-      literal(rows.map((row) => row.delayMs)),
-      literal(rows.map((row) => (row.counts ? 1 : 0))),
-    ]
-    return heldOf((await this.#step(this.#sql.park, lease, leaseMs, values)).rows)
+    const statement = this.#sql.park({
+      ...lease,
+      leaseMs,
+      ...failureColumns(rows),
+      delaysMs: literal(rows.map((row) => row.delayMs)),
+      counts: literal(rows.map((row) => (row.counts ? 1 : 0))),
+    })
+    return heldOf(await this.#step(lease, statement))
   }
 
   async parkBehind(lease: LaneLease, leaseMs: number, seqs: readonly number[]): Promise<LaneStep> {
-    return heldOf((await this.#step(this.#sql.parkBehind, lease, leaseMs, [literal(seqs)])).rows)
+    return heldOf(await this.#step(lease, this.#sql.parkBehind({ ...lease, leaseMs, seqs: literal(seqs) })))
   }
 
   async due(
@@ -186,8 +201,8 @@ export class PostgresOutbox implements OutboxStore {
     limit: number,
     bytesMax: number,
   ): Promise<{ readonly rows: readonly ParkedRow[]; readonly nextInMs: number | null }> {
-    const values = [lane, ranges(inFlight), limit, bytesMax]
-    const { rows } = await this.#runner.run(this.#sql.due, values, `reading parked rows of lane ${lane}`)
+    const statement = this.#sql.due({ lane, inFlight: ranges(inFlight), limit, bytesMax })
+    const { rows } = await this.#runner.ask(statement, `reading parked rows of lane ${lane}`)
     const next = rows[0]?.['next_in_ms'] ?? null
     return {
       rows: rows
@@ -203,8 +218,7 @@ export class PostgresOutbox implements OutboxStore {
     seqs: readonly number[],
     options: { readonly history: boolean; readonly progress: boolean; readonly limit: number },
   ): Promise<Released> {
-    const values = [literal(seqs), options.history, options.progress, options.limit]
-    const { rows } = await this.#step(this.#sql.settleParked, lease, leaseMs, values)
+    const rows = await this.#step(lease, this.#sql.settleParked({ ...lease, leaseMs, seqs: literal(seqs), ...options }))
     return { kind: heldOf(rows), next: nextOf(rows), moved: Number(rows[0]?.['moved']) }
   }
 
@@ -213,27 +227,25 @@ export class PostgresOutbox implements OutboxStore {
     leaseMs: number,
     rows: readonly Quarantining[],
   ): Promise<{ readonly kind: LaneStep; readonly next: readonly StoppedKey[] }> {
-    const values = [
-      literal(rows.map((row) => row.seq)),
-      rows.map((row) => row.reason),
-      rows.map((row) => storable(row.error)),
-      rows.map((row) => row.stopsKey),
-    ]
-    const result = await this.#step(this.#sql.quarantine, lease, leaseMs, values)
-    return { kind: heldOf(result.rows), next: nextOf(result.rows) }
+    const stopsKeys = rows.map((row) => row.stopsKey)
+    const answer = await this.#step(
+      lease,
+      this.#sql.quarantine({ ...lease, leaseMs, ...failureColumns(rows), stopsKeys }),
+    )
+    return { kind: heldOf(answer), next: nextOf(answer) }
   }
 
   async claimAlone(lease: LaneLease, leaseMs: number, seq: number): Promise<number> {
-    const { rows } = await this.#step(this.#sql.claimAlone, lease, leaseMs, [seq])
+    const rows = await this.#step(lease, this.#sql.claimAlone({ ...lease, leaseMs, seq }))
     return heldOf(rows) === 'lost' ? 0 : Number(rows[0]?.['claims'])
   }
 
   async unclaimAlone(lease: LaneLease, leaseMs: number): Promise<LaneStep> {
-    return heldOf((await this.#step(this.#sql.unclaimAlone, lease, leaseMs, [])).rows)
+    return heldOf(await this.#step(lease, this.#sql.unclaimAlone({ ...lease, leaseMs })))
   }
 
   async pending(): Promise<PendingView> {
-    const { rows } = await this.#runner.run(this.#sql.pending, [], 'asking what is pending in the outbox')
+    const { rows } = await this.#runner.ask(this.#sql.pending(), 'asking what is pending in the outbox')
     const row: Row = rows[0] ?? {}
     const now = Number(row['now_ms'])
     const age = (at: unknown) => (at === null || at === undefined ? null : Math.max(0, now - Number(at)))
@@ -247,7 +259,8 @@ export class PostgresOutbox implements OutboxStore {
   }
 
   async quarantined(limit: number, ids?: readonly string[]): Promise<readonly QuarantinedView[]> {
-    const { rows } = await this.#runner.run(this.#sql.quarantined, [limit, ids], 'listing quarantined messages')
+    const statement = this.#sql.quarantined({ limit, ids: ids ?? null })
+    const { rows } = await this.#runner.ask(statement, 'listing quarantined messages')
     return rows.map((row) => ({
       lane: Number(row['lane']),
       seq: Number(row['seq']),
@@ -264,35 +277,32 @@ export class PostgresOutbox implements OutboxStore {
   }
 
   redrive(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'> {
-    return this.#act(this.#sql.redrive, ids, act, 'redriving messages')
+    return this.#act(this.#sql.redrive({ ids, actor: act.actor, reason: act.reason }), 'redriving messages')
   }
 
   discard(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'> {
-    return this.#act(this.#sql.discard, ids, act, 'discarding messages')
+    return this.#act(this.#sql.discard({ ids, actor: act.actor, reason: act.reason }), 'discarding messages')
   }
 
   async adoptCluster(act: Act): Promise<void> {
-    await this.#runner.act(this.#sql.adopt, [act.actor, act.reason], 'adopting the database cluster')
+    await this.#runner.change(this.#sql.adopt(act), 'adopting the database cluster')
   }
 
   purgeHistory(batch: PurgeBatch): Promise<Purged> {
-    const statement = this.#retention.history(batch)
-    return purgeBatch(this.#runner.connections, this.#settings, statement, batch, 'purging outbox history')
+    return this.#retention.purge('history', batch)
   }
 
   overdueHistoryMs(graceMs: number): Promise<number> {
-    const statement = this.#retention.historyOverdue(graceMs)
-    return overdueMs(this.#runner.connections, this.#settings, statement, 'looking at outbox history')
+    return this.#retention.overdueMs('history', graceMs)
   }
 
-  async #act(statement: OutboxStatement, ids: readonly string[], { actor, reason }: Act, doing: string) {
-    const answer = await unlessBusy(this.#runner.act(statement, [ids, actor, reason], doing))
+  async #act(statement: PgStatement, doing: string): Promise<readonly string[] | 'busy'> {
+    const answer = await unlessBusy(this.#runner.change(statement, doing))
     return answer === 'busy' ? answer : answer.rows.map((row) => String(row['id']))
   }
 
-  #step(statement: OutboxStatement, lease: LaneLease, leaseMs: number, values: unknown[]): Promise<PgResult> {
-    const { lane, owner, fence } = lease
-    return this.#runner.run(statement, [lane, owner, fence, leaseMs, ...values], `working on outbox lane ${lane}`)
+  async #step({ lane }: LaneLease, statement: PgStatement): Promise<readonly Row[]> {
+    return (await this.#runner.ask(statement, `working on outbox lane ${lane}`)).rows
   }
 }
 
@@ -319,9 +329,13 @@ function ranges(numbers: readonly number[]): string {
   return `{${text}}`
 }
 
-/** Errors come from brokers; U+0000 and lone surrogates must not keep a row from being moved. */
-function storable(text: string): string {
-  return text.replaceAll('\0', '').toWellFormed()
+function failureColumns(rows: readonly (Parking | Quarantining)[]) {
+  return {
+    seqs: literal(rows.map((row) => row.seq)),
+    reasons: rows.map((row) => row.reason),
+    // The texts come from brokers. U+0000 or a lone surrogate must not keep a row from being moved.
+    errors: rows.map((row) => row.error.replaceAll('\0', '').toWellFormed()),
+  }
 }
 
 function readResult(rows: readonly Row[], lane: number): ReadResult {

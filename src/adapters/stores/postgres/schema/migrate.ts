@@ -26,6 +26,7 @@ import { mayNotMigrate } from '../connection/errors.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
 import type { Place } from '../connection/place.ts'
+import { statements } from './migrate.sql.ts'
 import { lookAtSchema, refuseSchema, shippedMigrations, withClient } from './schema.ts'
 
 /** Options of {@link migrate}. */
@@ -134,16 +135,10 @@ async function applyNext(
   files: readonly MigrationFile[],
   lockTimeoutMs: number,
 ): Promise<Turn> {
+  const sql = statements(quoted(schema))
+  const limits = { lockMs: String(lockTimeoutMs), statementMs: String(STATEMENT_MS), idleMs: String(IDLE_MS) }
   await client.query({ text: 'begin isolation level read committed' })
-  const { rows } = await client.query(
-    owned({
-      text: `/* effectively-once:migrate.lock */
-select set_config('search_path', 'pg_catalog, pg_temp', true), set_config('lock_timeout', $2, true),
-  set_config('statement_timeout', $3, true), set_config('idle_in_transaction_session_timeout', $4, true),
-  pg_try_advisory_xact_lock(hashtextextended('effectively-once migrate ' || $1, 0)) as locked`,
-      values: [schema, String(lockTimeoutMs), String(STATEMENT_MS), String(IDLE_MS)],
-    }),
-  )
+  const { rows } = await client.query(owned(sql.lock({ schemaName: schema, ...limits })))
   if (rows[0]?.['locked'] !== true) {
     await client.query({ text: 'rollback' })
     return { kind: 'busy', why: 'another process is migrating' }
@@ -160,11 +155,7 @@ select set_config('search_path', 'pg_catalog, pg_temp', true), set_config('lock_
   // Not `if not exists`: that asks for the right to create schemas even when a DBA has made this one.
   if (!schemaExists) await client.query({ text: `create schema ${quoted(schema)}` })
   await client.query({ text: step.sql })
-  await client.query({
-    text: `/* effectively-once:migrate.record */
-insert into ${quoted(schema)}.migration (version, name, checksum, breaking) values ($1, $2, $3, $4)`,
-    values: [file.version, file.name, file.checksum, file.breaking],
-  })
+  await client.query(sql.record(file))
   const { command } = await client.query({ text: 'commit' })
   // PostgreSQL answers COMMIT of a failed transaction with this tag and no error.
   if (command !== 'COMMIT') return { kind: 'busy', why: `COMMIT of ${file.name} was answered with ${command}` }

@@ -19,6 +19,7 @@ import { readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
 import { databaseAt, type Place } from '../connection/place.ts'
+import { statements } from './migrate.sql.ts'
 
 /** What one look at a schema found. */
 export interface SchemaLook {
@@ -75,28 +76,13 @@ function parseMigrations(texts: Readonly<Record<string, string>>): readonly Migr
   return files
 }
 
-/**
- * Reads what the schema has. The server's role is asked each time: a fail-over can come between two files. The catalog is
- * read as tables: `to_regclass` and its like answer from a cache that may not know yet what another node has just
- * committed. (SC58)
- */
+/** Reads the applied migrations and plans the missing ones. @throws {OnceError} REPLICA_REFUSED. */
 export async function lookAtSchema(
   client: PgClient,
   schema: string,
   files: readonly MigrationFile[],
 ): Promise<SchemaLook> {
-  const { rows } = await client.query(
-    owned({
-      text: `/* effectively-once:migrate.look */
-select pg_catalog.pg_is_in_recovery() as standby,
-  pg_catalog.current_setting('transaction_read_only') = 'on' as read_only,
-  pg_catalog.current_setting('server_version_num')::int as server_version,
-  exists (select from pg_catalog.pg_namespace where nspname = $1::text) as schema_exists,
-  exists (select from pg_catalog.pg_class c join pg_catalog.pg_namespace n on n.oid = c.relnamespace
-    where n.nspname = $1::text and c.relname = 'migration') as table_exists`,
-      values: [schema],
-    }),
-  )
+  const { rows } = await client.query(owned(statements(quoted(schema)).look({ schemaName: schema })))
   const facts = rows[0] ?? {}
   if (facts['standby'] === true || facts['read_only'] === true) throw readOnly({ pool: client })
   const schemaExists = facts['schema_exists'] === true
@@ -110,12 +96,7 @@ select pg_catalog.pg_is_in_recovery() as standby,
 }
 
 async function readApplied(client: PgClient, schema: string): Promise<readonly AppliedMigration[]> {
-  const { rows } = await client.query(
-    owned({
-      text: `/* effectively-once:migrate.applied */
-select version, name, checksum, breaking from ${quoted(schema)}.migration order by version`,
-    }),
-  )
+  const { rows } = await client.query(owned(statements(quoted(schema)).applied()))
   return rows.map((row) => ({
     version: Number(row['version']),
     name: String(row['name']),

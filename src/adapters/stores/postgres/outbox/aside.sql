@@ -1,0 +1,263 @@
+-- Rows that cannot be sent now: parked until their next attempt, or quarantined. A row keeps its seq in every table.
+-- ./rows.sql explains `held`, `synchronous_commit` and `inFlight`.
+
+-- name: outbox.stopped_keys
+-- The lowest row that holds up each key. If an operator has removed the row for which a parked row was waiting, the
+-- parked row becomes due. Returns no row if the lane is lost.
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), head as materialized (
+  select distinct on (parked.ordering_key) parked.ordering_key, parked.seq, parked.next_at
+  from :schema.outbox_parked parked
+  join held on held.lane = parked.lane
+  where parked.ordering_key is not null
+  order by parked.ordering_key, parked.seq
+), blocker as materialized (
+  select quarantine.ordering_key, pg_catalog.min(quarantine.seq) as seq
+  from :schema.outbox_quarantine quarantine
+  join held on held.lane = quarantine.lane
+  where quarantine.stops_key and quarantine.ordering_key is not null
+  group by quarantine.ordering_key
+), made_due as (
+  update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
+  from head
+  where parked.lane = :lane::smallint and parked.seq = head.seq and head.next_at is null
+    and not exists (select 1 from blocker where blocker.ordering_key = head.ordering_key and blocker.seq < head.seq)
+), stopped as (
+  select either.ordering_key, pg_catalog.min(either.seq) as seq
+  from (select ordering_key, seq from head union all select ordering_key, seq from blocker) either
+  group by either.ordering_key
+)
+select
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end,
+  stopped.ordering_key, stopped.seq::text as seq
+from held
+left join stopped on true;
+
+-- name: outbox.park
+-- A failed row is still in the outbox after its first attempt, and already parked after a later one.
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), failure as (
+  select * from rows from (
+    pg_catalog.unnest(:seqs::bigint[]), pg_catalog.unnest(:reasons::text[]), pg_catalog.unnest(:errors::text[]),
+    pg_catalog.unnest(:delaysMs::bigint[]), pg_catalog.unnest(:counts::int[])
+  ) as failure(seq, reason, error, delay_ms, counts)
+), deleted as (
+  delete from :schema.outbox using held, failure
+  where outbox.lane = held.lane and outbox.seq = failure.seq
+  returning outbox.*
+), inserted as (
+  insert into :schema.outbox_parked
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    attempts, next_at, reason, last_error)
+  select lane, deleted.seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    failure.counts, pg_catalog.clock_timestamp() + failure.delay_ms::bigint * interval '1 millisecond',
+    failure.reason, failure.error
+  from deleted
+  join failure on failure.seq = deleted.seq
+), updated as (
+  update :schema.outbox_parked parked
+  set attempts = parked.attempts + failure.counts,
+    next_at = pg_catalog.clock_timestamp() + failure.delay_ms::bigint * interval '1 millisecond',
+    reason = failure.reason,
+    last_error = failure.error
+  from held, failure
+  where parked.lane = held.lane and parked.seq = failure.seq
+)
+select (select pg_catalog.count(*) from held)::int as held,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end;
+
+-- name: outbox.park_behind
+-- These rows get no `next_at`: they wait for an earlier row of their key.
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), deleted as (
+  delete from :schema.outbox using held
+  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  returning outbox.*
+), inserted as (
+  insert into :schema.outbox_parked
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at, reason)
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at, 'behind'
+  from deleted
+)
+select (select pg_catalog.count(*) from held)::int as held,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end;
+
+-- name: outbox.due
+-- Only the lowest row of a key can be due (SC28). The outer join returns `next_in_ms` even if no row is.
+select page.*, (
+  select pg_catalog.ceil(pg_catalog.date_part('epoch', pg_catalog.min(next_at) - pg_catalog.clock_timestamp()) * 1000)
+  from :schema.outbox_parked
+  where lane = :lane::smallint and next_at > pg_catalog.clock_timestamp()
+)::text as next_in_ms
+from (select 1) one
+left join (
+  select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
+    nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
+    pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+    payload, attempts,
+    pg_catalog.sum(pg_catalog.octet_length(payload)) over (order by due, seq) as running,
+    pg_catalog.octet_length(payload) as own
+  from (
+    select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+      attempts, next_at as due
+    from :schema.outbox_parked parked
+    where lane = :lane::smallint and next_at <= pg_catalog.clock_timestamp()
+      and not seq <@ :inFlight::pg_catalog.int8multirange
+      and not exists (
+        select 1 from :schema.outbox_parked earlier
+        where earlier.lane = parked.lane and earlier.ordering_key = parked.ordering_key and earlier.seq < parked.seq
+      )
+      and not exists (
+        select 1 from :schema.outbox_quarantine quarantine
+        where quarantine.lane = parked.lane and quarantine.ordering_key = parked.ordering_key
+          and quarantine.stops_key and quarantine.seq < parked.seq
+      )
+    order by next_at, seq
+    limit :limit::int
+  ) ready
+) page on running <= :bytesMax::bigint or running = own
+order by page.seq::bigint;
+
+-- name: outbox.settle_parked
+-- Deletes confirmed parked rows, and moves up to `limit` later rows of their keys back to the outbox. If a key has
+-- more, the lowest of them becomes due, and its confirm moves the next ones.
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    deaths = case when :progress::boolean then 0 else deaths end
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), deleted as (
+  delete from :schema.outbox_parked parked using held
+  where parked.lane = held.lane and parked.seq = any(:seqs::bigint[])
+  returning parked.*
+), archived as (
+  insert into :schema.outbox_history
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at)
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+  from deleted
+  where :history::boolean
+), freed as (
+  select distinct deleted.ordering_key from deleted where deleted.ordering_key is not null
+), follower as materialized (
+  select parked.seq
+  from :schema.outbox_parked parked
+  join freed on freed.ordering_key = parked.ordering_key
+  where parked.lane = :lane::smallint and parked.seq not in (select deleted.seq from deleted)
+  order by parked.seq
+  limit :limit::int
+), unparked as (
+  delete from :schema.outbox_parked parked using follower
+  where parked.lane = :lane::smallint and parked.seq = follower.seq
+  returning parked.*
+), inserted as (
+  insert into :schema.outbox (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at)
+  overriding system value
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+  from unparked
+), lowest as (
+  select distinct on (parked.ordering_key) parked.ordering_key, parked.seq
+  from :schema.outbox_parked parked
+  join freed on freed.ordering_key = parked.ordering_key
+  where parked.lane = :lane::smallint
+    and parked.seq not in (select deleted.seq from deleted)
+    and parked.seq not in (select follower.seq from follower)
+  order by parked.ordering_key, parked.seq
+), made_due as (
+  update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
+  from lowest
+  where parked.lane = :lane::smallint and parked.seq = lowest.seq
+  returning parked.ordering_key, parked.seq
+)
+select (select pg_catalog.count(*) from held)::int as held,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end,
+  (select pg_catalog.count(*) from unparked)::int as moved,
+  (select pg_catalog.json_agg(pg_catalog.json_build_array(made_due.ordering_key, made_due.seq))
+    from made_due)::text as next;
+
+-- name: outbox.quarantine
+-- A `poison` row explains the lane's deaths, so they are reset. Its last claim was never sent and is not an attempt.
+-- Unless a row stops its key, the next parked row of that key becomes due.
+with failure as (
+  select * from rows from (
+    pg_catalog.unnest(:seqs::bigint[]), pg_catalog.unnest(:reasons::text[]), pg_catalog.unnest(:errors::text[]),
+    pg_catalog.unnest(:stopsKeys::boolean[])
+  ) as failure(seq, reason, error, stops_key)
+), held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    deaths = case when 'poison' = any(:reasons::text[]) then 0 else deaths end
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane, alone_claims
+), deleted as (
+  delete from :schema.outbox using held, failure
+  where outbox.lane = held.lane and outbox.seq = failure.seq
+  returning outbox.*
+), unparked as (
+  delete from :schema.outbox_parked parked using held, failure
+  where parked.lane = held.lane and parked.seq = failure.seq
+  returning parked.*
+), message as (
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    0 as attempts, null as history
+  from deleted
+  union all
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    attempts, pg_catalog.json_build_object('parkedAt', parked_at, 'attempts', attempts, 'lastError', last_error)
+  from unparked
+), inserted as (
+  insert into :schema.outbox_quarantine
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    attempts, reason, last_error, stops_key, history)
+  select message.lane, message.seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    case when failure.reason = 'poison' then pg_catalog.cardinality(held.alone_claims) - 1 else message.attempts end,
+    failure.reason,
+    failure.error,
+    failure.stops_key and message.ordering_key is not null,
+    case when failure.reason = 'poison'
+      then pg_catalog.json_build_object('claimedAt', held.alone_claims, 'parked', message.history)
+      else pg_catalog.json_build_object('parked', message.history) end::text
+  from message join failure on failure.seq = message.seq, held
+), freed as (
+  select distinct unparked.ordering_key
+  from unparked
+  join failure on failure.seq = unparked.seq
+  where unparked.ordering_key is not null and not failure.stops_key
+), lowest as (
+  select distinct on (parked.ordering_key) parked.ordering_key, parked.seq
+  from :schema.outbox_parked parked
+  join freed on freed.ordering_key = parked.ordering_key
+  where parked.lane = :lane::smallint and parked.seq <> all(:seqs::bigint[])
+  order by parked.ordering_key, parked.seq
+), made_due as (
+  update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
+  from lowest
+  where parked.lane = :lane::smallint and parked.seq = lowest.seq
+  returning parked.ordering_key, parked.seq
+)
+select (select pg_catalog.count(*) from held)::int as held,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end,
+  (select pg_catalog.json_agg(pg_catalog.json_build_array(made_due.ordering_key, made_due.seq))
+    from made_due)::text as next;

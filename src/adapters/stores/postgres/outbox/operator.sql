@@ -1,0 +1,115 @@
+-- Views and acts of operators. Every act writes its audit rows in the same statement (I16).
+--
+-- The condition with `lock_timeout` is always true, and is evaluated before the first row. Without it, an act that
+-- waits for a lock would take effect after its caller has given up.
+
+-- name: outbox.pending
+-- Reads only the first row of each lane, so a health check stays cheap with any backlog.
+with lanes as (
+  select lane, owner is not null and lease_until > pg_catalog.clock_timestamp() as alive from :schema.outbox_lane
+), ages as (
+  select lanes.lane, lanes.alive,
+    (select created_at from :schema.outbox
+      where outbox.lane = lanes.lane order by outbox.lane, outbox.seq limit 1) as oldest,
+    (select created_at from :schema.outbox_parked parked
+      where parked.lane = lanes.lane order by parked.lane, parked.seq limit 1) as parked
+  from lanes
+)
+select pg_catalog.floor(pg_catalog.date_part('epoch', pg_catalog.clock_timestamp()) * 1000)::bigint::text as now_ms,
+  pg_catalog.floor(pg_catalog.date_part('epoch', pg_catalog.min(oldest)) * 1000)::bigint::text as oldest_ms,
+  pg_catalog.floor(pg_catalog.date_part('epoch', pg_catalog.min(parked)) * 1000)::bigint::text as parked_ms,
+  (select pg_catalog.floor(pg_catalog.date_part('epoch', pg_catalog.min(quarantined_at)) * 1000)::bigint
+    from :schema.outbox_quarantine)::text as quarantined_ms,
+  coalesce(pg_catalog.bool_or(alive), false) as alive,
+  coalesce(pg_catalog.array_agg(lane order by lane)
+    filter (where not alive and (oldest is not null or parked is not null)), '{}')::int[] as without_owner
+from ages;
+
+-- name: outbox.quarantined
+select lane, seq::text as seq, id::text as id, topic, attempts, reason, last_error, stops_key, history,
+  pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+  pg_catalog.floor(pg_catalog.date_part('epoch', quarantined_at) * 1000)::bigint::text as quarantined_at_ms
+from :schema.outbox_quarantine
+where (:ids::uuid[] is null or id = any(:ids::uuid[]))
+order by quarantined_at, lane, seq
+limit :limit::int;
+
+-- name: outbox.redrive
+-- Locks the lanes first, so that no statement of their owners runs in between. A quarantined row whose key is stopped
+-- is parked, which keeps the order of the key; any other returns to the outbox. A parked row becomes due.
+with chosen as (
+  select lane, id from :schema.outbox_quarantine where id = any(:ids::uuid[])
+  union all
+  select lane, id from :schema.outbox_parked where id = any(:ids::uuid[])
+), lanes as materialized (
+  select lane
+  from :schema.outbox_lane
+  where lane in (select lane from chosen) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  order by lane
+  for update
+), deleted as (
+  delete from :schema.outbox_quarantine quarantine using lanes
+  where quarantine.lane = lanes.lane and quarantine.id = any(:ids::uuid[])
+  returning quarantine.*, quarantine.stops_key or exists (
+    select 1 from :schema.outbox_parked parked
+    where parked.lane = quarantine.lane and parked.ordering_key = quarantine.ordering_key
+  ) as aside
+), to_parked as (
+  insert into :schema.outbox_parked
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at, next_at, reason)
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    pg_catalog.clock_timestamp(), 'redriven'
+  from deleted
+  where aside
+), to_outbox as (
+  insert into :schema.outbox (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at)
+  overriding system value
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+  from deleted
+  where not aside
+), made_due as (
+  update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp(), attempts = 0, reason = 'redriven'
+  from lanes, :schema.outbox_parked former
+  where parked.lane = lanes.lane and parked.id = any(:ids::uuid[])
+    and former.lane = parked.lane and former.seq = parked.seq
+    and (parked.reason <> 'redriven' or parked.next_at > pg_catalog.clock_timestamp())
+  returning parked.id, former.attempts, former.reason, former.last_error
+), redriven as (
+  select id, attempts, reason, last_error, history from deleted
+  union all
+  select id, attempts, reason, last_error, '{}' from made_due
+), audited as (
+  insert into :schema.audit (actor, act, subject, reason, detail)
+  select :actor::text, 'outbox.redrive', redriven.id::text, :reason::text,
+    pg_catalog.json_build_object('was', redriven.reason, 'attempts', redriven.attempts,
+      'lastError', redriven.last_error, 'history', redriven.history::json)::text
+  from redriven
+)
+select redriven.id::text as id from redriven;
+
+-- name: outbox.discard
+with deleted as (
+  delete from :schema.outbox_quarantine
+  where id = any(:ids::uuid[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  returning id, topic, reason, attempts, last_error
+), audited as (
+  insert into :schema.audit (actor, act, subject, reason, detail)
+  select :actor::text, 'outbox.discard', deleted.id::text, :reason::text,
+    pg_catalog.json_build_object('was', deleted.reason, 'attempts', deleted.attempts,
+      'lastError', deleted.last_error, 'topic', deleted.topic)::text
+  from deleted
+)
+select deleted.id::text as id from deleted;
+
+-- name: outbox.adopt
+-- The self-join provides the previous system identifier for the audit row.
+with adopted as (
+  update :schema.outbox_lane lane set system_identifier = control.system_identifier
+  from pg_catalog.pg_control_system() control, :schema.outbox_lane former
+  where former.lane = lane.lane and lane.system_identifier <> control.system_identifier
+  returning lane.lane, former.system_identifier as before
+)
+insert into :schema.audit (actor, act, subject, reason, detail)
+select :actor::text, 'outbox.adopt', 'lane ' || adopted.lane, :reason::text,
+  pg_catalog.json_build_object('systemIdentifier', adopted.before::text)::text
+from adopted;

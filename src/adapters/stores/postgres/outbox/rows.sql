@@ -1,0 +1,158 @@
+-- Pending rows: read, and deleted after the broker's confirm.
+--
+-- `held` is the fence. It renews the lease, and is empty if owner or fence differ or the lease has ended. Every change
+-- joins it, so a late owner changes nothing (I5, SC30).
+--
+-- A statement with `held` also makes the rows durable that were read before it. Its commit must therefore flush, even
+-- if the session has `synchronous_commit` off.
+--
+-- `inFlight` is a multirange, because thousands of consecutive numbers are a few ranges. `<> all(array)` is a linear
+-- search in a generic plan (130 ms at 2,000 numbers), and `not in (select unnest(array))` hashes every number.
+--
+-- Values that nearly every row has are returned as null, which saves a string in the server and in the driver.
+-- Instants go through double precision, which is exact for milliseconds and cheaper than numeric.
+
+-- name: outbox.read
+-- A payload above `rowBytesMax` is returned as null, which bounds the answer without a running sum.
+-- `durable`: the log is flushed up to its end, so every visible row is on disk. False under load and after
+-- asynchronous commits.
+select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
+  nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
+  pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+  case when pg_catalog.octet_length(payload) <= :rowBytesMax::int then payload end as payload,
+  (select pg_catalog.pg_current_wal_flush_lsn() >= pg_catalog.pg_current_wal_insert_lsn()) as durable
+from (
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+  from :schema.outbox
+  where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+  order by lane, seq
+  limit :limit::int
+) pending
+order by pending.seq;
+
+-- name: outbox.read_large
+-- For large payloads: returns rows up to `bytesMax` in total, and always the first.
+select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
+  nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
+  pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+  payload,
+  (select pg_catalog.pg_current_wal_flush_lsn() >= pg_catalog.pg_current_wal_insert_lsn()) as durable
+from (
+  select pending.*, pg_catalog.sum(pg_catalog.octet_length(payload)) over (order by seq) as running
+  from (
+    select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+    from :schema.outbox
+    where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+    order by lane, seq
+    limit :limit::int
+  ) pending
+) summed
+where running <= :bytesMax::bigint or running = pg_catalog.octet_length(payload)
+order by summed.seq;
+
+-- name: outbox.settle
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    deaths = case when :progress::boolean then 0 else deaths end
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), deleted as (
+  delete from :schema.outbox using held
+  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+)
+select (select pg_catalog.count(*) from held)::int as held,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end;
+
+-- name: outbox.settle_and_read
+-- The read still sees the deleted rows, so `inFlight` must include `seqs`. Returns no row if the lane is lost, and
+-- one row of nulls if nothing is pending.
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    deaths = case when :progress::boolean then 0 else deaths end
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane,
+    case when pg_catalog.current_setting('synchronous_commit') = 'off'
+      then pg_catalog.set_config('synchronous_commit', 'local', true) end
+), deleted as (
+  delete from :schema.outbox using held
+  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+)
+select page.*
+from held
+left join (
+  select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
+    nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
+    pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+    case when pg_catalog.octet_length(payload) <= :rowBytesMax::int then payload end as payload
+  from (
+    select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+    from :schema.outbox
+    where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+    order by lane, seq
+    limit :limit::int
+  ) pending
+) page on true;
+
+-- name: outbox.settle_to_history
+-- Separate from `settle`, so that a relay without history never locks that table.
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    deaths = case when :progress::boolean then 0 else deaths end
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane
+), deleted as (
+  delete from :schema.outbox using held
+  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  returning outbox.*
+), archived as (
+  insert into :schema.outbox_history
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at)
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+  from deleted
+)
+select (select pg_catalog.count(*) from held)::int as held,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end;
+
+-- name: outbox.settle_to_history_and_read
+with held as (
+  update :schema.outbox_lane
+  set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    deaths = case when :progress::boolean then 0 else deaths end
+  where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
+    and lease_until > pg_catalog.clock_timestamp()
+  returning lane,
+    case when pg_catalog.current_setting('synchronous_commit') = 'off'
+      then pg_catalog.set_config('synchronous_commit', 'local', true) end
+), deleted as (
+  delete from :schema.outbox using held
+  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  returning outbox.*
+), archived as (
+  insert into :schema.outbox_history
+    (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at)
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+  from deleted
+)
+select page.*
+from held
+left join (
+  select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
+    nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
+    pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+    case when pg_catalog.octet_length(payload) <= :rowBytesMax::int then payload end as payload
+  from (
+    select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+    from :schema.outbox
+    where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+    order by lane, seq
+    limit :limit::int
+  ) pending
+) page on true;

@@ -1,0 +1,117 @@
+-- Purges, one batch a statement. ./batch.ts runs each in a transaction that makes the planner use the indexes.
+--
+-- Rows are taken in the order in which they became due, with `skip locked`: a purge never waits for a late retry that
+-- deletes the expired record of its key, and two purges share the work. The clock is read in a sub-select, because an
+-- index cannot be compared with a volatile function.
+-- `after` is the instant at which the previous batch stopped, in microseconds since 1970, or null.
+
+-- name: retention.operations
+-- prepared: no
+-- Deletes expired records, and erases expired responses of live ones. `least(...)` is the expression of the index
+-- operation_expiry. The state is compared so that an unfinished operation is never removed by age.
+with due as materialized (
+  select operation.id,
+    least(operation.expires_at, operation.response_expires_at) as at,
+    operation.expires_at <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond') as over
+  from :schema.operation
+  where least(operation.expires_at, operation.response_expires_at)
+      <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+    and least(operation.expires_at, operation.response_expires_at)
+      >= coalesce('epoch'::timestamptz + :after::bigint * interval '1 microsecond', '-infinity'::timestamptz)
+    and operation.expires_at < 'infinity'
+    and operation.state in ('succeeded', 'rejected')
+  order by least(operation.expires_at, operation.response_expires_at)
+  limit :limit::int
+  for update skip locked
+), gone as (
+  delete from :schema.operation using due
+  where operation.id = due.id and due.over
+  returning 1
+), erased as (
+  update :schema.operation set response = null, response_expires_at = null
+  from due
+  where operation.id = due.id and not due.over
+  returning operation.id
+), forgotten as (
+  update :schema.step set request = null
+  from erased
+  where step.operation_id = erased.id and step.request is not null
+)
+select (select count(*) from gone)::int as removed,
+  (select count(*) from erased)::int as erased,
+  count(*)::int as seen,
+  (extract(epoch from max(due.at)) * 1000000)::bigint::text as after
+from due;
+
+-- name: retention.operations_overdue
+-- prepared: no
+select coalesce(extract(epoch from (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond') - (
+  select least(operation.expires_at, operation.response_expires_at)
+  from :schema.operation
+  where least(operation.expires_at, operation.response_expires_at)
+      <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+    and operation.expires_at < 'infinity'
+    and operation.state in ('succeeded', 'rejected')
+  order by least(operation.expires_at, operation.response_expires_at)
+  limit 1
+)) * 1000, 0)::float8 as ms;
+
+-- name: retention.marks
+-- prepared: no
+-- The mark of a waiting or quarantined message stays, however old it is (B81).
+with due as materialized (
+  select mark.id, mark.expires_at as at
+  from :schema.inbox mark
+  where mark.expires_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+    and mark.expires_at >= coalesce('epoch'::timestamptz + :after::bigint * interval '1 microsecond', '-infinity'::timestamptz)
+    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)
+    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)
+  order by mark.expires_at
+  limit :limit::int
+  for update of mark skip locked
+), gone as (
+  delete from :schema.inbox mark using due
+  where mark.id = due.id
+  returning 1
+)
+select (select count(*) from gone)::int as removed,
+  count(*)::int as seen,
+  (extract(epoch from max(due.at)) * 1000000)::bigint::text as after
+from due;
+
+-- name: retention.marks_overdue
+-- prepared: no
+select coalesce(extract(epoch from (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond') - (
+  select mark.expires_at
+  from :schema.inbox mark
+  where mark.expires_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)
+    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)
+  order by mark.expires_at
+  limit 1
+)) * 1000, 0)::float8 as ms;
+
+-- name: retention.history
+-- prepared: no
+-- The history has no key. Its rows are found in the order of the table, so a batch needs no `after`.
+with due as materialized (
+  select history.ctid
+  from :schema.outbox_history history
+  where history.published_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+  limit :limit::int
+  for update skip locked
+), gone as (
+  delete from :schema.outbox_history history
+  where history.ctid = any(array(select due.ctid from due))
+  returning 1
+)
+select (select count(*) from gone)::int as removed, count(*)::int as seen, '0' as after
+from due;
+
+-- name: retention.history_overdue
+-- prepared: no
+select coalesce(extract(epoch from (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond') - (
+  select min(history.published_at)
+  from :schema.outbox_history history
+  where history.published_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+)) * 1000, 0)::float8 as ms;
