@@ -158,7 +158,7 @@ async function throughConsumer(
     name: 'bench',
     source: brokers.rabbitmqQueue(() => amqp.connect(broker.url), queue, { deadLetters: 'configured' }),
     onEvent: (event: ConsumerEvent) => {
-      if (event.kind === 'applied') applied += 1
+      if (event.event === 'applied') applied += 1
       if (applied >= count) done()
     },
     ...handling,

@@ -177,7 +177,7 @@ async function throughRelay(
     broker: brokers.rabbitmq(() => amqp.connect(bench.broker.url), { exchange: '' }),
     history,
     onEvent: (event: RelayEvent) => {
-      if (event.kind === 'published') published += event.count
+      if (event.event === 'published') published += event.count
       if (published >= messages.length) done()
     },
   })

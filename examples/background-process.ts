@@ -19,7 +19,7 @@ const relay = once.relay({
     topology: [topicExchange('events')],
   }),
 })
-const purge = once.define('purge', { handler: async () => void (await once.purge()) })
+const purge = once.define('purge', { handler: async () => void (await once.admin.purge()) })
 const purging = once.schedule('purge', { everyMs: 300_000, kind: purge, payload: null })
 const worker = once.worker({ kinds: [purge] })
 await Promise.all([relay.start(), purging.start(), worker.start()])

@@ -38,8 +38,8 @@ const consumer = once.consumer({
     },
   },
   onEvent: (event) => {
-    if (event.kind === 'applied' || event.kind === 'duplicate') handled += 1
-    if (event.kind === 'duplicate') console.log('recognised', event.type)
+    if (event.event === 'applied' || event.event === 'duplicate') handled += 1
+    if (event.event === 'duplicate') console.log('recognised', event.type)
   },
 })
 await consumer.start()

@@ -28,8 +28,8 @@ const relay = once.relay({
     ],
   }),
   onEvent: (event) => {
-    if (event.kind === 'published') console.log('published', event.count)
-    if (event.kind === 'parked' || event.kind === 'quarantined') console.warn(event)
+    if (event.event === 'published') console.log('published', event.count)
+    if (event.event === 'waiting' || event.event === 'quarantined') console.warn(event)
   },
 })
 await relay.start()

@@ -22,7 +22,7 @@ const topology = [
 const relay = once.relay({
   broker: rabbitmq(connect, { exchange: 'shop', topology }),
   onEvent: (event) => {
-    if (event.kind === 'disconnected' || event.kind === 'parked') console.error(event)
+    if (event.event === 'disconnected' || event.event === 'waiting') console.error(event)
   },
 })
 // #endregion
@@ -40,7 +40,7 @@ const consumer = once.consumer({
     },
   },
   onEvent: (event) => {
-    if (event.kind === 'waiting' || event.kind === 'quarantined') console.error(event)
+    if (event.event === 'waiting' || event.event === 'quarantined') console.error(event)
   },
 })
 await Promise.all([relay.start(), consumer.start()])

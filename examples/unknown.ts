@@ -38,7 +38,7 @@ await send('order-7') // is not posted again
 // #region person
 const letter = { scope: ['shop', 'letters'], key: 'order-7', effect: 'post' }
 const proof = { actor: 'ann', reason: 'it is in the book of the mail room' }
-await once.resolve(letter, found({ id: 'letter-1' }), proof)
+await once.admin.resolve(letter, found({ id: 'letter-1' }), proof)
 // #endregion
 await send('order-7')
 
@@ -51,7 +51,7 @@ type ProviderEvent = {
 }
 async function onWebhook(event: ProviderEvent) {
   const call = { providerKey: event.request.idempotency_key }
-  await once.resolve(call, found(event.data.object), { actor: 'stripe', reason: event.id })
+  await once.admin.resolve(call, found(event.data.object), { actor: 'stripe', reason: event.id })
 }
 // #endregion
 await onWebhook({

@@ -118,7 +118,7 @@ test('R45, I16: a quarantined delivery is listed, and comes back to its consumer
     },
   })
   await consumer.start()
-  const entries = () => once.quarantined({ of: 'inbox' }).then(({ inbox }) => inbox)
+  const entries = () => once.admin.quarantined({ of: 'inbox' }).then(({ inbox }) => inbox)
   await eventually('both are quarantined', async () => (await entries()).length === 2)
   const [first, second] = await entries()
   const ids = [first?.id ?? '', second?.id ?? '']
@@ -157,9 +157,9 @@ test('I16: a person removes quarantined messages for good; a dry run lists them 
     },
   })
   await consumer.start()
-  await eventually('it is quarantined', async () => (await once.quarantined({ of: 'inbox' })).inbox.length === 1)
+  await eventually('it is quarantined', async () => (await once.admin.quarantined({ of: 'inbox' })).inbox.length === 1)
   await consumer.stop()
-  const { outbox, inbox } = await once.quarantined()
+  const { outbox, inbox } = await once.admin.quarantined()
   const [message, entry] = [outbox[0]?.id ?? '', inbox[0]?.id ?? '']
   const preview = await cli('discard', message, '--outbox', ...PERSON, '--dry-run')
   expect(preview).toMatchObject({ code: 0, out: expect.stringMatching(new RegExp(`^${message} `, 'm')) })
@@ -168,7 +168,7 @@ test('I16: a person removes quarantined messages for good; a dry run lists them 
     out: expect.stringMatching(new RegExp(`^${entry} .*refused`, 'm')),
     err: '1 of the ids is not in quarantine',
   })
-  expect(await once.quarantined()).toEqual({ outbox, inbox })
+  expect(await once.admin.quarantined()).toEqual({ outbox, inbox })
   expect(await cli('discard', message, '--outbox', ...PERSON)).toEqual({
     code: 0,
     out: `${message}  discarded`,
@@ -184,7 +184,7 @@ test('I16: a person removes quarantined messages for good; a dry run lists them 
     }),
     err: '',
   })
-  expect(await once.quarantined()).toEqual({ outbox: [], inbox: [] })
+  expect(await once.admin.quarantined()).toEqual({ outbox: [], inbox: [] })
   expect(await audit('outbox.discard')).toEqual([{ actor: 'ann', subject: message, reason: 'ticket 4711' }])
   expect(await audit('inbox.discard')).toMatchObject([{ actor: 'ann', subject: `audit/${inbox[0]?.markId}` }])
 })

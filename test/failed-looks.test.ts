@@ -93,7 +93,7 @@ test('parked messages that were found and not sent, for the connection had ended
   await once.transaction({ scope: 'looks', key: 'a', payload: 1 }, ({ outbox }) =>
     outbox.add({ topic: 't', payload: 1 }),
   )
-  await eventually('it is published', () => events.some(({ kind }) => kind === 'published'))
+  await eventually('it is published', () => events.some(({ event }) => event === 'published'))
   expect(cut).toBe(true)
 })
 
@@ -107,7 +107,7 @@ test('a worker asks a store that was away for long as often as it polls', async 
   const trouble = failing(store.jobs, 'claimDue', MANY)
   await worker.start()
   await eventually('it has met the outage to its end', () => trouble.left === 0)
-  const pauses = events.flatMap((event) => (event.type === 'unavailable' ? [event.retryInMs] : []))
+  const pauses = events.flatMap((event) => (event.event === 'storeUnavailable' ? [event.retryInMs] : []))
   expect(pauses).toHaveLength(MANY)
   expect(Math.max(...pauses)).toBeLessThanOrEqual(OFTEN_MS)
 })
@@ -128,7 +128,7 @@ test('a scheduler asks a store that was away for long as often as it polls', asy
   const trouble = failing(store.progress, 'read', MANY)
   await schedule.start()
   await eventually('it has met the outage to its end', () => trouble.left === 0)
-  const pauses = events.flatMap((event) => (event.type === 'unavailable' ? [event.retryInMs] : []))
+  const pauses = events.flatMap((event) => (event.event === 'storeUnavailable' ? [event.retryInMs] : []))
   expect(pauses).toHaveLength(MANY)
   expect(Math.max(...pauses)).toBeLessThanOrEqual(OFTEN_MS)
 })

@@ -59,7 +59,7 @@ test.each([['purge first'], ['recovery first']])(
     )
     const before = [await counted('operation', `state = 'processing'`), await counted('outbox')]
     const purge = async () => {
-      await own.purge({ historyMs: 0 })
+      await own.admin.purge({ historyMs: 0 })
     }
     if (order === 'purge first') {
       await purge()
@@ -144,7 +144,7 @@ test('B104: a thousand quarantined messages are listed in pages, stay outside th
   ]).toEqual([0, 0])
 
   await guard.admin.query(`update ${SCHEMA}.inbox_quarantine set quarantined_at = quarantined_at - interval '1 year'`)
-  await once.purge({ historyMs: 0 })
+  await once.admin.purge({ historyMs: 0 })
   const ids: string[] = []
   for (let after: string | undefined; ; after = ids.at(-1)) {
     const page = await inbox.listQuarantine({ consumer: 'thousand', limit: 300, after })

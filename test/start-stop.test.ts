@@ -70,7 +70,7 @@ describe('a consumer that starts while the store is away', () => {
       source: broker.source('shop'),
       handle: () => {},
       onEvent: (event) => {
-        if (event.kind === 'state') states.push(event.state)
+        if (event.event === 'state') states.push(event.state)
       },
     })
     return { lookup: vi.spyOn(store.inbox, 'lookup'), consumer, states }

@@ -56,7 +56,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'rabbitmq', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitBrokerOptions'] },
   { title: 'rabbitmqQueue', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitQueueOptions'] },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
-  { title: 'once.purge', options: ['src/domain/retention/options.ts', 'PurgeOptions'] },
+  { title: 'once.admin.purge', options: ['src/domain/retention/options.ts', 'PurgeOptions'] },
 ]
 
 const INTRODUCTION = `# Options and events

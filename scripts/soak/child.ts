@@ -94,7 +94,7 @@ process.stdout.write('ready\n')
 /** Cleans up all the time, as if everything were past its time. */
 async function purge(): Promise<never> {
   for (;;) {
-    await once.purge({ batchRows: 50, restMs: 0 }).catch(() => {})
+    await once.admin.purge({ batchRows: 50, restMs: 0 }).catch(() => {})
     await pause(250)
   }
 }

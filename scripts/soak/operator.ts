@@ -19,7 +19,7 @@ export async function operate(
     if (!(await isParked(pool))) continue
     const reason = `the cause is mended, attempt ${number}`
     number += 1
-    const told = await once.redrive(operation, { actor: 'soak', reason }).then(
+    const told = await once.admin.redrive(operation, { actor: 'soak', reason }).then(
       (answer): Acted['told'] => (answer === 'redriven' ? 'done' : 'refused'),
       (): Acted['told'] => 'open',
     )

@@ -83,13 +83,13 @@ test('SC23: a worker without the key of a job leaves it to one that has it, and 
   const worker = old.worker({
     kinds: [kindOf(old, OLD)],
     pollMs: 20,
-    onEvent: (event) => void (event.type === 'released' && released.push(`${event.state} ${event.reason}`)),
+    onEvent: (event) => void (event.event === 'released' && released.push(`${event.state} ${event.reason}`)),
   })
   await worker.start()
   await worker.drain()
   await worker.stop()
   expect(released).toEqual(['processing SECRET_MISSING'])
-  expect(await fresh.unfinished({ states: ['processing'] })).toMatchObject([
+  expect(await fresh.admin.unfinished({ states: ['processing'] })).toMatchObject([
     { kind: 'rotated', failures: 0, claims: 0 },
   ])
   await setup.advance(10_000)

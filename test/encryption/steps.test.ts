@@ -136,7 +136,7 @@ test('T4: what a webhook proves is encrypted with the keys of its operation, and
   const [job, once] = [jobOf(), setup.once()]
   const providerKey = await doubtful(job)
   const kind = resumed(once)
-  expect(await once.resolve({ providerKey }, found({ receipt: CARD }), ACT)).toBe('resolved')
+  expect(await once.admin.resolve({ providerKey }, found({ receipt: CARD }), ACT)).toBe('resolved')
   expect(await leaks(setup.admin)).toEqual([])
   expect(await kind.run(job)).toMatchObject({ value: { receipt: CARD } })
 })
@@ -145,7 +145,7 @@ test('T4: the outcome that a person gives to an encrypted job is encrypted', asy
   const [job, once] = [jobOf(), setup.once()]
   await doubtful(job)
   const kind = resumed(once)
-  expect(await once.resolve(job, found({ receipt: CARD }), ACT)).toBe('resolved')
+  expect(await once.admin.resolve(job, found({ receipt: CARD }), ACT)).toBe('resolved')
   expect(await leaks(setup.admin)).toEqual([])
   expect(await kind.run(job)).toMatchObject({ value: { receipt: CARD } })
 })
@@ -155,7 +155,7 @@ test('I11: a process without the keys attaches the result as it is, and reports 
   const providerKey = await doubtful(job)
   const warnings: string[] = []
   const once = createOnce({ store: postgres(setup.admin), onEvent: ({ code }) => warnings.push(code) })
-  expect(await once.resolve({ providerKey }, found({ receipt: 7 }), ACT)).toBe('resolved')
+  expect(await once.admin.resolve({ providerKey }, found({ receipt: 7 }), ACT)).toBe('resolved')
   expect(warnings).toEqual(['result-not-encrypted'])
   const refusing = resumed(setup.once(), { ...encryption, refusePlain: true })
   await expect(refusing.run(job)).rejects.toMatchObject({ code: 'STEP_CHANGED' })

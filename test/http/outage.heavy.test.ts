@@ -23,7 +23,7 @@ async function openOutage({ onTestFinished }: TestContext) {
   const open = () => createOnce({ store: postgres(pool) })
   const once = open()
   onTestFinished(async () => {
-    await once.stop({ graceMs: 0 })
+    await once.stop({ stopTimeoutMs: 0 })
     await pool.end()
     await proxy.close()
     await guard.close()
@@ -208,7 +208,7 @@ test('a process that stops does not wait for a store that is gone, and a repeat 
   const stopping = open()
   const stopped = async (post: (key?: string) => Promise<Answered>, key: string) => {
     expect((await post()).status).toBe(201)
-    await stopping.stop({ graceMs: 0 })
+    await stopping.stop({ stopTimeoutMs: 0 })
     await endLeases()
     await proxy.pass()
     // Retry with the same key: another process can.

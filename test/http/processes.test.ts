@@ -105,9 +105,11 @@ test('B17: a route that is not safe to run again, killed behind its outside call
   }
 
   const once = createOnce({ store: postgres(guard.admin) })
-  const [waiting] = await once.unfinished({ states: ['unknown'], limit: 10 })
+  const [waiting] = await once.admin.unfinished({ states: ['unknown'], limit: 10 })
   const reference = { id: waiting?.id ?? '', effect: 'withdraw' }
-  expect(await once.resolve(reference, found(null), { actor: 'a person', reason: 'it is booked' })).toBe('resolved')
+  expect(await once.admin.resolve(reference, found(null), { actor: 'a person', reason: 'it is booked' })).toBe(
+    'resolved',
+  )
   const settled = await transfer(other.port)
   expect([settled.status, settled.text]).toEqual([201, 'withdrawn'])
   expect((await transfer(other.port)).headers['idempotent-replayed']).toBe('true')

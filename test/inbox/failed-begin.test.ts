@@ -73,9 +73,9 @@ describe.each(POOLS)('%s pool', (pool, config) => {
       await users.end()
       expect(Math.max(...seen, 0)).toBeLessThanOrEqual(1)
       expect(await counts()).toEqual(refs.map(() => 1))
-      expect(events.filter((event) => event.kind === 'applied' && event.attempt === 1)).toHaveLength(refs.length)
+      expect(events.filter((event) => event.event === 'applied' && event.attempt === 1)).toHaveLength(refs.length)
       // The store's failure, not the messages': none has used up an attempt.
-      expect(events.filter((event) => event.kind === 'waiting' || event.kind === 'quarantined')).toEqual([])
+      expect(events.filter((event) => event.event === 'waiting' || event.event === 'quarantined')).toEqual([])
     },
   )
 })

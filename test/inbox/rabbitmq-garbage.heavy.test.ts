@@ -117,11 +117,11 @@ test.skipIf(amqpUrl === null).each([
         }
       }
       expect(sent).toBeGreaterThan(300)
-      const ends = () => events.filter(({ kind }) => ['applied', 'duplicate', 'quarantined'].includes(kind)).length
+      const ends = () => events.filter(({ event }) => ['applied', 'duplicate', 'quarantined'].includes(event)).length
       await eventually('each has ended', () => ends() >= sent, 60_000)
       await consumer.drain()
       expect(ends()).toBe(sent)
-      expect(events.filter(({ kind }) => kind === 'error')).toEqual([])
+      expect(events.filter(({ event }) => event === 'error')).toEqual([])
       expect(consumer.health()).toMatchObject({ state: 'running', queued: 0, running: 0 })
     } finally {
       await consumer.stop()

@@ -33,7 +33,7 @@ export interface Scene {
   readonly queue: MemoryQueue
   readonly events: ConsumerEvent[]
   /** Events of one kind, in order. */
-  told<K extends ConsumerEvent['kind']>(kind: K): Extract<ConsumerEvent, { kind: K }>[]
+  told<K extends ConsumerEvent['event']>(kind: K): Extract<ConsumerEvent, { event: K }>[]
   /** Publishes messages; their ids. */
   publish(...messages: Partial<OutgoingMessage>[]): Promise<string[]>
   /** A consumer of the queue, not started. `handle` writes the message's id unless the options say otherwise. */
@@ -75,7 +75,7 @@ export async function openScene(harness: StoreHarness): Promise<Scene> {
     queue,
     events,
     told: (kind) =>
-      events.filter((event): event is Extract<ConsumerEvent, { kind: typeof kind }> => event.kind === kind),
+      events.filter((event): event is Extract<ConsumerEvent, { event: typeof kind }> => event.event === kind),
     async publish(...messages) {
       const all = messages.map((parts): OutgoingMessage => {
         return {

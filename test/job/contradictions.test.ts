@@ -40,7 +40,7 @@ test('I11: an effect that the provider calls applied is not repeated because a l
   const { once, keys, run } = failing('applied', () => answer)
   for (let tries = 0; tries < 3; tries += 1) await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(keys).toHaveLength(1)
-  expect(await once.unfinished()).toMatchObject([{ state: 'unknown', unknownEffects: [{ name: 'charge' }] }])
+  expect(await once.admin.unfinished()).toMatchObject([{ state: 'unknown', unknownEffects: [{ name: 'charge' }] }])
   answer = found('ch_1')
   expect(await run()).toMatchObject({ state: 'succeeded', value: 'ch_1' })
   expect(keys).toHaveLength(1)
@@ -51,7 +51,7 @@ test('I11, I16: a person who knows better lets it be called again', async () => 
   await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   const act = { actor: 'ann', reason: 'not in the book of the provider' }
   const { scope, key } = operation
-  expect(await once.resolve({ scope, key, effect: 'charge' }, notApplied(), act)).toBe('resolved')
+  expect(await once.admin.resolve({ scope, key, effect: 'charge' }, notApplied(), act)).toBe('resolved')
   await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(keys).toHaveLength(2)
 })

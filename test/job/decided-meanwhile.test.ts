@@ -25,14 +25,16 @@ test.each([
           classify: () => kind,
           async call(_request, { idempotencyKey }) {
             calls += 1
-            expect(await once.resolve({ providerKey: idempotencyKey }, found({ id: 'ch_1' }), ACT)).toBe('resolved')
+            expect(await once.admin.resolve({ providerKey: idempotencyKey }, found({ id: 'ch_1' }), ACT)).toBe(
+              'resolved',
+            )
             throw new Error('socket hang up')
           },
         }),
     })
     expect(await charge.run(operation)).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' }, replayed: false })
     expect(calls).toBe(1)
-    expect(await once.unfinished()).toEqual([])
+    expect(await once.admin.unfinished()).toEqual([])
   },
 )
 
@@ -49,5 +51,5 @@ test('I11: an operation does not succeed over a charge that may have happened, w
     })
   await expect(run(1)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   await expect(run(2)).rejects.toMatchObject({ code: 'STEP_CHANGED' })
-  expect(await once.unfinished()).toMatchObject([{ unknownEffects: [{ name: 'charge' }] }])
+  expect(await once.admin.unfinished()).toMatchObject([{ unknownEffects: [{ name: 'charge' }] }])
 })

@@ -105,16 +105,18 @@ describe('a process that died around its call', () => {
       expect(methods(charge)).toHaveLength(applied)
       const once = setup.once()
       await setup.advance(HOUR_MS)
-      const [waiting] = (await once.unfinished()).filter(({ unknownEffects }) => unknownEffects.length > 0).slice(-1)
+      const [waiting] = (await once.admin.unfinished())
+        .filter(({ unknownEffects }) => unknownEffects.length > 0)
+        .slice(-1)
       expect(waiting).toMatchObject({ state: 'unknown', unknownEffects: [{ name: 'charge' }] })
       expect(waiting?.unknownEffects[0]?.ageMs).toBeGreaterThanOrEqual(HOUR_MS)
 
       const [effect] = setup.provider.effects().filter(({ reference }) => reference === charge.reference)
       const proof = effect === undefined ? notApplied() : found({ id: effect.id })
       const reference = { scope: SCOPE, key: charge.reference, effect: 'charge' }
-      expect(await once.resolve(reference, proof, ACT)).toBe('resolved')
+      expect(await once.admin.resolve(reference, proof, ACT)).toBe('resolved')
       expect(await here(charge)).toMatchObject({ state: 'succeeded' })
-      expect(await once.resolve(reference, proof, ACT)).toBe('decided')
+      expect(await once.admin.resolve(reference, proof, ACT)).toBe('decided')
       expect(setup.provider.count(charge.reference)).toBe(1)
       expect(methods(charge)).toEqual(['POST'])
       expect(await setup.booked(charge.reference)).toHaveLength(1)
@@ -132,7 +134,7 @@ describe('a process that died around its call', () => {
     await expect(here(charge)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     const [providerKey = ''] = keys(charge)
     const [effect] = setup.provider.effects().filter(({ reference }) => reference === charge.reference)
-    expect(await setup.once().resolve({ providerKey }, found({ id: effect?.id }), ACT)).toBe('resolved')
+    expect(await setup.once().admin.resolve({ providerKey }, found({ id: effect?.id }), ACT)).toBe('resolved')
     expect(await here(charge)).toMatchObject({ state: 'succeeded', value: { charge: effect?.id } })
     expect(methods(charge)).toEqual(['POST'])
   })
@@ -142,7 +144,7 @@ describe('a process that died around its call', () => {
     await diedAt(charge, 'before')
     await expect(here(charge)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     const operation = { scope: SCOPE, key: charge.reference }
-    expect(await setup.once().resolve(operation, notApplied(), ACT)).toBe('resolved')
+    expect(await setup.once().admin.resolve(operation, notApplied(), ACT)).toBe('resolved')
     await expect(here(charge)).rejects.toMatchObject({ code: 'NOT_APPLIED' })
     await expect(setup.once().transaction(operationOf(charge), () => 'never')).rejects.toMatchObject({
       code: 'NOT_APPLIED',

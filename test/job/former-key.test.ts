@@ -37,25 +37,25 @@ async function charge(second: (context: CallContext, firstKey: string) => Promis
   // Whoever was overtaken by the proof gives the operation back, and the next caller finds it.
   const outcome = first instanceof Error ? await run() : first
   const [firstKey = '', secondKey = ''] = new Set(keys)
-  const listed = (await once.unaccounted()).filter(({ providerKey }) => keys.includes(providerKey))
+  const listed = (await once.admin.unaccounted()).filter(({ providerKey }) => keys.includes(providerKey))
   return { once, operation, outcome, firstKey, secondKey, listed }
 }
 
 test('B86, I11: a charge that the webhook of a former key proves, and the call that is under way makes again, is listed as happened twice', async () => {
   const { once, operation, outcome, secondKey, listed } = await charge(async (_context, providerKey) => {
-    expect(await setup.once().resolve({ providerKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('resolved')
+    expect(await setup.once().admin.resolve({ providerKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('resolved')
     return { id: 'ch_2' }
   })
   expect(outcome).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
   expect(listed).toMatchObject([{ effect: 'charge', providerKey: secondKey, applied: true }])
-  expect((await once.history(operation)).map(({ event }) => event)).toContain('unaccounted')
-  expect(await once.accountFor({ providerKey: secondKey }, PERSON)).toBe('accounted')
-  expect((await once.unaccounted()).filter(({ providerKey }) => providerKey === secondKey)).toEqual([])
+  expect((await once.admin.history(operation)).map(({ event }) => event)).toContain('unaccounted')
+  expect(await once.admin.accountFor({ providerKey: secondKey }, PERSON)).toBe('accounted')
+  expect((await once.admin.unaccounted()).filter(({ providerKey }) => providerKey === secondKey)).toEqual([])
 })
 
 test('I11: the doubt about a call that was overtaken by such a proof ends when the provider refuses it', async () => {
   const { outcome, listed } = await charge(async (_context, providerKey) => {
-    expect(await setup.once().resolve({ providerKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('resolved')
+    expect(await setup.once().admin.resolve({ providerKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('resolved')
     throw Object.assign(new Error('declined'), { status: 402 })
   })
   expect(outcome).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
@@ -65,8 +65,10 @@ test('I11: the doubt about a call that was overtaken by such a proof ends when t
 test('B86, I11: the webhook of a former key that comes when all is done is told to its sender and to people', async () => {
   const { once, outcome, firstKey } = await charge(async () => ({ id: 'ch_2' }))
   expect(outcome).toMatchObject({ state: 'succeeded', value: { id: 'ch_2' } })
-  expect(await once.resolve({ providerKey: firstKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('unaccounted')
-  expect(await once.unaccounted()).toMatchObject([{ scope: '["former-key"]', providerKey: firstKey, applied: true }])
+  expect(await once.admin.resolve({ providerKey: firstKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('unaccounted')
+  expect(await once.admin.unaccounted()).toMatchObject([
+    { scope: '["former-key"]', providerKey: firstKey, applied: true },
+  ])
   await setup.admin.query('delete from effectively_once.operation')
-  expect(await once.unaccounted({ limit: 1 })).toHaveLength(1)
+  expect(await once.admin.unaccounted({ limit: 1 })).toHaveLength(1)
 })

@@ -101,12 +101,12 @@ test('I11: a webhook with a key or a name that cannot be is answered as one that
   const act = { actor: 'webhook', reason: 'an event came' }
   const id = randomUUID()
   for (const providerKey of [`a${NUL}b`, '\ud800', 'x'.repeat(100_000), '']) {
-    expect(await once.resolve({ providerKey }, found(1), act)).toBe('notFound')
+    expect(await once.admin.resolve({ providerKey }, found(1), act)).toBe('notFound')
   }
   for (const effect of [`a${NUL}b`, '\ud800', '__proto__', '']) {
-    expect(await once.resolve({ id, effect }, found(1), act)).toBe('notFound')
+    expect(await once.admin.resolve({ id, effect }, found(1), act)).toBe('notFound')
   }
   for (const wrong of [undefined, 7, null, {}]) {
-    await expect(once.resolve({ providerKey: wrong as never }, found(1), act)).rejects.toThrow(TypeError)
+    await expect(once.admin.resolve({ providerKey: wrong as never }, found(1), act)).rejects.toThrow(TypeError)
   }
 })

@@ -81,15 +81,15 @@ test.each(DELIVERIES)(
     await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', safeNewKey: false })
     await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     const { scope } = operation
-    expect(await once.unfinished({ limit: 1_000 })).toContainEqual(
+    expect(await once.admin.unfinished({ limit: 1_000 })).toContainEqual(
       expect.objectContaining({
         scope: JSON.stringify(scope),
         state: 'unknown',
         reason: expect.stringContaining('charge: its result'),
       }),
     )
-    expect(await once.resolve({ scope, key, effect: 'charge' }, found({ id: 'ch_7' }), ACT)).toBe('resolved')
-    expect(await once.resolve({ scope, key, effect: 'charge' }, found({ id: 'ch_8' }), ACT)).toBe('decided')
+    expect(await once.admin.resolve({ scope, key, effect: 'charge' }, found({ id: 'ch_7' }), ACT)).toBe('resolved')
+    expect(await once.admin.resolve({ scope, key, effect: 'charge' }, found({ id: 'ch_8' }), ACT)).toBe('decided')
     expect((await run()).value).toEqual({ id: 'ch_7' })
     expect(setup.provider.count(key)).toBe(1)
     expect(calls()).toBe(1)
@@ -116,7 +116,7 @@ test.each([
     message: expect.stringContaining('has happened'),
   })
   const reference = { scope: operation.scope, key, effect: 'charge' }
-  expect(await once.resolve(reference, found({ id: 'ch_7' }), ACT)).toBe('resolved')
+  expect(await once.admin.resolve(reference, found({ id: 'ch_7' }), ACT)).toBe('resolved')
   expect((await run()).value).toEqual({ id: 'ch_7' })
   expect(setup.provider.count(key)).toBe(1)
 })

@@ -57,7 +57,7 @@ test.concurrent('I5, I11: an answer that comes after its owner was replaced sett
   answer.open()
   const once = setup.once()
   await eventually('the answer has settled it', async () =>
-    (await once.history(operation)).some(({ event }) => event === 'resolved'),
+    (await once.admin.history(operation)).some(({ event }) => event === 'resolved'),
   )
   expect(await run()).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
   expect(calls.made).toBe(1)
@@ -123,7 +123,8 @@ test.concurrent('I11: where the successor was told that nothing had happened and
   await late
   answer.open()
   const once = setup.once()
-  const listed = async () => (await once.unaccounted()).filter(({ scope }) => scope === JSON.stringify(operation.scope))
+  const listed = async () =>
+    (await once.admin.unaccounted()).filter(({ scope }) => scope === JSON.stringify(operation.scope))
   await eventually('it is listed', async () => (await listed()).length > 0)
   expect(await listed()).toMatchObject([{ effect: 'charge', applied: true }])
   expect(await run()).toMatchObject({ value: { id: 'ch_2' }, replayed: true })
@@ -143,7 +144,7 @@ test.concurrent('I11: the late answer ends the attempts of a successor whose own
     answer.open()
     const once = setup.once()
     await eventually('the former answer has settled it', async () =>
-      (await once.history(operation)).some(({ event }) => event === 'resolved'),
+      (await once.admin.history(operation)).some(({ event }) => event === 'resolved'),
     )
     throw Object.assign(new Error('too many requests'), { status: 429 })
   })
@@ -153,7 +154,9 @@ test.concurrent('I11: the late answer ends the attempts of a successor whose own
   expect(await run()).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
   await late
   expect(calls.made).toBe(2)
-  const listed = (await setup.once().unaccounted()).filter(({ scope }) => scope === JSON.stringify(operation.scope))
+  const listed = (await setup.once().admin.unaccounted()).filter(
+    ({ scope }) => scope === JSON.stringify(operation.scope),
+  )
   expect(listed).toMatchObject([{ effect: 'charge', applied: false }])
 })
 
@@ -169,7 +172,7 @@ test.concurrent('I10, I11: keyed: the answer to the former call is that of the c
       answer.open()
       const once = setup.once()
       await eventually('the former answer has settled it', async () =>
-        (await once.history(operation)).some(({ event }) => event === 'resolved'),
+        (await once.admin.history(operation)).some(({ event }) => event === 'resolved'),
       )
     }
     return { id: 'ch_1' }
@@ -180,7 +183,7 @@ test.concurrent('I10, I11: keyed: the answer to the former call is that of the c
   expect(await run()).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
   await late
   expect(calls.made).toBe(2)
-  expect((await setup.once().unaccounted()).filter(({ scope }) => scope === JSON.stringify(operation.scope))).toEqual(
-    [],
-  )
+  expect(
+    (await setup.once().admin.unaccounted()).filter(({ scope }) => scope === JSON.stringify(operation.scope)),
+  ).toEqual([])
 })

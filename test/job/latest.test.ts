@@ -71,15 +71,17 @@ test('SC52: a job that waits to be repeated does not come after the newer one', 
   const start = (amount: string) =>
     price.start({ scope: 'acme', key: 'price:7', payload: amount }, { whenExists: 'latest' })
   const told: string[] = []
-  const worker = once.worker({ kinds: [price], pollMs: 20, onEvent: ({ type }) => told.push(type) })
+  const worker = once.worker({ kinds: [price], pollMs: 20, onEvent: ({ event }) => told.push(event) })
   await worker.start()
   try {
     await start('old')
     await eventually('it has failed', () => told.includes('released'))
     await start('new')
     await eventually('the newest is done', () => done.length === 1)
-    expect(await once.unfinished({ states: ['processing'] })).toEqual([])
-    expect((await once.history({ scope: 'acme', key: 'price:7' })).map(({ event }) => event)).toContain('replaced')
+    expect(await once.admin.unfinished({ states: ['processing'] })).toEqual([])
+    expect((await once.admin.history({ scope: 'acme', key: 'price:7' })).map(({ event }) => event)).toContain(
+      'replaced',
+    )
   } finally {
     await worker.stop()
   }

@@ -122,16 +122,16 @@ describe('workers', () => {
     sound.send({ act: 'deadly', charge, claimsMax }, () => {})
     let id = ''
     await eventually('it is parked', async () => {
-      const [parked] = await once.unfinished({ states: ['parked'] })
+      const [parked] = await once.admin.unfinished({ states: ['parked'] })
       id = parked?.id ?? ''
       return parked !== undefined
     })
     await sound.stop()
     await expect(kind.run(operationOf(charge))).rejects.toMatchObject({ code: 'OPERATION_PARKED' })
-    expect((await once.history({ id })).map(({ event }) => event)).toEqual(['takenOver', 'parked'])
+    expect((await once.admin.history({ id })).map(({ event }) => event)).toEqual(['takenOver', 'parked'])
     expect(posts(charge)).toHaveLength(0)
 
-    expect(await once.redrive({ id }, ACT)).toBe('redriven')
+    expect(await once.admin.redrive({ id }, ACT)).toBe('redriven')
     const { rows } = await setup.admin.query('select actor, reason from effectively_once.audit where subject like $1', [
       `%${id}%`,
     ])

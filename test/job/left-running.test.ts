@@ -109,7 +109,7 @@ test.each(['transaction', 'memo'] as const)(
     })
     const told = expect(running).rejects.toMatchObject({ code: 'LEASE_LOST' })
     await working
-    await once.stop({ graceMs: 0 })
+    await once.stop({ stopTimeoutMs: 0 })
     await told
     goOn()
     // The handler meets it only now: as the end of its process, or of its lease when its statement is what finds out.

@@ -339,7 +339,8 @@ describe('kinds', () => {
     const job = (key: string, text: string) => ({ scope, key, payload: { text } })
     const hour = { delayMs: 3_600_000 }
     const dueInMs = async (key: string) =>
-      (await once.unfinished({ states: ['processing'] })).find(({ id }) => id === identify(scope, key).id)?.dueInMs
+      (await once.admin.unfinished({ states: ['processing'] })).find(({ id }) => id === identify(scope, key).id)
+        ?.dueInMs
     expect(await kind.start(job('a', 'one'), hour)).toBe('started')
     await expect(kind.start(job('a', 'two'))).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
     expect(await kind.start(job('a', 'three'), { whenExists: 'keepTime' })).toBe('replaced')

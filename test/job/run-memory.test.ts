@@ -70,11 +70,11 @@ test('I11: an effect that nobody knows of is unknown until reconcile finds it', 
       return c
     })
   await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-  expect((await w.once.unfinished()).length).toBe(1)
+  expect((await w.once.admin.unfinished()).length).toBe(1)
   await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect((await run()).value).toEqual({ id: 'x' })
   expect(w.provider.count('o2')).toBe(1)
-  const events = (await w.once.history({ scope: 'invoice', key: 'o2' })).map(({ event }) => event)
+  const events = (await w.once.admin.history({ scope: 'invoice', key: 'o2' })).map(({ event }) => event)
   expect(events).toEqual(['unknown', 'takenOver', 'unknown', 'takenOver'])
 })
 

@@ -51,7 +51,7 @@ test.concurrent('a call that never ends keeps stop no longer than its bound', as
   const { called, handler } = deafCharge(() => new Promise(() => {}))
   const told = expect(once.run(operation(), handler)).rejects.toMatchObject(LOST)
   await called
-  await once.stop({ graceMs: 0 })
+  await once.stop({ stopTimeoutMs: 0 })
   await told
 })
 
@@ -61,7 +61,7 @@ test.concurrent('a claim without an answer keeps stop no longer than its bound, 
   let started = 0
   const told = expect(once.run(operation(), () => (started += 1))).rejects.toMatchObject(LOST)
   await claim.met
-  await once.stop({ graceMs: 0 })
+  await once.stop({ stopTimeoutMs: 0 })
   claim.disarm()
   claim.release()
   await told
@@ -131,7 +131,7 @@ test('I11: the answer to a call that ignores its signal is stored when stop has 
   const { called, handler } = deafCharge(soonAfter)
   const told = expect(once.run(wanted, handler)).rejects.toMatchObject(LOST)
   await called
-  await once.stop({ graceMs: 0 })
+  await once.stop({ stopTimeoutMs: 0 })
   expect(await setup.once().run(wanted, handler)).toMatchObject({ value: { id: 'ch_1' } })
   await told
 })
@@ -142,7 +142,7 @@ test('I11: the answer to a call that ignores its signal is stored when its worke
   const kind = once.define('deaf', { handler })
   const wanted = operation()
   await kind.start(wanted)
-  const worker = once.worker({ kinds: [kind], pollMs: 20, graceMs: 0 })
+  const worker = once.worker({ kinds: [kind], pollMs: 20, stopTimeoutMs: 0 })
   await worker.start()
   await called
   await worker.stop()
@@ -153,7 +153,7 @@ test('stop ends the runs of its own object, not those of another one with the sa
   const store = memory()
   const [once, other] = [createOnce({ store }), createOnce({ store })]
   const running = once.run(operation(), async ({ signal }) => {
-    await other.stop({ graceMs: 0 })
+    await other.stop({ stopTimeoutMs: 0 })
     return signal.aborted
   })
   expect(await running).toMatchObject({ value: false })

@@ -25,6 +25,6 @@ test('I11: a worker tells of jobs that are due and that nobody has a handler for
   await worker.start()
   await eventually('it was told', () => events.length >= 2)
   await worker.stop()
-  const told = events.map((event) => (event.type === 'unclaimed' ? `${event.kind} ${event.version}` : event.type))
+  const told = events.map((event) => (event.event === 'unclaimed' ? `${event.kind} ${event.version}` : event.event))
   expect(told.toSorted()).toEqual(['invoice 1', 'renamed 1'])
 })

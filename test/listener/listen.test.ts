@@ -70,10 +70,10 @@ describe('delivery', () => {
     await add('placed', [1])
     await warned('listener-quarantined')
     expect(errors).toEqual([1, 2].map(() => [new Error('broken'), { listener: 'cache' }]))
-    const { inbox } = await once.quarantined()
+    const { inbox } = await once.admin.quarantined()
     expect(inbox).toMatchObject([{ consumer: 'listener:cache', reason: 'exhausted' }])
     isBroken = false
-    await once.redriveMessages({ inbox: inbox.map(({ id }) => id) }, { actor: 'ann', reason: 'mended' })
+    await once.admin.redriveMessages({ inbox: inbox.map(({ id }) => id) }, { actor: 'ann', reason: 'mended' })
     await listeners.drain()
     expect([await seen('cache'), await seen('stock')]).toEqual([[1], [1]])
   })
@@ -97,7 +97,7 @@ describe('delivery', () => {
     await add('placed', [1, 1], { id: randomUUID() })
     await listeners.drain()
     expect(await seen('stock')).toEqual([1, 1])
-    expect((await once.quarantined()).inbox).toMatchObject([{ reason: 'mismatch' }])
+    expect((await once.admin.quarantined()).inbox).toMatchObject([{ reason: 'mismatch' }])
   })
 
   test('a message with a repeated id is kept if the earlier one leaves while the two are compared', async () => {
@@ -154,7 +154,7 @@ describe('delivery', () => {
     const listeners = await listen({ mail: { topics: ['placed'], job: once.define('large', { handler() {} }) } })
     await add('placed', [1], { payload: 'x'.repeat(300_000) })
     await listeners.drain()
-    expect((await once.quarantined()).inbox).toHaveLength(1)
+    expect((await once.admin.quarantined()).inbox).toHaveLength(1)
     expect(warnings[0]?.message).toContain('outcomeBytesMax')
   })
 

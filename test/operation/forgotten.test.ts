@@ -85,7 +85,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     const seen = watch()
     const broker = memoryBroker()
     broker.queue('orders', { topics: ['#'] })
-    const told: ConsumerEvent['kind'][] = []
+    const told: ConsumerEvent['event'][] = []
     const consumer = guard.once(config).consumer({
       name: `forgets-${pool}`,
       source: broker.source('orders'),
@@ -95,7 +95,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
         void forget(now())
         void forget(ifNewer(message.id, 1))
       },
-      onEvent: ({ kind }) => told.push(kind),
+      onEvent: ({ event }) => told.push(event),
     })
     await consumer.start()
     const publisher = broker.openPublisher({ publishTimeoutMs: 5_000 })

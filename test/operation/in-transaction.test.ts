@@ -256,7 +256,7 @@ describe('what the work may not do', () => {
       await expect(stranger.statement(operation('stranger'), { text: 'select 1 as n' })).rejects.toMatchObject(refused)
       await expect(stranger.run(operation('stranger'), () => 1)).rejects.toMatchObject(refused)
       await expect(stranger.checkpoint({ scope: 'x', name: 'stranger' })).rejects.toMatchObject(refused)
-      await expect(stranger.purge()).rejects.toMatchObject(refused)
+      await expect(stranger.admin.purge()).rejects.toMatchObject(refused)
       await expect(stranger.check()).rejects.toMatchObject(refused)
       const client = new pg.Client({ connectionString: url.href })
       await client.connect()

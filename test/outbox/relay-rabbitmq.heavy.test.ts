@@ -111,7 +111,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     }
     await until('all are settled', async () => (await bench.pending()) === 0)
     await relay.stop()
-    expect(bench.events.some((event) => event.kind === 'disconnected')).toBe(true)
+    expect(bench.events.some((event) => event.event === 'disconnected')).toBe(true)
     const taken = await to.take()
     const first = new Map<string, number>()
     for (const message of taken) {
@@ -123,7 +123,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
       const order = [...first.values()].filter((n) => n % 5 === key)
       expect(order).toEqual([...order].sort((one, other) => one - other))
     }
-    expect(bench.events.filter((event) => event.kind === 'parked' || event.kind === 'quarantined')).toEqual([])
+    expect(bench.events.filter((event) => event.event === 'waiting' || event.event === 'quarantined')).toEqual([])
     await to.close()
   })
 
@@ -173,7 +173,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     await cut.met
     expect(await bench.pending()).toBe(10)
     // Longer than its lease away, so the lane is lost with what was confirmed.
-    await until('its lane is lost', () => bench.events.some((event) => event.kind === 'laneLost'))
+    await until('its lane is lost', () => bench.events.some((event) => event.event === 'laneLost'))
     await proxy.pass()
     await until('all are marked', async () => (await bench.pending()) === 0)
     await relay.stop()
@@ -195,7 +195,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
       name: to.queue,
       source: rabbitmqQueue(connect, to.queue),
       handle: ({ tx, message }) => tx.query('insert into applied (id) values ($1)', [message.id]),
-      onEvent: (event) => void (event.kind === 'applied' || event.kind === 'duplicate' ? settled.push(event.id) : 0),
+      onEvent: (event) => void (event.event === 'applied' || event.event === 'duplicate' ? settled.push(event.id) : 0),
     })
     await consumer.start()
     await until('all deliveries are settled', () => settled.length === taken.length)

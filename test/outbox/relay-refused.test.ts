@@ -57,14 +57,14 @@ describe('a message that fails', () => {
       backoff: { minMs: 1, maxMs: 3 },
       pollMs: 10,
       onEvent: (event) => {
-        if (event.kind === 'published' && random() < 0.4) broker.nackNext(random() < 0.5 ? 1 : 2)
+        if (event.event === 'published' && random() < 0.4) broker.nackNext(random() < 0.5 ? 1 : 2)
       },
     })
     await bench.commit(series('a', 100))
     await until('all arrive', () => bodies().length === 100, 25_000)
     await until('all are settled', async () => (await bench.pending()) === 0)
     expect(bodies()).toEqual(allOf('a', 100))
-    expect(bench.events.some((event) => event.kind === 'parked')).toBe(true)
+    expect(bench.events.some((event) => event.event === 'waiting')).toBe(true)
     await relay.drain(AbortSignal.timeout(60_000))
   })
 

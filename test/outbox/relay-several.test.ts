@@ -48,7 +48,7 @@ describe('several relays, and relays that go', () => {
     const next = await bench.relay({ broker })
     await next.drain(AbortSignal.timeout(60_000))
     expect(ids()).toEqual(committed)
-    expect(bench.events.filter((event) => event.kind === 'laneAcquired').map((event) => event.deaths)).toEqual([0, 0])
+    expect(bench.events.filter((event) => event.event === 'laneAcquired').map((event) => event.deaths)).toEqual([0, 0])
   })
 
   test('SC33: stop does not wait for ever for confirms that never come', async () => {
@@ -126,7 +126,7 @@ describe('several relays, and relays that go', () => {
       `update ${SCHEMA}.outbox_lane set owner = gen_random_uuid(), fence = fence + 1, lease_until = now() + interval '1 hour'`,
     )
     broker.holdConfirms(false)
-    await until('it knows', () => bench.events.some((event) => event.kind === 'laneLost'))
+    await until('it knows', () => bench.events.some((event) => event.event === 'laneLost'))
     // What it sent before it could know is at most a window more; the rest is left to whoever gets the lane.
     const sent = ids().length
     expect(sent).toBeLessThanOrEqual(10)
@@ -165,7 +165,7 @@ describe('several relays, and relays that go', () => {
     await lost.met
     lost.disarm()
     const owned = `select count(*) from ${SCHEMA}.outbox_lane where owner is not null and lease_until > clock_timestamp()`
-    expect(bench.events.some((event) => event.kind === 'laneAcquired')).toBe(false)
+    expect(bench.events.some((event) => event.event === 'laneAcquired')).toBe(false)
     await until('it arrives', () => bodies().length === 1)
     expect(await bench.number(owned)).toBe(1)
     await relay.drain(AbortSignal.timeout(60_000))
@@ -189,7 +189,7 @@ describe('several relays, and relays that go', () => {
         }
       },
     })
-    const told = () => bench.events.map(({ kind }) => kind).filter((kind) => kind.startsWith('store'))
+    const told = () => bench.events.map(({ event }) => event).filter((kind) => kind.startsWith('store'))
     const relay = await bench.relay({ broker }, store)
     await until('it has its lane', async () => (await relay.health()).lanes.length === 1)
     away = true

@@ -27,7 +27,7 @@ describe('what is committed is published', () => {
     await relay.drain(AbortSignal.timeout(60_000))
     expect(ids()).toEqual(committed)
     expect(await bench.pending()).toBe(0)
-    expect(bench.events.filter((event) => event.kind === 'parked' || event.kind === 'quarantined')).toEqual([])
+    expect(bench.events.filter((event) => event.event === 'waiting' || event.event === 'quarantined')).toEqual([])
   })
 
   test('B41, SC25, I6: messages of a work that fails are never published', async () => {

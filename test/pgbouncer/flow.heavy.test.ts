@@ -103,7 +103,7 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
       expect(rows).toHaveLength(MESSAGES)
       expect(answers.length).toBe(MESSAGES)
       expect(failed.size).toBe(MESSAGES / 3)
-      expect(events.filter((event) => event.kind === 'quarantined')).toEqual([])
+      expect(events.filter((event) => event.event === 'quarantined')).toEqual([])
     },
     150_000,
   )

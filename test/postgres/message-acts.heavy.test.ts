@@ -29,7 +29,7 @@ test('I16: an act on messages that cannot be done now is told as busy, and is no
       const refused = rows.map(({ seq }) => ({ seq, reason: 'invalid' as const, error: 'no', stopsKey: false }))
       await store.outbox.quarantine(acquired.lease, 30_000, refused)
     }
-    const before = await once.quarantined()
+    const before = await once.admin.quarantined()
     const [outbox, inbox] = [before.outbox.map((row) => row.id), before.inbox.map((entry) => entry.id)]
     expect(outbox).toEqual([id])
 
@@ -38,18 +38,18 @@ test('I16: an act on messages that cannot be done now is told as busy, and is no
     await holder.query('select from effectively_once.inbox_quarantine for update')
     const busy = (ids: readonly string[]) => ids.map((name) => ({ id: name, answer: 'busy' }))
     const answers = await Promise.all([
-      once.discardMessages({ outbox }, ACT),
-      once.redriveMessages({ outbox }, ACT),
-      once.discardMessages({ inbox }, ACT),
-      once.redriveMessages({ inbox }, ACT),
+      once.admin.discardMessages({ outbox }, ACT),
+      once.admin.redriveMessages({ outbox }, ACT),
+      once.admin.discardMessages({ inbox }, ACT),
+      once.admin.redriveMessages({ inbox }, ACT),
     ])
     expect(answers).toEqual([busy(outbox), busy(outbox), busy(inbox), busy(inbox)])
     await holder.query('commit')
 
-    expect(await once.quarantined()).toEqual(before)
+    expect(await once.admin.quarantined()).toEqual(before)
     expect((await holder.query('select from effectively_once.audit')).rowCount).toBe(0)
-    expect(await once.discardMessages({ outbox }, ACT)).toEqual([{ id, answer: 'discarded' }])
-    expect(await once.redriveMessages({ inbox }, ACT)).toMatchObject([{ answer: 'redriven' }])
+    expect(await once.admin.discardMessages({ outbox }, ACT)).toEqual([{ id, answer: 'discarded' }])
+    expect(await once.admin.redriveMessages({ inbox }, ACT)).toMatchObject([{ answer: 'redriven' }])
     const { rows } = await holder.query('show lock_timeout')
     expect(rows, 'the limit ends with the act').toEqual([{ lock_timeout: '0' }])
   } finally {
@@ -67,18 +67,20 @@ test('I16: an act on messages whose answer is lost is told as perhaps done, and 
   const once = createOnce({ store })
   try {
     await store.inbox.quarantine([quarantineOf(markOf())])
-    const inbox = (await once.quarantined()).inbox.map((entry) => entry.id)
+    const inbox = (await once.admin.quarantined()).inbox.map((entry) => entry.id)
     const outbox = [randomUUID()]
     const lost = async (statement: string, act: () => Promise<unknown>) => {
       const fault = proxy.swallow(statement)
       await expect(act()).rejects.toMatchObject({ code: 'COMMIT_UNRESOLVED', retryable: true })
       fault.disarm()
     }
-    await lost('outbox.discard', () => once.discardMessages({ outbox }, ACT))
-    await lost('outbox.redrive', () => once.redriveMessages({ outbox }, ACT))
-    await lost('inbox.discard_quarantined', () => once.discardMessages({ inbox }, ACT))
+    await lost('outbox.discard', () => once.admin.discardMessages({ outbox }, ACT))
+    await lost('outbox.redrive', () => once.admin.redriveMessages({ outbox }, ACT))
+    await lost('inbox.discard_quarantined', () => once.admin.discardMessages({ inbox }, ACT))
 
-    expect(await once.discardMessages({ inbox }, ACT), 'the first one did it').toMatchObject([{ answer: 'notFound' }])
+    expect(await once.admin.discardMessages({ inbox }, ACT), 'the first one did it').toMatchObject([
+      { answer: 'notFound' },
+    ])
   } finally {
     await pool.end()
     await proxy.close()

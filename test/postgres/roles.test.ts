@@ -84,11 +84,11 @@ test('the role of the application runs operations, messages, jobs, schedules, ac
   await Promise.all([relay.stop(), consumer.stop(), worker.stop(), schedule.stop()])
   expect((await app.query('select ref from orders order by ref')).rows).toEqual([{ ref: 'good' }, { ref: 'job' }])
 
-  const { inbox } = await once.quarantined()
+  const { inbox } = await once.admin.quarantined()
   const act = { actor: 'ann', reason: 'a test' }
-  expect(await once.discardMessages({ inbox: inbox.map(({ id }) => id) }, act)).toHaveLength(1)
-  expect(await once.unfinished()).toEqual([])
-  await once.purge({ historyMs: 0 })
+  expect(await once.admin.discardMessages({ inbox: inbox.map(({ id }) => id) }, act)).toHaveLength(1)
+  expect(await once.admin.unfinished()).toEqual([])
+  await once.admin.purge({ historyMs: 0 })
   const ledger = createLedger(app)
   await ledger.post({ id: 'gift', movements: transfer('gifts', 'ada', 5n, 'EUR') })
   expect(await ledger.balance('ada', 'EUR')).toBe(5n)

@@ -34,7 +34,7 @@ const consumer = projector(createOnce({ store: postgres(pool) }), env['SHAPE'] a
   onEvent: (event) => {
     // For the story of a process that does not end.
     process.stdout.write(`event ${JSON.stringify(event)}\n`)
-    if (event.kind !== 'applied' && event.kind !== 'duplicate' && event.kind !== 'quarantined') return
+    if (event.event !== 'applied' && event.event !== 'duplicate' && event.event !== 'quarantined') return
     settled += 1
     if (settled === Number(env['SETTLE'])) allSettled()
   },

@@ -91,10 +91,10 @@ function run(): void {
         worker = once.worker({
           kinds: [kind],
           pollMs: 100,
-          graceMs: 0,
+          stopTimeoutMs: 0,
           onEvent: (event) => {
-            if (event.type === 'leaseLost') answer({ n: command.n, error: 'LEASE_LOST' })
-            if (event.type === 'completed') answer({ n: command.n, value: 'completed' })
+            if (event.event === 'leaseLost') answer({ n: command.n, error: 'LEASE_LOST' })
+            if (event.event === 'completed') answer({ n: command.n, value: 'completed' })
           },
         })
         await worker.start()

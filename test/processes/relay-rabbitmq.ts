@@ -31,8 +31,8 @@ const relay = createOnce({ store: postgres(pool) }).relay({
   // What cannot be routed is tried again by whoever comes next.
   backoff: { minMs: 60_000, maxMs: 60_000 },
   onEvent: (event) => {
-    if (event.kind === 'published') left -= event.count
-    if (event.kind === 'parked') isParked = true
+    if (event.event === 'published') left -= event.count
+    if (event.event === 'waiting') isParked = true
     if (left === 0 && isParked) allDone()
   },
 })

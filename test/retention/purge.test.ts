@@ -1,4 +1,4 @@
-/** once.purge on a real database: what it keeps, what it leaves to others, and what happens while it runs. */
+/** once.admin.purge on a real database: what it keeps, what it leaves to others, and what happens while it runs. */
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
@@ -47,7 +47,10 @@ describe('a late retry and a purge at once', () => {
     await expire()
     const retries = guard.once()
     const [purged, outcomes] = await Promise.all([
-      Promise.all([once.purge({ batchRows: 3, restMs: 0 }), guard.once().purge({ batchRows: 7, restMs: 0 })]),
+      Promise.all([
+        once.admin.purge({ batchRows: 3, restMs: 0 }),
+        guard.once().admin.purge({ batchRows: 7, restMs: 0 }),
+      ]),
       Promise.all(keys.flatMap((key) => [order(key, retries), order(key, retries)])),
     ])
     expect(outcomes.filter(({ replayed }) => !replayed)).toHaveLength(keys.length)
@@ -56,7 +59,7 @@ describe('a late retry and a purge at once', () => {
     expect(sum(purged)).toBeLessThanOrEqual(keys.length)
     for (const key of keys) expect(await guard.count(key)).toBe(2)
     expect((await Promise.all(keys.map((key) => order(key)))).every(({ replayed }) => replayed)).toBe(true)
-    expect(await once.purge()).toMatchObject({ records: 0, complete: true, lagMs: { operations: 0 } })
+    expect(await once.admin.purge()).toMatchObject({ records: 0, complete: true, lagMs: { operations: 0 } })
   })
 
   test('SC20: a retry that meets an uncommitted batch runs when it is committed, and when it is rolled back', async () => {
@@ -92,7 +95,7 @@ describe('a late retry and a purge at once', () => {
     await expire()
     const outcome = await once.transaction(operationOn('held'), async ({ tx }) => {
       await insertOrder(tx, 'held')
-      expect(await guard.once().purge()).toMatchObject({ records: 0, complete: true })
+      expect(await guard.once().admin.purge()).toMatchObject({ records: 0, complete: true })
     })
     expect(outcome).toMatchObject({ replayed: false })
     expect(await order('held')).toMatchObject({ replayed: true })
@@ -119,7 +122,7 @@ test('SC39, B98, I13: three purges during load remove what is expired, nothing e
     }
   })
   const purges = [guard.once(), guard.once(), guard.once({}, {}, {})]
-  const reports = await Promise.all(purges.map((one) => one.purge({ batchRows: 500, restMs: 1 })))
+  const reports = await Promise.all(purges.map((one) => one.admin.purge({ batchRows: 500, restMs: 1 })))
   stop = true
   await Promise.all(load)
   expect(reports.every(({ complete }) => complete)).toBe(true)
@@ -172,7 +175,7 @@ test('I13, B100: however old, what is unfinished, pending, parked, waiting or qu
      from unnest(array['processing', 'unknown', 'parked']::effectively_once.operation_state[]) state,
        unnest(array['infinity', ${old}]::timestamptz[]) expires_at`,
   )
-  const report = await once.purge()
+  const report = await once.admin.purge()
   expect(report).toMatchObject({ records: 0, marks: 1, history: 0, complete: true, lagMs: { marks: 0, history: 0 } })
   const rowsOf = async (table: string) => (await admin.query(`select from effectively_once.${table}`)).rowCount
   const tables = ['outbox', 'outbox_parked', 'outbox_quarantine', 'outbox_history', 'inbox', 'inbox_waiting']
@@ -180,7 +183,7 @@ test('I13, B100: however old, what is unfinished, pending, parked, waiting or qu
   expect(await recordCount()).toBe(6)
   expect(report.lagMs.operations).toBe(0)
   // Published messages go when it is asked for, and no others.
-  expect(await once.purge({ historyMs: HOUR_MS })).toMatchObject({ history: 2, complete: true })
+  expect(await once.admin.purge({ historyMs: HOUR_MS })).toMatchObject({ history: 2, complete: true })
   expect(await Promise.all([...tables, 'inbox_quarantine'].map(rowsOf))).toEqual([2, 2, 2, 0, 2, 1, 1])
 })
 
@@ -190,11 +193,15 @@ test('R40: a purge that is stopped tells what it did and how old the oldest row 
   const store = guard.once()
   const before = new AbortController()
   before.abort()
-  const nothing = await store.purge({ signal: before.signal })
+  const nothing = await store.admin.purge({ signal: before.signal })
   expect(nothing).toMatchObject({ records: 0, complete: false })
   expect(nothing.lagMs.operations).toBeGreaterThan(HOUR_MS / 2)
   expect(await recordCount()).toBe(10)
-  expect(await store.purge({ batchRows: 4 })).toMatchObject({ records: 10, complete: true, lagMs: { operations: 0 } })
+  expect(await store.admin.purge({ batchRows: 4 })).toMatchObject({
+    records: 10,
+    complete: true,
+    lagMs: { operations: 0 },
+  })
 })
 
 test('R40: the signal ends a purge between two batches', async () => {
@@ -212,7 +219,7 @@ test('R40: the signal ends a purge between two batches', async () => {
     await inMemory.transaction({ scope: 'x', key: `k${at}`, payload: 1 }, () => null, { retentionMs: 1 })
   }
   store.database.advance(HOUR_MS)
-  const report = await inMemory.purge({ batchRows: 2, signal: stop.signal })
+  const report = await inMemory.admin.purge({ batchRows: 2, signal: stop.signal })
   expect(report).toMatchObject({ records: 2, complete: false })
   expect(batches).toEqual([2])
 })
@@ -222,13 +229,13 @@ test('R40: the role’s isolation level does not make purges fail each other', a
   await expire()
   const serializable = { options: '-c default_transaction_isolation=serializable' }
   const reports = await Promise.all(
-    Array.from({ length: 4 }, () => guard.once(serializable).purge({ batchRows: 2, restMs: 0 })),
+    Array.from({ length: 4 }, () => guard.once(serializable).admin.purge({ batchRows: 2, restMs: 0 })),
   )
   expect(sum(reports)).toBe(60)
 })
 
 test('purge refuses a store without our tables, and options that are wrong', async () => {
-  await expect(guard.once({}, { schema: 'absent' }).purge()).rejects.toSatisfy((error) =>
+  await expect(guard.once({}, { schema: 'absent' }).admin.purge()).rejects.toSatisfy((error) =>
     isOnceError(error, 'SCHEMA_MISSING'),
   )
   for (const options of [
@@ -238,6 +245,6 @@ test('purge refuses a store without our tables, and options that are wrong', asy
     { historyMs: -1 },
     { every: randomUUID() },
   ]) {
-    await expect(once.purge(options as never)).rejects.toThrow(TypeError)
+    await expect(once.admin.purge(options as never)).rejects.toThrow(TypeError)
   }
 })

@@ -222,7 +222,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     expect(await ended(job)).toMatchObject({ state: 'completed', result: 'done' })
     expect(aborted).toBe(true)
     expect(fences).toEqual([1n, 2n])
-    const history = await scene.once.history({ scope: ['acme', 'charge'], key: 'cancelled' })
+    const history = await scene.once.admin.history({ scope: ['acme', 'charge'], key: 'cancelled' })
     expect(history.map(({ detail }) => detail)).toContain('stopping')
   })
 

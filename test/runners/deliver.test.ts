@@ -46,7 +46,9 @@ test('I11, I12: a job of which nobody knows comes back when it is worth asking, 
     expect(await delivery()).toMatchObject({ kind: 'again', retryAfterMs: 60_000, error: { code: 'OUTCOME_UNKNOWN' } })
   }
   const act = { actor: 'webhook', reason: 'charge.succeeded' }
-  expect(await once.resolve({ scope: 'invoice', key: 'o-2', effect: 'charge' }, found('ch_1'), act)).toBe('resolved')
+  expect(await once.admin.resolve({ scope: 'invoice', key: 'o-2', effect: 'charge' }, found('ch_1'), act)).toBe(
+    'resolved',
+  )
   expect(await delivery()).toEqual({ kind: 'done', replayed: false, result: 'booked ch_1' })
   expect(calls).toBe(1)
 })

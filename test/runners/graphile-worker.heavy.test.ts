@@ -253,6 +253,6 @@ test('B32: when the runner stops, the handler is told, and its lease is given ba
   expect(aborted).toBe(true)
   const reference = { scope: ['acme', 'charge'], key: 'stopped' }
   await eventually('the lease was given back', async () =>
-    (await scene.once.history(reference)).some(({ detail }) => detail === 'stopping'),
+    (await scene.once.admin.history(reference)).some(({ detail }) => detail === 'stopping'),
   )
 })

@@ -95,7 +95,7 @@ test('R37: eight schedulers that overlap start each missed tick once', async () 
   await Promise.all(nodes.map(({ schedule }) => schedule.stop()))
   const started = await jobs('overlap')
   expect(new Set(started).size).toBe(started.length)
-  const told = nodes.flatMap(({ events }) => events.flatMap((event) => (event.type === 'ticked' ? event.ticks : [])))
+  const told = nodes.flatMap(({ events }) => events.flatMap((event) => (event.event === 'ticked' ? event.ticks : [])))
   expect(told.map(({ at }) => at.toISOString()).toSorted()).toEqual(started)
   const minutes = started.map((at) => Date.parse(at) / 60_000)
   expect(minutes).toEqual(Array.from({ length: minutes.length }, (_, n) => (minutes[0] ?? 0) + n))
@@ -143,9 +143,9 @@ test('R37, SC57: a schedule that was ahead by days, for the clock was wrong, say
   await setBack('ahead', -5 * 24 * HOUR)
   const { start, schedule, events } = node('ahead', { everyMs: 1_000 })
   await start()
-  await eventually('it has ticked', () => events.some(({ type }) => type === 'ticked'))
+  await eventually('it has ticked', () => events.some(({ event }) => event === 'ticked'))
   await schedule.stop()
-  expect(events.filter(({ type }) => type === 'clockSetBack')).toHaveLength(1)
+  expect(events.filter(({ event }) => event === 'clockSetBack')).toHaveLength(1)
   expect((await jobs('ahead')).length).toBeGreaterThan(0)
 })
 
@@ -157,10 +157,10 @@ test('R37: a worker does what was due, and a tick that somebody has started by h
   const key = `work@${new Date(rows[0].ms).toISOString()}`
   await n.kind.start({ scope: 'schedule', key, payload: { at: 'by hand' } })
   await n.start()
-  await eventually('the mismatch was told', () => n.events.some(({ type }) => type === 'mismatch'))
+  await eventually('the mismatch was told', () => n.events.some(({ event }) => event === 'mismatch'))
   const worker = n.once.worker({ kinds: [n.kind], pollMs: 20 })
   await worker.start()
-  await eventually('ticked', () => n.events.some(({ type }) => type === 'ticked'))
+  await eventually('ticked', () => n.events.some(({ event }) => event === 'ticked'))
   await worker.drain()
   await worker.stop()
   const done = await admin.query(
@@ -190,8 +190,8 @@ async function overlapping(name: string, overlap: 'skip' | 'replace', first: (op
     )
     return rows[0]
   }
-  const told = <T extends SchedulerEvent['type']>(type: T) =>
-    n.events.filter((event): event is Extract<SchedulerEvent, { type: T }> => event.type === type)
+  const told = <T extends SchedulerEvent['event']>(type: T) =>
+    n.events.filter((event): event is Extract<SchedulerEvent, { event: T }> => event.event === type)
   const end = async () => {
     await n.schedule.stop()
     await worker.drain()
@@ -293,7 +293,7 @@ test.concurrent('SC52: with overlap replace a tick whose job is there already, a
   ])
   await n.start()
   await eventually('the tick was seen', async () => (await position('early')) === latest)
-  expect(n.events.map(({ type }) => type)).not.toContain('replaced')
+  expect(n.events.map(({ event }) => event)).not.toContain('replaced')
   expect(await n.kind.run(jobAt(before))).toMatchObject({ state: 'succeeded', value: before })
 })
 

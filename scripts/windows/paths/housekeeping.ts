@@ -48,7 +48,7 @@ export const housekeepingPaths: Paths = {
         catchUpMaxMs: 30 * DAY_MS,
         pollMs: 1_000,
       })
-      const worker = once.worker({ kinds: [kind], pollMs: 50, concurrency: 1, graceMs: 0 })
+      const worker = once.worker({ kinds: [kind], pollMs: 50, concurrency: 1, stopTimeoutMs: 0 })
       await scheduler.start()
       await worker.start()
       const open = `select (select count(*) from effectively_once.operation where kind is not null and state = 'succeeded') >= 2
@@ -80,7 +80,7 @@ export const housekeepingPaths: Paths = {
   ),
   'purge of records, marks and history': path(
     async ({ once }) => {
-      await once.purge({ batchRows: 1, restMs: 0, historyMs: 1_000 })
+      await once.admin.purge({ batchRows: 1, restMs: 0, historyMs: 1_000 })
     },
     {
       prepare: async ({ once, pool }) => {

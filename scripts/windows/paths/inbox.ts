@@ -112,7 +112,7 @@ function atOnce(
         },
         ...options,
         onEvent: (event) => {
-          if (event.kind !== 'applied' && event.kind !== 'duplicate' && event.kind !== 'quarantined') return
+          if (event.event !== 'applied' && event.event !== 'duplicate' && event.event !== 'quarantined') return
           if (event.id !== undefined) open.delete(event.id)
           if (open.size === 0) allDone()
         },

@@ -100,9 +100,9 @@ async function work({ once, pool }: Opened, kind: Defined): Promise<void> {
   const worker = once.worker({
     kinds: [kind],
     pollMs: 250,
-    graceMs: 0,
-    onEvent: ({ type }) => {
-      if (type === 'completed') allDone()
+    stopTimeoutMs: 0,
+    onEvent: ({ event }) => {
+      if (event === 'completed') allDone()
     },
   })
   await worker.start()
@@ -185,7 +185,7 @@ const decidedByAPerson: DrillFile = path<FakeProvider>(
       const { data } = (await response.json()) as { readonly data: readonly { readonly id: string }[] }
       const [made] = data
       const proof = made === undefined ? notApplied() : found({ id: made.id })
-      await once.resolve({ scope: 'charges', key: 'charge-1', effect: 'charge' }, proof, act)
+      await once.admin.resolve({ scope: 'charges', key: 'charge-1', effect: 'charge' }, proof, act)
       await ask()
     }
   },
@@ -246,7 +246,7 @@ export const leasedPaths: Paths = {
         () => false,
       )
       await Promise.race([there, ended])
-      await once.stop({ graceMs: 0 })
+      await once.stop({ stopTimeoutMs: 0 })
       if (await ended) return
       await createOnce({ store: postgres(pool) }).run(
         operation,
@@ -298,7 +298,7 @@ export const leasedPaths: Paths = {
   'kind, fails first': worked(failsOnce, { effects: { ...CHARGED, orders: rowsIn('orders') } }),
   'kind, parked and put back': worked(async (op, url) => await charge('keyed')(op, url), {
     before: async ({ once }) => {
-      await once.redrive({ scope: 'charges', key: 'charge-1' }, act)
+      await once.admin.redrive({ scope: 'charges', key: 'charge-1' }, act)
     },
     prepare: async (opened) => {
       const parking = define(

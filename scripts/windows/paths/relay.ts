@@ -38,8 +38,8 @@ function relayed({ relay: options, prepare, effects, lanes, queues = [QUEUE], ex
         pollMs: 400,
         ...options,
         onEvent: (event) => {
-          if (event.kind === 'published') left -= event.count
-          if (event.kind === 'parked' || event.kind === 'quarantined') left -= 1
+          if (event.event === 'published') left -= event.count
+          if (event.event === 'waiting' || event.event === 'quarantined') left -= 1
           if (left <= 0) allDone()
         },
       })
@@ -135,7 +135,7 @@ export const relayPaths: Paths = {
         backoff: LATER,
         pollMs: 50,
         onEvent: (event) => {
-          parked += event.kind === 'parked' ? 1 : 0
+          parked += event.event === 'waiting' ? 1 : 0
           if (parked === 2) allDone()
         },
       })

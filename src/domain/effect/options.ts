@@ -35,7 +35,7 @@ export interface CallContext {
 declare const FOUND: unique symbol
 const BRAND: typeof FOUND = Symbol.for('effectively-once.found') as typeof FOUND
 
-/** The answer of `reconcile`, and the result that `once.resolve` records. */
+/** The answer of `reconcile`, and the result that `once.admin.resolve` records. */
 export type Reconciled<Result> =
   | { readonly kind: 'found'; readonly value: Result; readonly [FOUND]: true }
   | { readonly kind: 'notApplied' | 'stillUnknown'; readonly [FOUND]: true }

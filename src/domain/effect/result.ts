@@ -3,7 +3,7 @@
  *
  * By then the effect has happened, so nothing about its result may make it fail or happen again. One that is too large, or
  * no JSON, is recorded as done without it (NO_RESULT). The attempt that has it goes on with it where it has a JSON form; a
- * later one asks `reconcile`, and where nobody can be asked the result waits for `once.resolve`. The call is never repeated
+ * later one asks `reconcile`, and where nobody can be asked the result waits for `once.admin.resolve`. The call is never repeated
  * for its answer.
  *
  * @module

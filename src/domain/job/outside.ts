@@ -1,5 +1,5 @@
 /**
- * Outside: results that `once.resolve` attaches are encrypted with the keys of their operation, where this process knows them.
+ * Outside: results that `once.admin.resolve` attaches are encrypted with the keys of their operation, where this process knows them.
  *
  * Where it does not, they are stored as they are, and that is reported: an operation whose payment is proven has to go on.
  *
@@ -45,8 +45,8 @@ function ringOf<Tx>(engine: Engine<Tx>, text: string | null, place: string): Key
   if (ring === undefined) {
     engine.reporter.report(
       'result-not-encrypted',
-      'a result that once.resolve has attached is stored unencrypted: this process does not know the keys of the operation. ' +
-        'Make its route or kind, with `encryption`, before once.resolve is called.',
+      'a result that once.admin.resolve has attached is stored unencrypted: this process does not know the keys of the operation. ' +
+        'Make its route or kind, with `encryption`, before once.admin.resolve is called.',
     )
   }
   return ring

@@ -25,7 +25,7 @@ export type ResolveReference =
   | { readonly scope: ScopeInput; readonly key: string; readonly effect: string }
   | { readonly providerKey: string }
   | { readonly scope: ScopeInput; readonly key: string; readonly effect?: undefined }
-  /** As `once.unfinished` lists it. */
+  /** As `once.admin.unfinished` lists it. */
   | { readonly id: string; readonly effect?: string | undefined }
 
 /** Names an operation. */
@@ -40,13 +40,13 @@ export async function resolve<Tx>(
 ): Promise<ResolveAnswer> {
   checkAct(act)
   if (!isReconciled(proof) || proof.kind === 'stillUnknown') {
-    throw new TypeError('once.resolve takes found(value) or notApplied() as proof')
+    throw new TypeError('once.admin.resolve takes found(value) or notApplied() as proof')
   }
   const value = proof.kind === 'found' ? encodeOutcome(proof.value, engine.outcomeBytesMax) : null
   checkReference(reference)
   const { jobs } = engine.store
   if ('providerKey' in reference) {
-    if (!isName('once.resolve providerKey', reference.providerKey)) return 'notFound'
+    if (!isName('once.admin.resolve providerKey', reference.providerKey)) return 'notFound'
     return await jobs.resolveEffect(
       reference,
       await proofFromOutside(engine, reference, effectProof(proof, value)),
@@ -55,7 +55,7 @@ export async function resolve<Tx>(
   }
   const id = idOf(reference)
   if (reference.effect !== undefined) {
-    if (!isName('once.resolve effect', reference.effect)) return 'notFound'
+    if (!isName('once.admin.resolve effect', reference.effect)) return 'notFound'
     const effect = { id, name: reference.effect }
     return await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, effectProof(proof, value)), act)
   }
@@ -92,7 +92,7 @@ export async function unaccounted<Tx>(
   engine: Engine<Tx>,
   filter: UnaccountedFilter = {},
 ): Promise<readonly UnaccountedEffect[]> {
-  refuseUnknownOptions('once.unaccounted', filter, ['limit'])
+  refuseUnknownOptions('once.admin.unaccounted', filter, ['limit'])
   return await engine.store.jobs.unaccounted(limitOf(filter))
 }
 
@@ -103,7 +103,7 @@ export async function accountFor<Tx>(
   act: Act,
 ): Promise<'accounted' | 'notFound' | 'busy'> {
   checkAct(act)
-  if (!isName('once.accountFor providerKey', providerKey)) return 'notFound'
+  if (!isName('once.admin.accountFor providerKey', providerKey)) return 'notFound'
   return await engine.store.jobs.accountFor(providerKey, act)
 }
 
@@ -120,10 +120,10 @@ export async function unfinished<Tx>(
   engine: Engine<Tx>,
   filter: UnfinishedFilter = {},
 ): Promise<readonly JobSummary[]> {
-  refuseUnknownOptions('once.unfinished', filter, ['states', 'limit', 'after'])
+  refuseUnknownOptions('once.admin.unfinished', filter, ['states', 'limit', 'after'])
   const states = filter.states ?? ['unknown', 'parked']
   if (states.some((state) => !['processing', 'unknown', 'parked'].includes(state))) {
-    throw new TypeError('once.unfinished states takes processing | unknown | parked')
+    throw new TypeError('once.admin.unfinished states takes processing | unknown | parked')
   }
   const limit = limitOf(filter)
   if (filter.after !== undefined) checkId(filter.after)

@@ -66,19 +66,19 @@ export interface DiscardedMessage {
 const MAX = 1_000
 
 export async function quarantined(store: Store<unknown>, filter: QuarantineFilter = {}): Promise<Quarantined> {
-  refuseUnknownOptions('once.quarantined', filter, ['of', 'limit', 'after', 'ids'])
+  refuseUnknownOptions('once.admin.quarantined', filter, ['of', 'limit', 'after', 'ids'])
   const { of, after } = filter
   if (of !== undefined && of !== 'outbox' && of !== 'inbox') {
-    throw new TypeError(`once.quarantined of takes outbox | inbox, got ${describe(of)}`)
+    throw new TypeError(`once.admin.quarantined of takes outbox | inbox, got ${describe(of)}`)
   }
   const limit = integerOption('limit', filter.limit, { min: 1, max: MAX, default: 100 })
   if (after !== undefined) {
-    if (of !== 'inbox') throw new TypeError("once.quarantined: after needs of: 'inbox'")
+    if (of !== 'inbox') throw new TypeError("once.admin.quarantined: after needs of: 'inbox'")
     checkEntry(after)
   }
   if (filter.ids !== undefined && of === undefined)
-    throw new TypeError("once.quarantined: ids needs of: 'outbox' or of: 'inbox'")
-  const ids = filter.ids && checkIds('once.quarantined', filter.ids, of === 'inbox' ? checkEntry : checkMessage)
+    throw new TypeError("once.admin.quarantined: ids needs of: 'outbox' or of: 'inbox'")
+  const ids = filter.ids && checkIds('once.admin.quarantined', filter.ids, of === 'inbox' ? checkEntry : checkMessage)
   return {
     outbox: of === 'inbox' ? [] : await store.outbox.quarantined(limit, ids),
     inbox: of === 'outbox' ? [] : await store.inbox.listQuarantine({ limit, after, ids }),
@@ -92,12 +92,12 @@ export async function redriveMessages(
 ): Promise<readonly RedrivenMessage[]> {
   checkAct(act)
   if ('outbox' in reference) {
-    const ids = checkIds('once.redriveMessages', reference.outbox, checkMessage)
+    const ids = checkIds('once.admin.redriveMessages', reference.outbox, checkMessage)
     return answersOf(ids, ids.length === 0 ? [] : await store.outbox.redrive(ids, act), 'redriven')
   }
   const { inbox, override = false } = reference
-  if (typeof override !== 'boolean') throw new TypeError('once.redriveMessages override takes true or false')
-  const ids = checkIds('once.redriveMessages', inbox, checkEntry)
+  if (typeof override !== 'boolean') throw new TypeError('once.admin.redriveMessages override takes true or false')
+  const ids = checkIds('once.admin.redriveMessages', inbox, checkEntry)
   const answers = await store.inbox.redrive(ids, { override, actor: act.actor, reason: act.reason })
   return ids.map((id, index) => {
     const answer = answers === 'busy' ? answers : (answers[index] ?? 'absent')
@@ -114,8 +114,8 @@ export async function discardMessages(
   checkAct(act)
   const ofOutbox = 'outbox' in reference
   const ids = ofOutbox
-    ? checkIds('once.discardMessages', reference.outbox, checkMessage)
-    : checkIds('once.discardMessages', reference.inbox, checkEntry)
+    ? checkIds('once.admin.discardMessages', reference.outbox, checkMessage)
+    : checkIds('once.admin.discardMessages', reference.inbox, checkEntry)
   if (ids.length === 0) return []
   const gone = ofOutbox ? await store.outbox.discard(ids, act) : await store.inbox.discardQuarantined(ids, act)
   return answersOf(ids, gone, 'discarded')

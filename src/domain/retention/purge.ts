@@ -46,9 +46,9 @@ export interface PurgeReport {
 /** One batch of one kind of row, counted. */
 type Part = (batch: PurgeBatch) => Promise<Purged>
 
-/** @see Once.purge */
+/** Implements `once.admin.purge`. */
 export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): Promise<PurgeReport> {
-  const settings = PURGE_OPTIONS.read('once.purge', options)
+  const settings = PURGE_OPTIONS.read('once.admin.purge', options)
   const { historyMs } = settings
   const counts = { records: 0, responses: 0, marks: 0, history: 0 }
   const parts = new Map<Part, number>()

@@ -110,7 +110,11 @@ export const unknownScenarios: readonly RunScenario[] = [
           }
           assert.equal(stage.calls.length, 1)
           const proof = { actor: 'a person', reason: 'it is in the book' }
-          const resolved = await world.once.resolve({ providerKey: stage.calls[0] ?? '' }, found({ id: 7 }), proof)
+          const resolved = await world.once.admin.resolve(
+            { providerKey: stage.calls[0] ?? '' },
+            found({ id: 7 }),
+            proof,
+          )
           assert.equal(resolved, 'resolved')
           assert.equal((await stage.post()).status, 201)
           assert.equal(stage.calls.length, 1)
@@ -164,11 +168,11 @@ export const unknownScenarios: readonly RunScenario[] = [
         },
         async (stage) => {
           assert.ok((await stage.post()).status >= 500)
-          const [open] = await world.once
+          const [open] = await world.once.admin
             .unfinished({ states: ['processing'], limit: 1_000 })
             .then((jobs) => jobs.slice(-1))
           const act = { actor: 'a person', reason: 'the order was cancelled at the provider' }
-          assert.equal(await world.once.resolve({ id: open?.id ?? '' }, notApplied(), act), 'resolved')
+          assert.equal(await world.once.admin.resolve({ id: open?.id ?? '' }, notApplied(), act), 'resolved')
           const answer = await stage.post()
           assert.equal(answer.status, 409)
           assert.equal(answer.json()['code'], 'NOT_APPLIED')

@@ -14,7 +14,7 @@ export function account(program: Command, io: CliIo): void {
   actOptions(program.command('account <provider-key>').description(what)).action(
     async (providerKey: string, flags: ActFlags) => {
       const { actor, reason } = flags
-      tellAct(await withOnce(flags, io, (once) => once.accountFor({ providerKey }, { actor, reason })), flags, io)
+      tellAct(await withOnce(flags, io, (once) => once.admin.accountFor({ providerKey }, { actor, reason })), flags, io)
     },
   )
 }

@@ -27,13 +27,13 @@ export function discard(program: Command, io: CliIo): void {
         throw new UsageError('discard needs either --outbox or --inbox, as `list` shows the message')
       if (flags.dryRun === true) return await preview(ids, inbox ? 'inbox' : 'outbox', flags, io)
       const reference = inbox ? { inbox: ids } : { outbox: ids }
-      const answers = await withOnce(flags, io, (once) => once.discardMessages(reference, { actor, reason }))
+      const answers = await withOnce(flags, io, (once) => once.admin.discardMessages(reference, { actor, reason }))
       tellAnswers(answers, 'discarded', flags, io)
     })
 }
 
 async function preview(ids: readonly string[], of: 'outbox' | 'inbox', flags: DiscardFlags, io: CliIo): Promise<void> {
-  const there = await withOnce(flags, io, (once) => once.quarantined({ of, ids, limit: 1_000 }))
+  const there = await withOnce(flags, io, (once) => once.admin.quarantined({ of, ids, limit: 1_000 }))
   printList({ operations: [], effects: [], ...there }, flags.json === true, io)
   const missing = new Set(ids).size - there[of].length
   if (missing === 0) return

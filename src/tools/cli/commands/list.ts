@@ -43,9 +43,9 @@ async function listed(once: Once<unknown>, { only, state: states, limit, after }
     throw new UsageError('--state works with operations only: remove --only, or use --only operations')
   }
   const filter = { states: states as readonly JobRecord['state'][] | undefined, limit, after }
-  const operations = only === undefined || only === 'operations' ? await once.unfinished(filter) : []
+  const operations = only === undefined || only === 'operations' ? await once.admin.unfinished(filter) : []
   if (only === 'operations' || states !== undefined) return { operations, effects: [], outbox: [], inbox: [] }
-  const effects = only === undefined || only === 'effects' ? await once.unaccounted({ limit }) : []
+  const effects = only === undefined || only === 'effects' ? await once.admin.unaccounted({ limit }) : []
   if (only === 'effects') return { operations, effects, outbox: [], inbox: [] }
-  return { operations, effects, ...(await once.quarantined({ of: only, limit, after })) }
+  return { operations, effects, ...(await once.admin.quarantined({ of: only, limit, after })) }
 }

@@ -27,7 +27,7 @@ export function purge(program: Command, io: CliIo): void {
     .action(async (flags: PurgeFlags) => {
       const { batchRows, restMs, timeMs, historyMs } = flags
       const options = { batchRows, restMs, timeMs, historyMs, signal: io.signal }
-      tell(await withOnce(flags, io, (once) => once.purge(options)), flags, io)
+      tell(await withOnce(flags, io, (once) => once.admin.purge(options)), flags, io)
     })
 }
 

@@ -26,7 +26,7 @@ export function redrive(program: Command, io: CliIo): void {
       const reference = quarantineReference(ids, flags)
       const { actor, reason } = flags
       if (reference !== undefined) {
-        const answers = await withOnce(flags, io, (once) => once.redriveMessages(reference, { actor, reason }))
+        const answers = await withOnce(flags, io, (once) => once.admin.redriveMessages(reference, { actor, reason }))
         tellAnswers(answers, 'redriven', flags, io)
         return
       }
@@ -34,7 +34,7 @@ export function redrive(program: Command, io: CliIo): void {
       if (id === undefined || another !== undefined) {
         throw new UsageError('redrive takes one operation at a time; for messages add --outbox or --inbox')
       }
-      tellAct(await withOnce(flags, io, (once) => once.redrive({ id }, { actor, reason })), flags, io)
+      tellAct(await withOnce(flags, io, (once) => once.admin.redrive({ id }, { actor, reason })), flags, io)
     })
 }
 

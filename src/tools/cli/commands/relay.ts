@@ -57,11 +57,11 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
     ...options,
     onEvent: (event) => {
       options.onEvent?.(event)
-      if (event.kind === 'published') published += event.count
+      if (event.event === 'published') published += event.count
       // The connection that the relay itself closes at its end is no news.
-      if (stopping && event.kind === 'disconnected') return
+      if (stopping && event.event === 'disconnected') return
       if (flags.json === true) io.out(JSON.stringify(event))
-      else if (event.kind !== 'published') io.err(inWords(event))
+      else if (event.event !== 'published') io.err(inWords(event))
     },
   })
   await running.start()
@@ -109,8 +109,8 @@ function milliseconds(text: string): number {
   return value
 }
 
-function inWords(event: Exclude<RelayEvent, { kind: 'published' }>): string {
-  switch (event.kind) {
+function inWords(event: Exclude<RelayEvent, { event: 'published' }>): string {
+  switch (event.event) {
     case 'laneAcquired':
       return `lane ${event.lane}: this relay publishes it now${event.deaths > 0 ? ` (${event.deaths} relays crashed on it)` : ''}`
     case 'laneLost':
@@ -119,7 +119,7 @@ function inWords(event: Exclude<RelayEvent, { kind: 'published' }>): string {
       return `lane ${event.lane}: released for other relays`
     case 'laneForeign':
       return `lane ${event.lane}: nothing is published, because its rows come from another database cluster. If the copy is meant to publish, call store.outbox.adoptCluster`
-    case 'parked':
+    case 'waiting':
       return `message ${event.messageId} (${event.topic}): ${event.reason}, attempt ${event.attempt}; next attempt in ${event.delayMs} ms`
     case 'quarantined':
       return `message ${event.messageId} (${event.topic}) is in quarantine: ${event.reason}. See npx --no effectively-once list`

@@ -28,7 +28,7 @@ export function resolve(program: Command, io: CliIo): void {
       const reference = referenceOf(id, flags)
       const proof = proofOf(flags)
       const { actor, reason } = flags
-      tellAct(await withOnce(flags, io, (once) => once.resolve(reference, proof, { actor, reason })), flags, io)
+      tellAct(await withOnce(flags, io, (once) => once.admin.resolve(reference, proof, { actor, reason })), flags, io)
     })
 }
 

@@ -30,7 +30,7 @@ export function projectingConsumer(world: World, schema: string, tell: (told: To
       })
     },
     onEvent: (event) => {
-      if (event.kind === 'applied' || event.kind === 'duplicate') tell({ messageId: event.id, result: event.kind })
+      if (event.event === 'applied' || event.event === 'duplicate') tell({ messageId: event.id, result: event.event })
     },
   })
 }

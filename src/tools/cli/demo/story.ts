@@ -159,7 +159,7 @@ async function nobodyListens({ world, settings, say, run }: Stage): Promise<bool
     broker: world.broker,
     leaseMs: LEASE_MS,
     onEvent: (event) => {
-      if (event.kind === 'parked' && event.reason === 'returned') returned = true
+      if (event.event === 'waiting' && event.reason === 'returned') returned = true
     },
   })
   await run(relay)
