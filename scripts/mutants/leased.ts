@@ -162,22 +162,36 @@ export const leasedMutants: readonly Mutant[] = [
       on('B27: while a job is uncommitted nobody is told that it exists, and afterwards it is there exactly once'),
     ],
   }),
-  ...inFile('sql/postgres/0010_unaccounted.sql', {
+  ...inFile('src/adapters/stores/postgres/job/resolution.sql', {
     'former-keys-forgotten': [
-      'where former_keys @> array[p_provider_key]',
-      'where former_keys @> array[p_provider_key, null]',
+      'where former_keys @> array[:providerKey::text]',
+      'where former_keys @> array[:providerKey::text, null]',
       SUITE,
       on('B86, I11: a charge with a former key beside the one that is the answer waits for a person'),
     ],
+    'proof-ignores-a-changed-effect': [
+      'and :seen::text = row(',
+      "and '' <> row(",
+      'test/postgres/jobs-resolution.test.ts',
+      'the effect gets its answer',
+    ],
+    'proof-ignores-a-new-owner': [
+      'where :operation::text = case',
+      "where '' <> case",
+      'test/postgres/jobs-resolution.test.ts',
+      'the operation gets an owner',
+    ],
+  }),
+  ...inFile('src/contracts/store/effect-resolution.ts', {
     'not-applied-while-an-owner-calls': [
-      "    if v_held then\n      return 'busy';",
-      "    if false then\n      return 'busy';",
+      "verdict: 'busy'",
+      "verdict: 'store'",
       SUITE,
       on('I11: nobody can prove that a call which an owner has under way never happens'),
     ],
     'first-answer-of-an-effect-replaced': [
-      "    or v_step.state = 'done' and (v_step.result_version <> 0 or p_state <> 'done') then\n    return 'decided';",
-      "    or false then\n    return 'decided';",
+      "{ effect: ['done', ",
+      '{ effect: [',
       SUITE,
       on('I11: an effect keeps its first answer; who comes later is told, and nothing is audited'),
     ],
@@ -308,18 +322,18 @@ export const leasedMutants: readonly Mutant[] = [
       'SC54: a job whose statement crashes the server is poison after 10 deliveries, and not before',
     ],
   }),
-  ...inFile('sql/postgres/0011_late_answer.sql', {
+  ...inFile('src/contracts/store/effect-resolution.ts', {
     'late-answer-beside-a-later-call': [
-      'v_step.answered_attempt <> p_attempt',
-      'v_step.answered_attempt = p_attempt',
+      'answeredAttempt !== attempt',
+      'answeredAttempt === attempt',
       SUITE,
       on(
         'I11: where no key holds two calls together, the answer to the former one waits for a person beside the result of the later',
       ),
     ],
     'late-answer-in-a-new-life': [
-      'created_at <= pg_catalog.clock_timestamp() - p_age_ms',
-      'created_at <= pg_catalog.clock_timestamp() - 0 * p_age_ms',
+      ' && facts.operationAgeMs >= call.ageMs',
+      '',
       SUITE,
       on('I11, SC20: the answer to a call says nothing about another request, nor about a later life of its key'),
     ],

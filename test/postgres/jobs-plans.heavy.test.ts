@@ -8,6 +8,7 @@ import * as inserts from '../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as operator from '../../src/adapters/stores/postgres/job/operator.sql.ts'
 import * as queue from '../../src/adapters/stores/postgres/job/queue.sql.ts'
+import * as resolution from '../../src/adapters/stores/postgres/job/resolution.sql.ts'
 import * as steps from '../../src/adapters/stores/postgres/job/steps.sql.ts'
 import { columnsOf, jobValues, outcomeValues, stepValues } from '../../src/adapters/stores/postgres/job/values.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs, recordOf } from './jobs.ts'
@@ -22,6 +23,7 @@ const sql = {
   ...leases.statements(schema),
   ...operator.statements(schema),
   ...queue.statements(schema),
+  ...resolution.statements(schema),
   ...steps.statements(schema),
 }
 
@@ -61,6 +63,7 @@ const insert = { ...jobValues(job, '1', 1_000, 0), transactionId: null }
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const act = { actor: 'a', reason: 'r' }
+const verdict = { verdict: 'store', proof: 'done', operation: 'free', seen: '', listedKey: 'k', listedApplied: false }
 const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2 })))
 const claimOf7 = sql.claimDue({ ...kinds, kind: ['k1', 'k2', 'k3'], limit: 7 })
 const hundred = <T extends object>(one: T) => columnsOf(Array.from({ length: 100 }, () => one))
@@ -88,7 +91,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['history', sql.history(lease)],
   ['unaccounted', sql.unaccounted({ limit: 50 })],
   ['effect', sql.effect(step)],
-  ['effectOfKey', sql.effectOfKey(step)],
+  ['effectResolve', sql.effectResolve({ ...step, ...act, ...verdict, looks: 0, answeredAttempt: 1 })],
   ['overdue', sql.overdue()],
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],
@@ -115,8 +118,6 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['complete of 100', () => sql.complete(hundred(outcome))],
   ['writeSteps of 100', () => sql.writeSteps(hundred(step))],
   ['renew of 100', () => sql.renew(hundred({ ...step, leaseMs: 1_000 }))],
-  ['effectResolve', () => sql.effectResolve({ ...step, ...act })],
-  ['effectAnswer', () => sql.effectAnswer({ ...step, ...act, attempt: 1, ageMs: 0 })],
   ['resolve', () => sql.resolve({ ...outcome, ...act, notApplied: null })],
   ['redrive', () => sql.redrive({ ...lease, ...act })],
   ['effectAccount', () => sql.effectAccount({ ...step, ...act })],

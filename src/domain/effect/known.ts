@@ -1,41 +1,78 @@
 /**
- * Known: what an owner knows about its effect at one moment.
+ * Known: an owner's knowledge of its effect, and how each event changes it. Pure: no clock, no I/O.
  *
- * Instants are monotonic ones of this process, derived from ages that the store has told.
+ * Instants are on this process's monotonic clock. Those of an earlier owner are derived from the ages that the store returns.
  *
  * @module
  */
 
-import { LOOKS_REFUTED, type StepState, type StoredEffect } from '../../contracts/store/job.ts'
-import type { SpoiledKey } from './decide.ts'
+import { LOOKS_PROVEN, LOOKS_REFUTED, type StepState, type StoredEffect } from '../../contracts/store/job.ts'
+import { aftermath, type SpoiledKey } from './decide.ts'
+import type { Classified } from './provider/index.ts'
 
 export interface Known {
-  attempts: number
-  keyGeneration: number
-  looks: number
-  providerKey: string
-  firstAttemptMs: number
-  lastAttemptMs: number
-  unknownSinceMs: number | null
-  doubt: boolean
-  /** It is proven that nothing has happened so far. */
-  proven: boolean
-  keySpoiled: SpoiledKey | false
+  readonly attempts: number
+  readonly keyGeneration: number
+  readonly looks: number
+  readonly providerKey: string
+  readonly firstAttemptMs: number
+  readonly lastAttemptMs: number
+  readonly unknownSinceMs: number | null
+  readonly doubt: boolean
+  /** It is proven that no attempt so far was applied. */
+  readonly proven: boolean
+  /** The provider's refusal is final. */
+  readonly refused: boolean
+  readonly keySpoiled: SpoiledKey | false
+}
+
+export type EffectEvent =
+  /** The store counted another attempt. Its call follows. */
+  | { readonly kind: 'counted'; readonly atMs: number }
+  /** The store refused the attempt, because the key is too old by the database's clock. */
+  | { readonly kind: 'keyExpired' }
+  | { readonly kind: 'newKey'; readonly providerKey: string; readonly atMs: number }
+  | { readonly kind: 'failed'; readonly failure: Pick<Classified, 'kind' | 'decides'> }
+  /** `reconcile` returned "not applied": once more, or often enough to be believed. */
+  | { readonly kind: 'looked' | 'proven' }
+
+export function after(known: Known, event: EffectEvent): Known {
+  switch (event.kind) {
+    case 'counted':
+      return { ...known, attempts: known.attempts + 1, looks: 0, lastAttemptMs: event.atMs }
+    case 'keyExpired':
+      return { ...known, firstAttemptMs: Number.NEGATIVE_INFINITY }
+    case 'newKey': {
+      const { providerKey, atMs } = event
+      return { ...known, providerKey, keyGeneration: known.keyGeneration + 1, keySpoiled: false, firstAttemptMs: atMs }
+    }
+    case 'failed': {
+      const { kind, decides } = event.failure
+      const { refused, doubt, keySpoiled } = aftermath(kind, decides, known.doubt, known.proven)
+      const looks = kind === 'applied' ? LOOKS_REFUTED : known.looks
+      const proven = known.proven && !doubt
+      return { ...known, refused, doubt, proven, looks, keySpoiled: known.keySpoiled || keySpoiled }
+    }
+    case 'looked':
+      return { ...known, looks: known.looks + 1 }
+    case 'proven':
+      return { ...known, looks: LOOKS_PROVEN, doubt: false, proven: true }
+  }
 }
 
 /** After the intent was written by this owner: its first attempt is counted and has not started. */
-export function beginning(providerKey: string): Known {
-  const now = performance.now()
+export function beginning(providerKey: string, nowMs: number): Known {
   return {
     attempts: 1,
     keyGeneration: 0,
     looks: 0,
     providerKey,
-    firstAttemptMs: now,
-    lastAttemptMs: now,
+    firstAttemptMs: nowMs,
+    lastAttemptMs: nowMs,
     unknownSinceMs: null,
     doubt: false,
     proven: false,
+    refused: false,
     keySpoiled: false,
   }
 }
@@ -45,18 +82,18 @@ export function beginning(providerKey: string): Known {
  *
  * @param looks - How often "not applied" has to be said.
  */
-export function resumed(effect: StoredEffect, state: StepState, looks: number): Known {
-  const now = performance.now()
+export function resumed(effect: StoredEffect, state: StepState, looks: number, nowMs: number): Known {
   return {
     attempts: effect.attempts,
     keyGeneration: effect.keyGeneration,
     looks: effect.looks,
     providerKey: effect.providerKey,
-    firstAttemptMs: now - effect.firstAttemptAgeMs,
-    lastAttemptMs: now - effect.lastAttemptAgeMs,
-    unknownSinceMs: effect.unknownAgeMs === null ? null : now - effect.unknownAgeMs,
+    firstAttemptMs: nowMs - effect.firstAttemptAgeMs,
+    lastAttemptMs: nowMs - effect.lastAttemptAgeMs,
+    unknownSinceMs: effect.unknownAgeMs === null ? null : nowMs - effect.unknownAgeMs,
     doubt: effect.looks < looks,
     proven: effect.looks >= looks,
+    refused: false,
     // Keyed, it became unknown because a repeat with this key was of no use any more; nor is it now. (B86) Otherwise nobody
     // has tried, and the provider may know the key as that of what has happened.
     keySpoiled:

@@ -13,10 +13,10 @@ import { LOOKS_PROVEN, LOOKS_REFUTED, type StepRecord } from '../../contracts/st
 import { OnceError } from '../../shared/errors.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { type Answer, askReconcile, attemptCall } from './call.ts'
-import { aftermath, judgeNotApplied, nextAct } from './decide.ts'
+import { judgeNotApplied, nextAct } from './decide.ts'
 import { EffectRefused, Suspended } from './failure.ts'
 import { downstreamKey } from './key.ts'
-import { beginning, type Known, resumed } from './known.ts'
+import { after, beginning, type Known, resumed } from './known.ts'
 import type { EffectSettings } from './options.ts'
 import { askAgainInMs, Patience, reasonOf } from './patience.ts'
 import { type Classified, providerKey } from './provider/index.ts'
@@ -30,6 +30,9 @@ const NOT_APPLIED = { state: 'notApplied' } as const
 interface Answered {
   readonly value: unknown
 }
+
+/** A turn of the loop ends with the answer, or with new knowledge for the next turn. */
+type Turn = Answered | Known
 
 /** Runs or resumes an effect, and gives its result in the stored form. @throws {EffectRefused} {Suspended} */
 export async function performEffect<Request, Result>(
@@ -85,29 +88,21 @@ class Effect<Request, Result> {
     if (step !== undefined && isAnswered(step)) return storedAnswer(step)
     // Written by this owner a moment ago: its first attempt is counted and has not started.
     fresh &&= step === undefined || step.fence === this.#port.held.lease.fence
-    const known = fresh ? beginning(this.#keyOf(0)) : this.#resumed(step as StepRecord)
-    for (;;) {
-      const act = nextAct({ ...known, ...this.#facts(known) })
-      if (act === 'unknown')
-        return (await this.#unknown(known, 'the provider cannot be queried (no `reconcile`)', null)).value
-      if (act === 'reconcile') {
-        const result = await this.#reconcile(known)
-        if (result !== undefined) return result.value
-        continue
-      }
-      // Also behind a proof that nothing has happened: a provider that goes on failing is not called without end.
-      await this.#rest(known)
-      if (act === 'newKey') {
-        await this.#newKey(known)
-        fresh = false
-      }
-      const counted = fresh ? 'stored' : await this.#countAttempt(known)
-      if (counted === 'decided') return (await this.#decided()).value
-      if (counted === 'expired') continue
-      fresh = false
-      const result = await this.#attempt(known)
-      if (result !== undefined) return result.value
-    }
+    const known = fresh ? beginning(this.#keyOf(0), performance.now()) : this.#resumed(step as StepRecord)
+    let turn = await this.#turn(known, fresh)
+    while (!('value' in turn)) turn = await this.#turn(turn, false)
+    return turn.value
+  }
+
+  /** @param isCounted - The intent has already counted the next attempt. */
+  async #turn(known: Known, isCounted: boolean): Promise<Turn> {
+    const act = nextAct({ ...known, ...this.#facts(known) })
+    if (act === 'unknown') return await this.#unknown(known, 'the provider cannot be queried (no `reconcile`)', null)
+    if (act === 'reconcile') return await this.#reconcile(known)
+    // Also after a proof that nothing was applied, or a provider that keeps failing would be called without end.
+    await this.#rest(known)
+    if (act === 'newKey') return await this.#countAndAttempt(await this.#newKey(known))
+    return await (isCounted ? this.#attempt(known) : this.#countAndAttempt(known))
   }
 
   #facts(known: Known) {
@@ -132,20 +127,16 @@ class Effect<Request, Result> {
   #resumed({ effect, state }: StepRecord): Known {
     if (effect === undefined)
       throw new OnceError('STEP_CHANGED', `The stored step "${this.#name}" is not a call to a provider`)
-    return resumed(effect, state, this.#settings.looks)
+    return resumed(effect, state, this.#settings.looks, performance.now())
   }
 
-  async #newKey(known: Known): Promise<void> {
+  async #newKey(known: Known): Promise<Known> {
     const key = this.#keyOf(known.keyGeneration + 1)
     await changeEffect(this.#port, this.#name, { to: 'newKey', providerKey: key })
-    known.keyGeneration += 1
-    known.providerKey = key
-    known.keySpoiled = false
-    known.firstAttemptMs = performance.now()
+    return after(known, { kind: 'newKey', providerKey: key, atMs: performance.now() })
   }
 
-  /** Counts an attempt before it starts. */
-  async #countAttempt(known: Known): Promise<'stored' | 'decided' | 'expired'> {
+  async #countAndAttempt(known: Known): Promise<Turn> {
     this.#port.held.signal.throwIfAborted()
     const keyed = this.#settings.delivery === 'keyed'
     const keyAgeMaxMs = keyed ? this.#settings.keyAgeMaxMs : null
@@ -154,18 +145,12 @@ class Effect<Request, Result> {
       attempt: known.attempts + 1,
       keyAgeMaxMs,
     })
-    if (answer === 'expired') {
-      known.firstAttemptMs = Number.NEGATIVE_INFINITY
-      return answer
-    }
-    if (answer === 'decided') return answer
-    known.attempts += 1
-    known.looks = 0
-    known.lastAttemptMs = performance.now()
-    return answer
+    if (answer === 'expired') return after(known, { kind: 'keyExpired' })
+    if (answer === 'decided') return await this.#decided()
+    return await this.#attempt(after(known, { kind: 'counted', atMs: performance.now() }))
   }
 
-  async #attempt(known: Known): Promise<Answered | undefined> {
+  async #attempt(known: Known): Promise<Turn> {
     this.#patience.count()
     const answer = await this.#call(known)
     if (answer.kind === 'result') return { value: await this.#keepOrTell(known, answer.value as Result) }
@@ -174,17 +159,12 @@ class Effect<Request, Result> {
       // The provider names what is there; nobody can be asked for more.
       return { value: await this.#keepOrTell(known, { id: existingId } as Result) }
     }
-    const after = aftermath(answer.failure.kind, answer.failure.decides, known.doubt, known.proven)
-    known.proven = !after.doubt && known.proven
-    if (after.refused) return await this.#refuse(known, answer.failure)
-    known.doubt = after.doubt
-    known.keySpoiled ||= after.keySpoiled
+    const next = after(known, { kind: 'failed', failure: answer.failure })
+    if (next.refused) return await this.#refuse(next, answer.failure)
     this.#failed = answer
-    if (answer.failure.kind === 'applied') {
-      known.looks = LOOKS_REFUTED
-      await changeEffect(this.#port, this.#name, { to: 'looked', looks: LOOKS_REFUTED })
-    }
-    return undefined
+    if (answer.failure.kind === 'applied')
+      await changeEffect(this.#port, this.#name, { to: 'looked', looks: next.looks })
+    return next
   }
 
   async #call(known: Known): Promise<Answer> {
@@ -196,14 +176,13 @@ class Effect<Request, Result> {
     }
     // The last look before something leaves that cannot be taken back.
     this.#port.held.check()
-    const sent = { ...known }
     const call = {
       idempotencyKey: known.providerKey,
       attempt: known.attempts,
       signal,
     }
     const answer = await attemptCall(this.#settings, call, (running) => {
-      const told = running.then((value) => this.#tellAnswer(sent, value))
+      const told = running.then((value) => this.#tellAnswer(known, value))
       this.#port.held.pending.add(told).catch(() => {})
     })
     // A result counts also when the lease is over by now.
@@ -228,7 +207,7 @@ class Effect<Request, Result> {
     if (answer === 'decided') await tellProof(this.#port, providerKey, NOT_APPLIED)
   }
 
-  async #reconcile(known: Known): Promise<Answered | undefined> {
+  async #reconcile(known: Known): Promise<Turn> {
     this.#port.held.check()
     const answer = await askReconcile(this.#settings, {
       idempotencyKey: known.providerKey,
@@ -248,21 +227,16 @@ class Effect<Request, Result> {
     const { settleAfterMs, looks } = this.#settings
     const lastAttemptAgeMs = performance.now() - known.lastAttemptMs
     const judged = judgeNotApplied(known.looks, { lastAttemptAgeMs, settleAfterMs, looks })
-    if (judged.kind === 'early') {
-      if (!this.#patience.lasts(judged.waitMs)) return await this.#unknown(known, 'too early to believe', judged.waitMs)
-      await this.#patience.wait(judged.waitMs)
-      return undefined
-    }
-    known.looks = judged.kind === 'proven' ? LOOKS_PROVEN : known.looks + 1
-    await changeEffect(this.#port, this.#name, { to: 'looked', looks: known.looks })
-    if (judged.kind === 'proven') {
-      known.doubt = false
-      known.proven = true
-      return undefined
-    }
-    if (!this.#patience.lasts(judged.waitMs)) return await this.#unknown(known, 'looked once', judged.waitMs)
-    await this.#patience.wait(judged.waitMs)
-    return undefined
+    if (judged.kind === 'early') return await this.#lookAgain(known, 'too early to believe', judged.waitMs)
+    const next = after(known, { kind: judged.kind === 'proven' ? 'proven' : 'looked' })
+    await changeEffect(this.#port, this.#name, { to: 'looked', looks: next.looks })
+    return judged.kind === 'proven' ? next : await this.#lookAgain(next, 'looked once', judged.waitMs)
+  }
+
+  async #lookAgain(known: Known, reason: string, waitMs: number): Promise<Turn> {
+    if (!this.#patience.lasts(waitMs)) return await this.#unknown(known, reason, waitMs)
+    await this.#patience.wait(waitMs)
+    return known
   }
 
   /** @param dueInMs - undefined: by the age of the doubt; null: nobody can be asked. */

@@ -15,6 +15,7 @@ import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
 import { refuseOther, reused, unfinished } from '../operation/operation.ts'
 import type { Claimed } from './attempt.ts'
+import { mayTake } from './may-take.ts'
 import type { RunSettings } from './settings.ts'
 import { newJob, type Wanted } from './wanted.ts'
 
@@ -139,23 +140,28 @@ async function look<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSetting
   if (record === undefined) return AGAIN
   refuseOther(record, wanted.attempt.fingerprint, secrets)
   if (isFinished(record)) return { kind: 'found', record }
-  if (record.state === 'parked') throw unfinished(record)
+  // Most repeats meet a live owner. They are answered without the second read.
   if (record.leaseLeftMs !== null) return { kind: 'busy', retryAfterMs: record.leaseLeftMs }
-  if (engine.inFlight.get(wanted.attempt.id)?.saving === true) return { kind: 'busy', retryAfterMs: BUSY_MS }
+  const isSaving = record.state !== 'parked' && engine.inFlight.get(wanted.attempt.id)?.saving === true
+  if (isSaving) return { kind: 'busy', retryAfterMs: BUSY_MS }
   const job = await store.jobs.find(wanted.attempt.id)
   if (job === undefined) return AGAIN
-  // It may have been replaced since the look before.
+  // The job may have been replaced since the first read.
   refuseOther(job, wanted.attempt.fingerprint, secrets)
-  if (job.kind !== wanted.kind) throw reused()
-  if (job.leaseLeftMs !== null) return { kind: 'busy', retryAfterMs: job.leaseLeftMs }
-  // What waits for its time is left to wait: a repeat must not hurry what a provider has asked to slow down.
-  if (job.kind !== null && job.dueInMs !== null && job.dueInMs > 0 && job.fence > 0n) {
-    if (job.state === 'unknown') throw unfinished(job)
-    return { kind: 'busy', retryAfterMs: job.dueInMs }
+  const decision = mayTake(job, { kind: wanted.kind, version: settings.version })
+  switch (decision.kind) {
+    case 'take':
+      return await takeOver(engine, wanted, settings, job)
+    case 'busy':
+      return decision
+    case 'parked':
+    case 'unknown':
+      throw unfinished(job)
+    case 'otherKind':
+      throw reused()
+    case 'otherVersion':
+      throw otherVersion(job, settings.version)
   }
-  if (job.state === 'unknown' && job.kind !== null && job.dueInMs === null) throw unfinished(job)
-  if (job.version !== settings.version) throw otherVersion(job, settings.version)
-  return await takeOver(engine, wanted, settings, job)
 }
 
 async function takeOver<Tx>(

@@ -6,6 +6,15 @@
 
 import type { Act } from '../../../contracts/store/act.ts'
 import {
+  type EffectFacts,
+  isCallOf,
+  isInDoubt,
+  type ProvenCall,
+  type Resolution,
+  resolutionOf,
+  withProof,
+} from '../../../contracts/store/effect-resolution.ts'
+import {
   type EffectCall,
   type EffectProof,
   type EffectReference,
@@ -14,19 +23,18 @@ import {
   type JobRecord,
   type JobSummary,
   keyInPayload,
-  LOOKS_PROVEN,
-  NO_RESULT,
   type ResolveAnswer,
   type StepRecord,
 } from '../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../contracts/store/operation.ts'
 import type { OverdueKind } from '../../../contracts/store/overdue.ts'
 import type { Unaccounted } from '../../../contracts/store/unaccounted.ts'
-import { changed, keysBefore, withStep } from './job-steps.ts'
+import { keysBefore, withStep } from './job-steps.ts'
 import type { MemoryJobs } from './jobs.ts'
 import { type EffectRow, type JobRow, type MemoryRecords, recordOf, type StepRow } from './records.ts'
 import { MemoryUnaccounted } from './unaccounted.ts'
 
+type Located = Readonly<{ job: JobRow; step: StepRow; effect: EffectRow; facts: EffectFacts }>
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
 export type Audit = (act: string, subject: string, who: Act) => void
 
@@ -42,96 +50,48 @@ export class MemoryJobOperator implements Unaccounted {
   }
 
   async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
-    const { job, step } = this.#effect(reference) ?? {}
-    const requestHash = step?.effect?.requestHash
-    return job && step && requestHash !== undefined ? { id: job.id, name: step.name, requestHash } : undefined
+    const found = this.#effect(reference)
+    return found && { id: found.job.id, name: found.step.name, requestHash: found.effect.requestHash }
   }
 
-  async resolveEffect(effect: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
-    const found = this.#effect(effect)
-    if (found?.step.effect === undefined) return 'notFound'
-    const { job, step } = found
-    const present = found.step.effect.providerKey
-    const key = 'providerKey' in effect ? effect.providerKey : present
-    const isFormer = key !== present
-    const outcome = this.#records.finished(job.id)?.state
-    if (proof.state === 'done') {
-      const isOpen = step.state !== 'done' && step.state !== 'refused'
-      // It has happened, and the answer that is there speaks of another call, or says that there was none.
-      const isOther = step.state === 'refused' || (step.state === 'done' && isFormer)
-      if (isOther || (isOpen && (outcome === 'rejected' || (outcome === 'succeeded' && isFormer)))) {
-        return this.#note(job, step, { key, applied: true }, act)
-      }
-    } else if (isFormer) {
-      // The key was given up because nothing had happened with it. A later doubt about it ends here.
-      const denied = this.#unaccounted.deny(lifeOf(job), { id: job.id, effect: step.name, providerKey: key })
-      if (denied) this.#audit('effect.resolve', `${job.id}/${step.name}`, act)
-      return denied ? 'resolved' : 'decided'
-    }
-    const lacksResult = step.state === 'done' && step.resultVersion === NO_RESULT && proof.state === 'done'
-    if ((step.state === 'done' && !lacksResult) || step.state === 'refused' || outcome !== undefined) return 'decided'
-    const isHeld = this.#jobs.isHeld(job)
-    // An answer may overtake the owner's own call; a call that is still on its way can't be proven never to happen.
-    if (isHeld && proof.state === 'notApplied') return 'busy'
-    const { unused, looks } = found.step.effect
-    if (isFormer && !unused && (step.state === 'unknown' || looks < LOOKS_PROVEN)) {
-      // The call with the present key may be on its way, or have been applied as well.
-      this.#note(job, step, { key: present, applied: false }, act)
-    }
-    const resolved = resolvedStep(step, found.step.effect, proof, key, this.#jobs.now)
-    const detail = `${step.name}: ${proof.state}`
-    const isDue = !isHeld && job.state !== 'parked'
-    const current = this.#records.job(job.id) ?? job
-    this.#jobs.put(withStep(isDue ? this.#due(current) : current, resolved), 'resolved', detail)
-    this.#audit('effect.resolve', `${job.id}/${step.name}`, act)
-    return 'resolved'
+  async resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+    const found = this.#effect(reference)
+    if (found === undefined) return 'notFound'
+    const { providerKey } = 'providerKey' in reference ? reference : found.effect
+    return this.#resolve(found, proof, { providerKey }, act)
   }
 
   async resolveCall(call: EffectCall, result: CallResult, act: Act): Promise<ResolveAnswer> {
-    const { id, name, requestHash, providerKey, attempt, ageMs } = call
-    const job = this.#records.job(id)
-    const step = job?.steps.get(name)
-    // One that began after the call is a new life of the key.
-    const isOther = job === undefined || job.createdAtMs > this.#jobs.now - ageMs
-    if (isOther || step?.effect?.requestHash !== requestHash) return 'notFound'
-    const { delivery, attempts, answeredAttempt, providerKey: present } = step.effect
-    // Only a key that the provider knows makes two calls one effect.
-    const isAlone = delivery !== 'keyed' && providerKey === present
-    const isOvertaken = attempts > attempt
-    const isOthers = answeredAttempt === null ? isOvertaken : answeredAttempt !== attempt
-    if (isAlone && step.state === 'done' && isOthers) {
-      // What was found by asking may be this call's own.
-      return this.#note(job, step, { key: providerKey, applied: answeredAttempt !== null }, act)
-    }
-    const answer = await this.resolveEffect({ providerKey }, { state: 'done', ...result }, act)
-    if (answer === 'resolved') {
-      this.#answered(id, name, attempt)
-      // No further attempt starts; a later one that was begun may have been applied as well.
-      if (isAlone && isOvertaken && isDoubtful(step)) {
-        this.#note(this.#records.job(id) ?? job, step, { key: providerKey, applied: false }, act)
-      }
-    }
-    return answer
+    const found = this.#effect({ id: call.id, name: call.name })
+    if (found === undefined || !isCallOf(found.facts, call)) return 'notFound'
+    return this.#resolve(found, { ...result, state: 'done' }, call, act)
   }
 
-  #answered(id: string, name: string, answeredAttempt: number): void {
-    const job = this.#records.job(id)
-    const step = job?.steps.get(name)
-    if (job === undefined || step?.effect === undefined) return
-    this.#jobs.put(withStep(job, { ...step, effect: { ...step.effect, answeredAttempt } }))
+  #resolve({ job, step, effect, facts }: Located, proof: EffectProof, call: ProvenCall, act: Act): ResolveAnswer {
+    const { verdict, listed } = resolutionOf(facts, proof.state, call)
+    if (verdict === 'busy') return verdict
+    const answer = listed === undefined ? 'decided' : this.#note(job, step.name, listed, act)
+    if (verdict === 'store') {
+      const { state, result, resultVersion, ...changes } = withProof(facts, proof, call)
+      const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
+      const proven = { ...effect, ...changes, formerKeys, unknownSinceMs: null }
+      const next = withStep(this.#records.job(job.id) ?? job, { ...step, state, result, resultVersion, effect: proven })
+      const isDue = facts.operation === 'free' && job.state !== 'parked'
+      this.#jobs.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
+    } else {
+      const entry = { id: job.id, effect: step.name, providerKey: call.providerKey }
+      if (verdict !== 'unlist' || !this.#unaccounted.deny(lifeOf(job), entry)) return answer
+    }
+    this.#audit('effect.resolve', `${job.id}/${step.name}`, act)
+    return 'resolved'
   }
 
   unaccounted: Unaccounted['unaccounted'] = (limit) => this.#unaccounted.unaccounted(limit)
   accountFor: Unaccounted['accountFor'] = (providerKey, act) => this.#unaccounted.accountFor(providerKey, act)
 
-  #note(
-    job: JobRow,
-    { name: effect }: StepRow,
-    { key: providerKey, applied }: { readonly key: string; readonly applied: boolean },
-    act: Act,
-  ): 'unaccounted' | 'decided' {
+  #note(job: JobRow, effect: string, listed: Required<Resolution>['listed'], act: Act): 'unaccounted' | 'decided' {
     const { id, scope } = job
-    const { isNew, isOpen } = this.#unaccounted.note(lifeOf(job), { id, scope, effect, providerKey, applied })
+    const { isNew, isOpen } = this.#unaccounted.note(lifeOf(job), { id, scope, effect, ...listed })
     if (isNew) {
       this.#jobs.put(job, 'unaccounted', effect)
       this.#audit('effect.unaccounted', `${id}/${effect}`, act)
@@ -194,24 +154,27 @@ export class MemoryJobOperator implements Unaccounted {
   /** Whether it is a closure that no owner has and no worker takes, and half done, or perhaps so. */
   #isLeftOpen(job: JobRow): boolean {
     if (job.kind !== null || job.state !== 'processing' || this.#jobs.isHeld(job)) return false
-    return [...job.steps.values()].some((step) => isDoubtful(step) || (step.state === 'done' && step.type !== 'memo'))
+    return [...job.steps.values()].some(
+      ({ state, type, effect }) => isInDoubt(state, effect?.looks) || (state === 'done' && type !== 'memo'),
+    )
   }
 
   get #records(): MemoryRecords {
     return this.#jobs.operations.records
   }
 
-  #effect(effect: EffectReference): { readonly job: JobRow; readonly step: StepRow } | undefined {
-    if ('providerKey' in effect) {
-      for (const job of this.#records.allJobs()) {
-        const step = [...job.steps.values()].find((one) => hasKey(one, effect.providerKey))
-        if (step !== undefined) return { job, step }
-      }
-      return undefined
-    }
-    const job = this.#records.job(effect.id)
-    const step = job?.steps.get(effect.name)
-    return job === undefined || step === undefined ? undefined : { job, step }
+  #effect(reference: EffectReference): Located | undefined {
+    const stepOf = ({ steps }: JobRow) =>
+      'providerKey' in reference
+        ? [...steps.values()].find((one) => hasKey(one, reference.providerKey))
+        : steps.get(reference.name)
+    const job = 'providerKey' in reference ? this.#records.allJobs().find(stepOf) : this.#records.job(reference.id)
+    const step = job && stepOf(job)
+    if (job === undefined || step?.effect === undefined) return undefined
+    const { effect } = step
+    const operation = this.#records.finished(job.id)?.state ?? (this.#jobs.isHeld(job) ? 'held' : 'free')
+    const operationAgeMs = this.#jobs.now - job.createdAtMs
+    return { job, step, effect, facts: { ...step, ...effect, operation, operationAgeMs } }
   }
 
   /** Nobody's, and ready to be taken. */
@@ -230,25 +193,11 @@ function hasKey({ effect }: StepRow, providerKey: string): boolean {
   return effect !== undefined && (effect.providerKey === providerKey || effect.formerKeys.includes(providerKey))
 }
 
-/** From here on the key is the one that the answer belongs to. */
-function resolvedStep(step: StepRow, effect: EffectRow, proof: EffectProof, key: string, nowMs: number): StepRow {
-  if (proof.state === 'notApplied') {
-    return { ...step, state: 'intended', effect: { ...effect, looks: LOOKS_PROVEN, unknownSinceMs: null } }
-  }
-  const formerKeys = key === effect.providerKey ? effect.formerKeys : keysBefore(effect)
-  return changed(step, { ...effect, formerKeys, providerKey: key }, { ...proof, to: proof.state }, nowMs)
-}
-
-/** Whether nobody knows if it has happened, once no owner works on it. */
-function isDoubtful({ state, effect }: StepRow): boolean {
-  return state === 'unknown' || (state === 'intended' && effect !== undefined && effect.looks < LOOKS_PROVEN)
-}
-
 function summaryOf(job: JobRow, isHeld: boolean, nowMs: number): JobSummary {
   const { payload, fingerprint: _fingerprint, token: _token, ...told } = recordOf(job, nowMs)
   const unknownEffects = [...job.steps.values()].flatMap((step) => {
     const { name, state, effect } = step
-    if (effect === undefined || !isDoubtful(step) || (isHeld && state !== 'unknown')) return []
+    if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
     const ageMs = nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs ?? nowMs)
     return [{ name, ageMs, providerKey: effect.providerKey }]
   })

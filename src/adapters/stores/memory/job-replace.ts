@@ -4,8 +4,8 @@
  * @module
  */
 
+import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
 import type { NewJob } from '../../../contracts/store/job.ts'
-import { LOOKS_PROVEN } from '../../../contracts/store/job.ts'
 import type { EndAnswer, JobReplacing, LatestAnswer, ReplaceAnswer } from '../../../contracts/store/job-replace.ts'
 import type { NewRecord } from '../../../contracts/store/operation.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
@@ -112,9 +112,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     if (records.finished(id) !== undefined) return 'decided'
     const job = records.unfinished(id)
     if (job === undefined) return 'missing'
-    const inDoubt = [...job.steps.values()].some(
-      ({ state, effect }) => state === 'unknown' || (state === 'intended' && (effect?.looks ?? 0) < LOOKS_PROVEN),
-    )
+    const inDoubt = [...job.steps.values()].some(({ state, effect }) => isInDoubt(state, effect?.looks))
     return job.state === 'parked' || inDoubt ? 'kept' : job
   }
 

@@ -5,6 +5,13 @@
  */
 
 import type { Act } from '../../../../contracts/store/act.ts'
+import {
+  type EffectFacts,
+  isCallOf,
+  type ProvenCall,
+  resolutionOf,
+  withProof,
+} from '../../../../contracts/store/effect-resolution.ts'
 import type {
   EffectCall,
   EffectProof,
@@ -21,8 +28,13 @@ import type { Overdue, OverdueKind } from '../../../../contracts/store/overdue.t
 import type { Unaccounted, UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import type { PgClient } from '../connection/handle.ts'
 import type { StatementRunner } from '../connection/run.ts'
-import { type Statements, statements } from './operator.sql.ts'
-import { toEvent, toSummary, toUnaccounted } from './rows.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import * as operator from './operator.sql.ts'
+import * as resolution from './resolution.sql.ts'
+import { fromPrimary, type ReadEffect, toEffect, toEvent, toSummary, toUnaccounted } from './rows.ts'
+
+/** An effect that changes this often between our read and our write is `busy`. */
+const READS_MAX = 10
 
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
 
@@ -34,40 +46,30 @@ interface UnfinishedFilter {
 
 export class PostgresJobOperator implements Unaccounted, Overdue {
   readonly #runner: StatementRunner<PgClient>
-  readonly #sql: Statements
+  readonly #sql: operator.Statements & resolution.Statements
+  readonly #settings: PostgresSettings
 
-  /** @param schema - The quoted identifier. */
-  constructor(runner: StatementRunner<PgClient>, schema: string) {
+  constructor(runner: StatementRunner<PgClient>, settings: PostgresSettings) {
     this.#runner = runner
-    this.#sql = statements(schema)
+    this.#sql = { ...operator.statements(settings.schema), ...resolution.statements(settings.schema) }
+    this.#settings = settings
   }
 
   async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
-    const statement = 'id' in reference ? this.#sql.effect(reference) : this.#sql.effectOfKey(reference)
-    const [row] = (await this.#runner.ask(statement, 'finding an effect')).rows
-    return row && { id: String(row['id']), name: String(row['name']), requestHash: String(row['request_hash']) }
+    const effect = await this.#read(reference)
+    return effect && { id: effect.id, name: effect.name, requestHash: effect.requestHash }
   }
 
-  async resolveEffect(effect: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
-    const statement = this.#sql.effectResolve({
-      id: null,
-      name: null,
-      providerKey: null,
-      result: null,
-      resultVersion: null,
-      ...effect,
-      ...proof,
-      actor: act.actor,
-      reason: act.reason,
-    })
-    return (await this.#runner.act(statement, 'resolving an effect')) as ResolveAnswer
+  resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+    return this.#resolve(reference, proof, act, (effect) => ({
+      providerKey: 'id' in reference ? effect.providerKey : reference.providerKey,
+    }))
   }
 
-  async resolveCall(call: EffectCall, result: CallResult, act: Act): Promise<ResolveAnswer> {
-    return (await this.#runner.act(
-      this.#sql.effectAnswer({ ...act, ...call, ...result }),
-      'resolving a call',
-    )) as ResolveAnswer
+  resolveCall(call: EffectCall, result: CallResult, act: Act): Promise<ResolveAnswer> {
+    return this.#resolve(call, { ...result, state: 'done' }, act, (effect) =>
+      isCallOf(effect, call) ? call : undefined,
+    )
   }
 
   async resolveOperation(record: NewRecord, { actor, reason }: Act): Promise<ResolveAnswer> {
@@ -114,5 +116,42 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
   async history(id: string): Promise<readonly JobEvent[]> {
     const { rows } = await this.#runner.ask(this.#sql.history({ id }), 'reading the history of an operation')
     return rows.map(toEvent)
+  }
+
+  async #resolve(
+    reference: EffectReference,
+    proof: EffectProof,
+    { actor, reason }: Act,
+    callOf: (effect: EffectFacts) => ProvenCall | undefined,
+  ): Promise<ResolveAnswer> {
+    for (let reads = 0; reads < READS_MAX; reads++) {
+      const effect = await this.#read(reference)
+      const call = effect && callOf(effect)
+      if (effect === undefined || call === undefined) return 'notFound'
+      const { verdict, listed } = resolutionOf(effect, proof.state, call)
+      if (verdict === 'decided' || verdict === 'busy') return verdict
+      const statement = this.#sql.effectResolve({
+        ...effect,
+        ...withProof(effect, proof, call),
+        verdict,
+        proof: proof.state,
+        listedKey: listed?.providerKey ?? null,
+        listedApplied: listed?.applied ?? null,
+        actor,
+        reason,
+      })
+      const answer = await this.#runner.act(statement, 'resolving an effect')
+      if (answer !== 'changed') return answer as ResolveAnswer
+    }
+    return 'busy'
+  }
+
+  async #read(reference: EffectReference): Promise<ReadEffect | undefined> {
+    const values =
+      'id' in reference
+        ? { id: reference.id, name: reference.name, providerKey: null }
+        : { id: null, name: null, providerKey: reference.providerKey }
+    const { rows } = await this.#runner.ask(this.#sql.effect(values), 'finding an effect')
+    return fromPrimary(rows, 'id', this.#settings).map(toEffect)[0]
   }
 }

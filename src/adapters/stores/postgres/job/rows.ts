@@ -4,8 +4,10 @@
  * @module
  */
 
+import type { EffectFacts } from '../../../../contracts/store/effect-resolution.ts'
 import {
   type DueJob,
+  type FoundEffect,
   type JobEvent,
   type JobRecord,
   type JobSummary,
@@ -94,6 +96,31 @@ export function toStep(row: Row): StepRecord {
       lastAttemptAgeMs: Number(row['last_attempt_age_ms']),
       unknownAgeMs: numberOrNull(row['unknown_age_ms']),
     },
+  }
+}
+
+export interface ReadEffect extends EffectFacts, FoundEffect {
+  /** The facts of the step as one text, which the write compares. */
+  readonly seen: string
+}
+
+export function toEffect(row: Row): ReadEffect {
+  return {
+    id: String(row['id']),
+    name: String(row['name']),
+    operation: row['operation'] as EffectFacts['operation'],
+    operationAgeMs: Number(row['age_ms']),
+    state: row['state'] as EffectFacts['state'],
+    resultVersion: Number(row['result_version']),
+    delivery: String(row['delivery']),
+    requestHash: String(row['request_hash']),
+    providerKey: String(row['provider_key']),
+    formerKeys: (row['former_keys'] ?? []) as string[],
+    unused: row['unused'] === true,
+    looks: Number(row['looks']),
+    attempts: Number(row['attempts']),
+    answeredAttempt: numberOrNull(row['answered_attempt']),
+    seen: String(row['seen']),
   }
 }
 

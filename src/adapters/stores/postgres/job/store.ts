@@ -86,7 +86,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   /** @param poolMax - Most connections of the pool. */
   constructor(pool: PgPool, poolMax: number, connections: Connections<C>, settings: PostgresSettings) {
     const runner = new StatementRunner(connections, settings)
-    super(runner, settings.schema)
+    super(runner, settings)
     this.#connections = connections
     this.#settings = settings
     const { schema } = settings

@@ -1,0 +1,104 @@
+-- Proofs about effects. The store reads the facts, decides by contracts/store/effect-resolution.ts, and writes only if the
+-- facts are unchanged. No lock is held in between, so a paused process cannot block the operation's owner.
+--
+-- Earlier releases decide in the functions effect_resolve and effect_answer. Those take the same locks in the same order.
+
+-- name: job.effect
+-- Finds an effect by id and name, or by any key that its provider got. Returns one row without an id if there is none.
+with named as (
+  (select * from :schema.step where operation_id = :id::uuid and name = :name::text and delivery is not null)
+  union all
+  (select * from :schema.step where provider_key = :providerKey::text order by created_at desc limit 1)
+  union all
+  (select * from :schema.step where former_keys @> array[:providerKey::text] order by created_at desc limit 1)
+  limit 1
+)
+select server.standby, job.id, step.name, step.request_hash, step.state, step.result_version, step.delivery,
+  step.provider_key, step.first_attempt_at is null as unused, step.looks, step.attempts, step.answered_attempt,
+  pg_catalog.to_json(step.former_keys) as former_keys,
+  case
+    when job.state in ('succeeded', 'rejected') then job.state::text
+    when job.lease_until > pg_catalog.clock_timestamp() then 'held'
+    else 'free'
+  end as operation,
+  (extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000)::float8 as age_ms,
+  row(extract(epoch from step.created_at), step.state, step.result_version, step.provider_key,
+    step.first_attempt_at is null, step.looks, step.attempts, step.answered_attempt)::text as seen
+from (select pg_catalog.current_setting('transaction_read_only')::boolean as standby) server
+left join (named step join :schema.operation job on job.id = step.operation_id) on true;
+
+-- name: job.effect_resolve
+-- prepared: no
+-- Carries out a verdict. Answers `changed`, and writes nothing, if `operation` or `seen` differ from job.effect's.
+with locked_job as materialized (
+  select job
+  from :schema.operation job
+  -- Without the limit, an act that was reported as failed could take effect later, when the lock is free.
+  where job.id = :id::uuid and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  for no key update
+), locked_step as materialized (
+  select step
+  from :schema.step
+  where step.operation_id = (select (job).id from locked_job) and step.name = :name::text
+  for update
+), unchanged as materialized (
+  select job, step
+  from locked_job, locked_step
+  where :operation::text = case
+      when (job).state in ('succeeded', 'rejected') then (job).state::text
+      when (job).lease_until > pg_catalog.clock_timestamp() then 'held'
+      else 'free'
+    end
+    and :seen::text = row(extract(epoch from (step).created_at), (step).state, (step).result_version, (step).provider_key,
+      (step).first_attempt_at is null, (step).looks, (step).attempts, (step).answered_attempt)::text
+), listed as materialized (
+  select :schema.effect_unaccounted(job, step, :listedKey::text, :listedApplied::boolean, :actor::text, :reason::text) as answer
+  from unchanged
+  where :listedKey::text is not null
+), unlisted as (
+  update :schema.unaccounted
+  set accounted_at = pg_catalog.clock_timestamp()
+  from unchanged
+  where :verdict::text = 'unlist' and operation_id = :id::uuid and name = :name::text and provider_key = :providerKey::text
+    and begun_at = (step).created_at and not applied and accounted_at is null
+  returning pg_catalog.json_build_object('proof', :proof::text, 'providerKey', provider_key) as detail
+), stored as (
+  update :schema.step effect
+  set state = :state:: :schema.step_state, result = :result::text, result_version = :resultVersion::smallint,
+    looks = :looks::smallint, provider_key = :providerKey::text, answered_attempt = :answeredAttempt::smallint,
+    unknown_since = null
+  from unchanged
+  where :verdict::text = 'store' and operation_id = :id::uuid and name = :name::text
+  returning (job).fence as job_fence, (job).state as job_state, pg_catalog.json_build_object(
+    'proof', :proof::text, 'effect', (step).state, 'attempts', (step).attempts, 'operation', (job).state) as detail
+), flagged as (
+  -- job.release reads the flag.
+  update :schema.operation
+  set resolved = true
+  from stored
+  where id = :id::uuid and :operation::text = 'held'
+), made_due as (
+  update :schema.operation
+  set state = 'processing', lease_until = null, due_at = case when kind is not null then pg_catalog.clock_timestamp() end
+  from stored
+  where id = :id::uuid and :operation::text = 'free' and job_state <> 'parked'
+), logged as (
+  insert into :schema.job_event (operation_id, fence, event, detail)
+  select :id::uuid, job_fence, 'resolved', :name::text || ': ' || :proof::text
+  from stored
+), resolved as (
+  select detail from stored
+  union all
+  select detail from unlisted
+), audited as (
+  insert into :schema.audit (actor, act, subject, reason, detail)
+  select :actor::text, 'effect.resolve', :id::uuid || '/' || :name::text, :reason::text, detail::text
+  from resolved
+)
+-- `listed` runs only if it is read, so the query aggregates over it.
+select case
+    when not exists (select from unchanged) then 'changed'
+    when exists (select from resolved) then 'resolved'
+    else coalesce(pg_catalog.min(listed.answer), 'decided')
+  end as answer
+from listed;

@@ -1,0 +1,134 @@
+/**
+ * Resolution: how a store treats a proof about an effect. The proof comes from a webhook, an operator or a late answer.
+ *
+ * The first answer of an effect is final. A call that was applied but cannot become that answer is listed as unaccounted,
+ * because it may have moved money (I11). Both stores decide by this table; docs/guides/effects.md shows it.
+ *
+ * @module
+ */
+
+import { type EffectCall, type EffectProof, LOOKS_PROVEN, NO_RESULT, type StepState } from './job.ts'
+
+/** A stored effect and its operation, read at one moment. */
+export interface EffectFacts {
+  /** An unfinished operation is `held` while it has a live lease, and `free` otherwise. */
+  readonly operation: 'held' | 'free' | 'succeeded' | 'rejected'
+  readonly operationAgeMs: number
+  readonly state: StepState
+  readonly resultVersion: number
+  readonly delivery: string
+  readonly requestHash: string
+  readonly providerKey: string
+  readonly formerKeys: readonly string[]
+  /** No call was made with the present key yet. */
+  readonly unused: boolean
+  readonly looks: number
+  readonly attempts: number
+  /** The attempt whose call returned the stored result; null if the result came another way. */
+  readonly answeredAttempt: number | null
+}
+
+/** The call that a proof is about. Only the process that made the call knows its `attempt`. */
+export interface ProvenCall {
+  readonly providerKey: string
+  readonly attempt?: number | undefined
+}
+
+interface Conditions {
+  readonly proof: EffectProof['state']
+  readonly key: 'present' | 'former'
+  readonly effect: 'open' | 'done' | 'doneWithoutResult' | 'doneByOtherCall' | 'perhapsByOtherCall' | 'refused'
+  readonly operation: EffectFacts['operation']
+}
+
+/**
+ * - `store`: the proof is written to the effect, and the operation can continue.
+ * - `listApplied`, `listPossible`: the call is listed as unaccounted.
+ * - `unlist`: the call is taken off that list, if it is there as possibly applied.
+ * - `decided`, `busy`: nothing changes.
+ */
+type Verdict = 'store' | 'listApplied' | 'listPossible' | 'unlist' | 'decided' | 'busy'
+
+type Rule = { readonly [Name in keyof Conditions]?: readonly Conditions[Name][] } & { readonly verdict: Verdict }
+
+/** The first matching rule decides. If none matches, the proof is stored. */
+export const RESOLUTION_RULES: readonly Rule[] = [
+  { proof: ['done'], effect: ['refused', 'doneByOtherCall'], verdict: 'listApplied' },
+  { proof: ['done'], effect: ['perhapsByOtherCall'], verdict: 'listPossible' },
+  { proof: ['done'], key: ['former'], effect: ['done', 'doneWithoutResult'], verdict: 'listApplied' },
+  { proof: ['done'], key: ['former'], operation: ['succeeded'], verdict: 'listApplied' },
+  { proof: ['done'], effect: ['open'], operation: ['rejected'], verdict: 'listApplied' },
+  { proof: ['refused', 'notApplied'], key: ['former'], verdict: 'unlist' },
+  { operation: ['succeeded', 'rejected'], verdict: 'decided' },
+  { proof: ['done'], effect: ['doneWithoutResult'], verdict: 'store' },
+  { effect: ['done', 'doneWithoutResult', 'refused'], verdict: 'decided' },
+  // The owner's call may still be on its way, so it cannot be proven never to happen.
+  { proof: ['notApplied'], operation: ['held'], verdict: 'busy' },
+]
+
+export interface Resolution {
+  readonly verdict: Verdict
+  /** The call to list as unaccounted. With `store` it is a later call that may have been applied as well. */
+  readonly listed?: { readonly providerKey: string; readonly applied: boolean }
+}
+
+export function resolutionOf(facts: EffectFacts, proof: EffectProof['state'], call: ProvenCall): Resolution {
+  const key = call.providerKey === facts.providerKey ? 'present' : 'former'
+  // Calls with one key are one effect if the provider drops repeats. Otherwise each attempt counts by itself.
+  const attempt = key === 'present' && facts.delivery !== 'keyed' ? call.attempt : undefined
+  const verdict = verdictOf({ proof, key, effect: effectCondition(facts, attempt), operation: facts.operation })
+  if (verdict === 'listApplied' || verdict === 'listPossible') {
+    return { verdict, listed: { providerKey: call.providerKey, applied: verdict === 'listApplied' } }
+  }
+  const hasLaterCall = key === 'former' ? !facts.unused : attempt !== undefined && facts.attempts > attempt
+  if (verdict === 'store' && hasLaterCall && isInDoubt(facts.state, facts.looks)) {
+    return { verdict, listed: { providerKey: facts.providerKey, applied: false } }
+  }
+  return { verdict }
+}
+
+/** The members of the effect that the verdict `store` writes. Its key becomes the one that the answer belongs to. */
+export function withProof(
+  facts: EffectFacts,
+  proof: EffectProof,
+  { providerKey, attempt }: ProvenCall,
+): Pick<EffectFacts, 'state' | 'resultVersion' | 'looks' | 'providerKey' | 'answeredAttempt'> & {
+  readonly result: string | null
+} {
+  const call = { providerKey, answeredAttempt: attempt ?? facts.answeredAttempt }
+  return proof.state === 'notApplied'
+    ? { ...call, state: 'intended', result: null, resultVersion: facts.resultVersion, looks: LOOKS_PROVEN }
+    : { ...call, state: proof.state, result: proof.result, resultVersion: proof.resultVersion, looks: facts.looks }
+}
+
+/** Whether a late answer belongs to this effect. An operation that is younger than the call reuses an expired key. */
+export function isCallOf(facts: EffectFacts, call: EffectCall): boolean {
+  const hasKey = facts.providerKey === call.providerKey || facts.formerKeys.includes(call.providerKey)
+  return hasKey && facts.requestHash === call.requestHash && facts.operationAgeMs >= call.ageMs
+}
+
+/** Whether the last call of an effect may have been applied although no answer is stored. */
+export function isInDoubt(state: StepState, looks = 0): boolean {
+  return state === 'unknown' || (state === 'intended' && looks < LOOKS_PROVEN)
+}
+
+function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
+  const allows = (values: readonly string[] | undefined, value: string) => values?.includes(value) ?? true
+  const matches = (rule: Rule) =>
+    allows(rule.proof, proof) &&
+    allows(rule.key, key) &&
+    allows(rule.effect, effect) &&
+    allows(rule.operation, operation)
+  return RESOLUTION_RULES.find(matches)?.verdict ?? 'store'
+}
+
+function effectCondition(facts: EffectFacts, attempt: number | undefined): Conditions['effect'] {
+  const { state, answeredAttempt } = facts
+  if (state !== 'done') return state === 'refused' ? state : 'open'
+  if (attempt !== undefined && answeredAttempt !== attempt) {
+    if (answeredAttempt !== null) return 'doneByOtherCall'
+    // A result from `reconcile` or a webhook may belong to this call or to a later one.
+    if (facts.attempts > attempt) return 'perhapsByOtherCall'
+  }
+  return facts.resultVersion === NO_RESULT ? 'doneWithoutResult' : 'done'
+}
