@@ -3,15 +3,14 @@
  * must pass every window.
  *
  * `--only NAME,NAME` these pairs · `--third N` every third pair, N = 0, 1 or 2 (without a number: by the day) ·
- * `--workers N` runs of a twin at once, default 3 because a run waits half of its time; its mistake waits most of its time and
- * is drilled beside it · `--untimed` tells how long it took and does not judge it, for machines that do other things as well.
- * The last line is `zoo: 24/24 caught, 24/24 twins clean, slowest 14 s`; it ends with 1 when something was missed, a twin was
- * complained about, or a pair or the whole took too long.
+ * `--workers N` the workers of a twin's drill, default 3 · `--untimed` prints the times without judging them, for busy
+ * machines. The last line is `zoo: 24/24 caught, 24/24 twins clean, slowest 14 s`. The exit code is 1 if a mistake was
+ * missed, a twin failed, or a pair or the whole zoo took too long.
  */
 import { parseArgs } from 'node:util'
 import { type Pair, pairs } from '../../examples/zoo/pairs.ts'
 import { type DrillOptions, drill } from '../../src/tools/drill/drill.ts'
-import { steps } from '../../src/tools/drill/report/story.ts'
+import { steps, verdictText } from '../../src/tools/drill/report/story.ts'
 import type { WindowResult } from '../../src/tools/drill/run/campaign.ts'
 import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { startRabbit } from '../../src/tools/testing/services/rabbitmq.ts'
@@ -82,7 +81,7 @@ if (!right || !inTime) process.exitCode = 1
 
 async function judge(pair: Pair, on: Servers): Promise<Judged> {
   const began = performance.now()
-  // An effect that is missing is waited for, and the processors are free meanwhile.
+  // Both at once, because the drill of a mistake mostly waits for a missing effect.
   const [{ caught, others }, twin] = await Promise.all([
     drillMistake(pair, on.mistake),
     drill(`examples/zoo/${pair.name}.fixed.ts`, on.twin),
@@ -101,13 +100,13 @@ async function judge(pair: Pair, on: Servers): Promise<Judged> {
   }
   for (const alarm of alarms) {
     console.log(`     false alarm in the twin: ${verdictText(alarm)}: ${alarm.name}`)
-    const told = alarm.run === undefined ? [] : steps(alarm.run)
-    for (const line of told.slice(0, LINES_MAX)) console.log(`     ${line}`)
+    const lines = alarm.run === undefined ? [] : steps(alarm.run)
+    for (const line of lines.slice(0, LINES_MAX)) console.log(`     ${line}`)
   }
   return { name: pair.name, caught: caught !== undefined, clean, tookMs }
 }
 
-/** Drills until the mistake has shown what it is expected to show, and begins where that is. */
+/** Starts at the expected window, and stops as soon as it has the expected verdict. */
 async function drillMistake(
   { name, verdict, window }: Pair,
   options: DrillOptions,
@@ -124,14 +123,14 @@ async function drillMistake(
   })
   return {
     caught: windows.find(isExpected),
-    others: windows.filter(({ passed, verdict: told }) => !passed && told !== undefined),
+    others: windows.filter((one) => !one.passed && one.verdict !== undefined),
   }
 }
 
 async function startServers(): Promise<Servers> {
   const [postgres, rabbit] = await Promise.all([startPostgres({ forgetful: true }), startRabbit()])
   const optionsOf = async (kind: string, atOnce: number): Promise<DrillOptions> => {
-    // Two virtual hosts for each worker: runs that wait for a lease do not count.
+    // Each worker has two runs at once, and each run needs a virtual host.
     const vhosts = Array.from({ length: 2 * atOnce }, (_, index) => `drill-${kind}-${index + 1}`)
     await rabbit.addVhosts(vhosts)
     return {
@@ -146,10 +145,6 @@ async function startServers(): Promise<Servers> {
     mistake: await optionsOf('mistake', 1),
     stop: () => Promise.all([postgres.stop(), rabbit.stop()]),
   }
-}
-
-function verdictText({ verdict, reached }: WindowResult): string {
-  return verdict === undefined ? 'NOT RUN' : reached ? verdict : 'NOT REACHED'
 }
 
 function numberOf(name: string, text: string, min: number, max: number): number {

@@ -1,12 +1,11 @@
 /**
- * `npm run windows`: traces what this package does (scripts/windows/paths) statement by statement, publish by publish and
- * call by call, makes the list of windows out of the traces, kills a real process in each of them, delivers again, and
- * counts the effects.
+ * `npm run windows`: traces every statement, publish and call of this package (scripts/windows/paths), finds the
+ * windows in the traces, kills a real process in each of them, delivers again, and counts the effects.
  *
- * `--only TEXT` paths whose name holds it, several with | between · `--workers N` paths at once, 1 to 8, default 3 ·
- * `--trace` only says what the paths do · `--json` a last line but one with everything, for programs.
- * The last line is `windows: 160 found, 160 reached`. The exit code is 1 when one was not reached, when fewer than 150
- * were found, or when a death doubled, lost or stuck something; with `--only` the number is not looked at.
+ * `--only TEXT` paths whose name contains it, several separated by | · `--workers N` paths at once, 1 to 8, default 3 ·
+ * `--trace` only prints the steps · `--json` prints the full result before the last line. The last line is `windows:
+ * 160 found, 160 reached`. The exit code is 1 if a window was not reached, if a kill caused a bad verdict, or if fewer
+ * than 150 were found without `--only`.
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -15,6 +14,7 @@ import type { DrillFile } from '../../src/tools/drill/file/format.ts'
 import { steps as storyOf } from '../../src/tools/drill/report/story.ts'
 import { boundaryText } from '../../src/tools/drill/run/boundary.ts'
 import { isGood } from '../../src/tools/drill/run/judge.ts'
+import { inPool } from '../../src/tools/drill/run/pool.ts'
 import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { startRabbit } from '../../src/tools/testing/services/rabbitmq.ts'
 import { type PathResult, runPath } from './run.ts'
@@ -22,8 +22,8 @@ import { summary } from './summary.ts'
 
 const SOURCE = resolve('scripts/windows/paths/entry.ts')
 const WORKERS_MAX = 8
-/** Deaths of one path at once: most of the time they wait for what a dead owner held. */
-const LINES = 2
+/** Runs of one path at once. Most of the time they wait for the lease of a dead owner. */
+const RUNS_PER_PATH = 2
 
 const { values: asked } = parseArgs({
   options: {
@@ -51,25 +51,22 @@ try {
   const wanted = asked.only?.split('|')
   const queue = Object.entries(paths).filter(([name]) => wanted?.some((one) => name.includes(one)) ?? true)
   if (queue.length === 0) fail(`no such path; known: ${Object.keys(paths).join(', ')}`)
-  const vhosts = await vhostsOf(Math.min(workers, queue.length) * LINES)
-  await Promise.all(
-    Array.from({ length: vhosts.length / LINES }, async (_, worker) => {
-      const amqpUrls = vhosts.slice(worker * LINES, (worker + 1) * LINES)
-      for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-        const [name, file] = next
-        const servers = { databaseUrl: postgres.url, amqpUrls }
-        const module = { ...compiled, source: SOURCE }
-        try {
-          const result = await runPath(name, file, module, servers, { traceOnly: asked.trace, tried })
-          results.push(result)
-          tell(result)
-        } catch (error) {
-          failed += 1
-          console.log(`FAIL ${name}: ${error instanceof Error ? error.stack : String(error)}`)
-        }
-      }
-    }),
-  )
+  const vhosts = await vhostsOf(Math.min(workers, queue.length) * RUNS_PER_PATH)
+  await inPool(queue, vhosts.length / RUNS_PER_PATH, async ([name, file], worker) => {
+    const servers = {
+      databaseUrl: postgres.url,
+      amqpUrls: vhosts.slice(worker * RUNS_PER_PATH, (worker + 1) * RUNS_PER_PATH),
+    }
+    const module = { ...compiled, source: SOURCE }
+    try {
+      const result = await runPath(name, file, module, servers, { traceOnly: asked.trace, tried })
+      results.push(result)
+      printPath(result)
+    } catch (error) {
+      failed += 1
+      console.log(`FAIL ${name}: ${error instanceof Error ? error.stack : String(error)}`)
+    }
+  })
 } finally {
   await Promise.all([postgres.stop(), rabbit.stop(), compiled.remove()])
 }
@@ -79,7 +76,7 @@ if (asked.json) console.log(JSON.stringify(report))
 console.log(line)
 process.exitCode = ok && failed === 0 ? 0 : 1
 
-function tell({ path, moments, windows, passing, broken, tookMs }: PathResult): void {
+function printPath({ path, moments, windows, passing, broken, tookMs }: PathResult): void {
   const bad = windows.filter(({ good, reached }) => !good || !reached)
   const state = broken === undefined && bad.length === 0 ? 'ok  ' : 'FAIL'
   const deaths = windows.reduce((sum, { ran }) => sum + ran.length, 0)
@@ -89,8 +86,8 @@ function tell({ path, moments, windows, passing, broken, tookMs }: PathResult): 
       `${String(deaths).padStart(3)} deaths  ${(tookMs / 1_000).toFixed(1)} s`,
   )
   if (asked.trace) {
-    for (const { boundary, look } of steps) {
-      const changed = look?.changed.map((table) => table.replace('effectively_once.', '')).join(', ') ?? ''
+    for (const { boundary, snapshot } of steps) {
+      const changed = snapshot?.changed.map((table) => table.replace('effectively_once.', '')).join(', ') ?? ''
       console.log(`       ${boundaryText(boundary)} -> ${boundary.answer?.text ?? 'no answer'}  ${changed}`)
     }
   }

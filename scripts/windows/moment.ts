@@ -1,27 +1,27 @@
-/** Moment: a step of a path is begun or answered, and what it has changed outside of the process. */
+/** Moment: a step of a path is sent or answered, with the changes that it made outside the process. */
 import type { Boundary } from '../../src/tools/drill/run/boundary.ts'
 
-/** What lay outside behind a step. */
-export interface Look {
+/** The state of the database after a step. */
+export interface Snapshot {
   /** The same for the same rows. */
   readonly digest: string
-  /** Tables with other rows than before. */
+  /** The tables whose rows have changed. */
   readonly changed: readonly string[]
 }
 
-/** The moments of a run stand in the order in which they happened. */
+/** The moments of a run are listed in the order in which they happened. */
 export interface Moment {
-  /** What is asked: as a statement calls itself, else its label. */
-  readonly what: string
+  /** The name in the statement's comment, otherwise the label of the step. */
+  readonly step: string
   readonly boundary: Boundary
   readonly side: 'before' | 'after'
-  /** Undefined when it left the database as it was. */
-  readonly look?: Look | undefined
+  /** Undefined if the step left the database unchanged. */
+  readonly snapshot?: Snapshot | undefined
 }
 
-/** What a step has changed for good, by its name; undefined when it has changed nothing, or nothing yet. */
-export function changeOf({ what, boundary: { kind, answer }, side, look }: Moment): string | undefined {
+/** A name for the durable change that a step made. Undefined if it has changed nothing yet. */
+export function changeOf({ step, boundary: { kind, answer }, side, snapshot }: Moment): string | undefined {
   if (side === 'before') return undefined
-  const lasts = kind === 'sql' ? look !== undefined : answer?.durable === true
-  return lasts ? [kind, what, ...(look?.changed ?? [])].join(' ') : undefined
+  const lasts = kind === 'sql' ? snapshot !== undefined : answer?.durable === true
+  return lasts ? [kind, step, ...(snapshot?.changed ?? [])].join(' ') : undefined
 }

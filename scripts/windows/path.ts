@@ -1,8 +1,7 @@
 /**
- * Path: one thing that this package does, as a drill of our own code, and what its paths share.
+ * Path: one feature of this package, written as a drill. This file has the parts that all paths share.
  *
- * A path says what is done and what must be there once. Which steps that takes, and so which windows it has, nobody writes
- * down: the trace of a run says it.
+ * A path states its work and the effects that must exist once. Its steps and windows come from the trace of a run.
  */
 import pg from 'pg'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
@@ -12,7 +11,7 @@ import { type DrillFile, type DrillProvider, defineDrill } from '../../src/tools
 /** Paths of one file, by name. */
 export type Paths = Readonly<Record<string, DrillFile>>
 
-/** The shortest lease there is: what a death leaves is taken over after it. */
+/** The shortest lease allowed, so that the work of a dead process is taken over soon. */
 export const LEASE_MS = 1_000
 
 export interface Opened {
@@ -20,7 +19,7 @@ export interface Opened {
   readonly once: Once<pg.PoolClient>
 }
 
-/** What a process of a path starts with. */
+/** The pool and the instance for one process of a path. */
 export function open(
   databaseUrl: string,
   { pipeline = true, ...options }: { readonly pipeline?: boolean } & Partial<OnceOptions<pg.PoolClient>> = {},
@@ -68,7 +67,7 @@ export function path<P extends DrillProvider = DrillProvider>(
       return () => job(opened, urls)
     },
     ...file,
-    // What a dead owner held is waited for, and what is taken over may die again.
+    // Long enough for the lease of a dead owner to expire, even if its successor dies too.
     settleMs: file.settleMs ?? 6 * LEASE_MS,
   }) as unknown as DrillFile
 }
@@ -79,14 +78,14 @@ export const rowsIn = (table: string): string => `select count(*) from ${table}`
 /** Outcomes that are stored for good. */
 export const OUTCOMES = `select count(*) from effectively_once.operation where state in ('succeeded', 'rejected')`
 
-/** Adds an order; its id. */
+/** Adds an order and returns its id. */
 export async function order(tx: pg.PoolClient | pg.Pool, ref: string): Promise<number> {
   const { rows } = await tx.query<{ id: number }>('insert into orders (ref) values ($1) returning id', [ref])
   return Number(rows[0]?.id)
 }
 
-/** Says what is wrong when two answers to one question differ. */
+/** Throws if a repeat got another answer than the first call. */
 export function same(first: unknown, second: unknown): void {
   const [a, b] = [JSON.stringify(first), JSON.stringify(second)]
-  if (a !== b) throw new Error(`a repeat was told ${b}, the first one ${a}`)
+  if (a !== b) throw new Error(`a repeat got ${b}, the first one ${a}`)
 }

@@ -2,14 +2,16 @@
 import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
 import type { Compiled } from '../../src/tools/drill/file/compile.ts'
 import type { DrillFile } from '../../src/tools/drill/file/format.ts'
-import { openStage } from '../../src/tools/drill/place/stage.ts'
-import { execute, type RunResult, type Stage, usualOf } from '../../src/tools/drill/run/execute.ts'
+import { openResources, type Resources } from '../../src/tools/drill/resources/resources.ts'
+import { baselineOf } from '../../src/tools/drill/run/baseline.ts'
+import { execute, type RunResult } from '../../src/tools/drill/run/execute.ts'
 import { isGood } from '../../src/tools/drill/run/judge.ts'
-import { type Death, has, type PathWindow, windowsIn } from './found.ts'
+import { inPool } from '../../src/tools/drill/run/pool.ts'
 import type { Moment } from './moment.ts'
-import { type Looking, lookBehind } from './world.ts'
+import { type Observation, observe } from './observe.ts'
+import { type Death, has, type PathWindow, windowsIn } from './states.ts'
 
-/** One death and what it has shown. */
+/** One death and its result. */
 export interface Died {
   readonly name: string
   readonly run: RunResult
@@ -17,39 +19,39 @@ export interface Died {
   readonly reached: boolean
 }
 
-/** One window and what is known about it. */
+/** One window and its results. */
 export interface Judged extends PathWindow {
   readonly path: string
   readonly ran: readonly Died[]
   /** Whether the process died there, at each of its ends. */
   readonly reached: boolean
-  /** Whether one effect was left every time, also when the process lived on. */
+  /** Whether every run left one effect, including those in which the process survived. */
   readonly good: boolean
 }
 
 export interface PathResult {
   readonly path: string
-  /** What the first run did. */
+  /** The steps of the first run. */
   readonly moments: readonly Moment[]
   /** Windows that most runs without faults have. */
   readonly found: readonly PathWindow[]
   readonly windows: readonly Judged[]
-  /** Deaths that later runs did not have any more, so that they belonged to the time that the first ones took. */
+  /** Deaths whose place no later run had, so they came from the timing of the first runs. */
   readonly passing: readonly Death[]
-  /** Why it has none: a run without faults was not good. */
+  /** A run without faults that failed. Then the path has no windows. */
   readonly broken?: RunResult | undefined
   readonly tookMs: number
 }
 
 export interface Servers {
   readonly databaseUrl: string
-  /** Virtual hosts that nobody else uses meanwhile; so many deaths go on at once. */
+  /** Virtual hosts for this path alone. Their number is the number of runs at once. */
   readonly amqpUrls: readonly string[]
 }
 
-/** Runs without faults: a window is in most of them. */
+/** Runs without faults. A window must be in most of them. */
 const TRACES = 3
-/** A death that its process did not meet is tried so often in all: what a path does may depend on time. */
+/** Most runs for a death that is not reached: the steps of a path may depend on timing. */
 const TRIES = 5
 
 /** The module of all paths: a process of it loads the one that WINDOWS_PATH names. */
@@ -59,7 +61,7 @@ export interface PathModule extends Compiled {
 }
 
 export interface RunPathOptions {
-  /** Only looks which windows there are. */
+  /** Only finds the windows. */
   readonly traceOnly?: boolean
   /** Places (between which two changes) that another path has tried at both ends; here one end is enough. */
   readonly tried?: Set<string>
@@ -74,7 +76,7 @@ export async function runPath(
 ): Promise<PathResult> {
   const began = performance.now()
   const drill = { ...checkedDrill({ default: { name: path, ...file } }, path), path: module.source }
-  const stage = await openStage(drill, module, {
+  const resources = await openResources(drill, module, {
     databaseUrl,
     amqpUrls,
     workers: amqpUrls.length,
@@ -82,16 +84,16 @@ export async function runPath(
     env: { ...process.env, WINDOWS_PATH: path },
   })
   try {
-    const first = await looked(stage)
-    stage.usual = usualOf(first.run)
+    const first = await observedRun(resources)
+    resources.baseline = baselineOf(first.run)
     const runs = [first]
-    while (runs.length < TRACES && runs.every(({ run }) => isGood(run.verdict))) runs.push(await looked(stage))
+    while (runs.length < TRACES && runs.every(({ run }) => isGood(run.verdict))) runs.push(await observedRun(resources))
     const traces = runs.map(({ moments }) => moments)
     const broken = runs.find(({ run }) => !isGood(run.verdict))?.run
     const found = broken === undefined ? windowsIn(traces) : []
     const judged = traceOnly
       ? []
-      : await inLines(found, amqpUrls.length, (one) => judge({ stage, path, traces, tried }, one))
+      : await inPool(found, amqpUrls.length, (one) => judge({ resources, path, traces, tried }, one))
     const windows = judged.filter(({ ran, good }) => ran.length > 0 || !good)
     return {
       path,
@@ -103,41 +105,41 @@ export async function runPath(
       tookMs: performance.now() - began,
     }
   } finally {
-    await stage.close()
+    await resources.close()
   }
 }
 
-interface Looked {
+interface ObservedRun {
   readonly run: RunResult
   readonly moments: readonly Moment[]
   readonly died: boolean
 }
 
-/** A run whose first process is looked behind, and dies at `death`. */
-async function looked(stage: Stage, death?: Death): Promise<Looked> {
-  let looking: Looking | undefined
-  const run = await execute(stage, { fault: 'none' }, (actor, scene) => {
-    looking ??= lookBehind(actor, scene, death)
+/** A run whose first process is observed, and killed at `death`. */
+async function observedRun(resources: Resources, death?: Death): Promise<ObservedRun> {
+  let observation: Observation | undefined
+  const run = await execute(resources, { fault: 'none' }, (actor, context) => {
+    observation ??= observe(actor, context, death)
   })
-  return { run, moments: looking?.moments ?? [], died: looking?.died === true }
+  return { run, moments: observation?.moments ?? [], died: observation?.died === true }
 }
 
 interface Judging {
-  readonly stage: Stage
+  readonly resources: Resources
   readonly path: string
   readonly traces: readonly (readonly Moment[])[]
   readonly tried: Set<string>
 }
 
 async function judge(
-  { stage, path, traces, tried }: Judging,
+  { resources, path, traces, tried }: Judging,
   window: PathWindow,
 ): Promise<Judged & { readonly passing: readonly Death[] }> {
   const ran: Died[] = []
   const passing: Death[] = []
   let good = true
-  const tryOnce = async (death: Death): Promise<Looked> => {
-    const last = await looked(stage, death)
+  const tryOnce = async (death: Death): Promise<ObservedRun> => {
+    const last = await observedRun(resources, death)
     good &&= isGood(last.run.verdict)
     return last
   }
@@ -145,7 +147,7 @@ async function judge(
     const missed: (readonly Moment[])[] = []
     let last = await tryOnce(death)
     while (!last.died && missed.push(last.moments) < TRIES) last = await tryOnce(death)
-    // A run that was not struck is one more without faults; what none of them has is not what a path usually does.
+    // A run without a kill is one more run without faults. If none of them has the place, the path usually lacks it.
     if (!last.died && !missed.some((moments) => has(moments, death, traces))) passing.push(death)
     else ran.push({ name: death.name, run: last.run, reached: last.died })
   }
@@ -158,15 +160,4 @@ async function judge(
     reached: ran.every(({ reached }) => reached),
     good,
   }
-}
-
-/** Results in the order of the items. */
-async function inLines<T, R>(items: readonly T[], lines: number, act: (item: T) => Promise<R>): Promise<readonly R[]> {
-  const results: R[] = []
-  const queue = [...items.entries()]
-  const line = async (): Promise<void> => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) results[next[0]] = await act(next[1])
-  }
-  await Promise.all(Array.from({ length: lines }, line))
-  return results
 }

@@ -1,7 +1,7 @@
-/** Summary: what all paths together have shown, as the last line and as JSON. */
+/** Summary: the result of all paths, as the last line and as JSON. */
 import type { PathResult } from './run.ts'
 
-/** So many windows our own code has at least. Fewer mean that something is not traced any more. */
+/** Our code has at least this many windows. Fewer mean that some steps are no longer traced. */
 export const FOUND_MIN = 150
 
 export interface Summary {
@@ -20,7 +20,7 @@ export interface Report {
     /** The run without any fault was good. */
     readonly sound: boolean
     readonly tookMs: number
-    /** Deaths that came and went with the time that runs took; they are not counted. */
+    /** Deaths that depended on timing; they are not counted. */
     readonly passing: readonly string[]
     readonly windows: readonly {
       readonly window: string
@@ -32,10 +32,10 @@ export interface Report {
   }[]
 }
 
-/** @param partial - Some paths only: how many windows there are says nothing. */
+/** @param partial - Only some paths were run, so the number of windows is not checked. */
 export function summary(results: readonly PathResult[], { partial }: { readonly partial: boolean }): Summary {
   const windows = results.flatMap((result) => result.windows)
-  // Equal windows of several paths are one, which is reached when each of them was.
+  // Equal windows of several paths count as one, which is reached if each of them was.
   const between = new Set(results.flatMap((result) => result.found.map((window) => window.between)))
   const missed = new Set(windows.filter((window) => !window.reached).map((window) => window.between))
   const met = new Set(windows.map((window) => window.between).filter((one) => !missed.has(one)))

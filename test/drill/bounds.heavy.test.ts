@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, inject, test } from 'vitest'
 import { drill, drillToken, replayDrill } from '../../src/tools/drill/drill.ts'
 import { compile } from '../../src/tools/drill/file/compile.ts'
+import { processEntry } from '../../src/tools/drill/process/handler-process.ts'
 import {
   DrillRefused,
   MARKER_TABLE,
@@ -15,8 +16,7 @@ import {
   refuseLiveKeys,
   refuseProduction,
   refuseQueues,
-} from '../../src/tools/drill/place/refuse.ts'
-import { processEntry } from '../../src/tools/drill/process/handler-process.ts'
+} from '../../src/tools/drill/resources/refuse.ts'
 import { type PostgresService, startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { DRILL_MS, drillHandler as drillAlone, drillWindow, failed, ofFault, statement } from './verdicts.ts'
 

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
 import { compile } from '../../src/tools/drill/file/compile.ts'
-import { part } from '../../src/tools/drill/place/part.ts'
+import { callHook } from '../../src/tools/drill/file/hook.ts'
 
 const start = () => {}
 const effects = 'select 1'
@@ -35,13 +35,13 @@ test('R48: what a drill file has wrong is named, with the file', () => {
   }
 })
 
-test('R48: a part of the file that throws or waits for ever ends the drill, which names it', async () => {
+test('R48: a hook of the file that throws or waits for ever ends the drill, which names it', async () => {
   const throws = () => {
     throw new Error('no such ledger\nand more')
   }
-  await expect(part('`effects` (paid)', throws)).rejects.toThrow(/^`effects` \(paid\) failed: no such ledger$/)
-  await expect(part('`setUp`', () => new Promise(() => {}), 10)).rejects.toThrow('`setUp` is not done after 0.01 s')
-  expect(await part('`effects`', () => 1)).toBe(1)
+  await expect(callHook('`effects` (paid)', throws)).rejects.toThrow(/^`effects` \(paid\) failed: no such ledger$/)
+  await expect(callHook('`setUp`', () => new Promise(() => {}), 10)).rejects.toThrow('`setUp` is not done after 0.01 s')
+  expect(await callHook('`effects`', () => 1)).toBe(1)
 })
 
 test('R48: a drill file that was compiled to CommonJS has its export one level deeper', () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
 import type { RequestDelivery } from '../../src/tools/drill/file/format.ts'
-import { otherPayloadOf } from '../../src/tools/drill/run/enumerate.ts'
+import { otherPayloadOf } from '../../src/tools/drill/run/find-windows.ts'
 
 const other = (body: unknown): unknown => {
   const deliver: RequestDelivery = { path: '/orders', headers: { 'Idempotency-Key': 'k-1' }, body }

@@ -20,7 +20,7 @@ async function windowsOf(handler: string): Promise<readonly string[]> {
   }
 }
 
-test.concurrent('R48: a handler that can be repeated is killed in front of its statement and behind it, and has one effect', async () => {
+test.concurrent('R48: an idempotent handler is killed before and after its statement, and has one effect', async () => {
   expect(await windowsOf('job')).toEqual([
     'kill before sql:1:insert into done: one effect',
     'kill after sql:1:insert into done: one effect',

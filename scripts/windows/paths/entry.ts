@@ -1,4 +1,4 @@
-/** What the processes of a path load: the path that WINDOWS_PATH names. */
+/** The module that the processes load. It exports the path that WINDOWS_PATH names. */
 import type { DrillFile } from '../../../src/tools/testing/index.ts'
 import { paths } from './all.ts'
 

@@ -1,4 +1,4 @@
-/** Paths of what runs beside: schedules, chunks, purges, migrations, the ledger. */
+/** Paths of schedules, chunks, purges, migrations and the ledger. */
 import { createLedger, transfer } from '../../../src/adapters/ledger/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import { defineDrill } from '../../../src/tools/testing/index.ts'

@@ -58,7 +58,7 @@ function consumed(
   })
 }
 
-/** Takes the first message and loses the broker, so that it comes again and says so. */
+/** Takes the first message and disconnects, so that the broker marks it as redelivered. */
 async function loseOne(amqpUrl: string): Promise<void> {
   const connection = await amqp.connect(amqpUrl)
   const channel = await connection.createChannel()
@@ -81,14 +81,14 @@ interface AtOnce {
   readonly effects?: DrillFile['effects']
 }
 
-/** Messages that are there at once, and a consumer until each of them has ended. */
+/** Publishes all messages first, then consumes until each of them has ended. */
 function atOnce(
   options: Partial<Options>,
   { failing = false, ids = ['m-1', 'm-2', 'm-3'], effects = ONE_APPLIED }: AtOnce = {},
 ): DrillFile {
   return path(
     async ({ once, pool }, { amqpUrl }) => {
-      // Sent anew it would be another attempt of the sender's.
+      // Publishing a quarantined message again would count as a new attempt of its sender.
       if ((await pool.query('select from effectively_once.inbox_quarantine')).rowCount !== 0) return
       const connection = await amqp.connect(amqpUrl)
       const channel = await connection.createConfirmChannel()

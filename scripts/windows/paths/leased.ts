@@ -1,4 +1,4 @@
-/** Paths of leased operations: claim, steps, effects, completion; failures, hand-backs, takeovers, and what people decide. */
+/** Paths of leased operations: claim, steps, effects, completion, failures, hand-backs, takeovers and manual decisions. */
 import type pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { providers } from '../../../src/domain/effect/provider/index.ts'
@@ -90,7 +90,7 @@ function define(once: Once<pg.PoolClient>, handler: Handler, providerUrl: string
   return once.define('charge.book', { leaseMs: LEASE_MS, ...more, handler: (op) => handler(op, providerUrl) })
 }
 
-/** Works until the one job is done; says so by the worker's own event. */
+/** Runs a worker until it reports that the job is completed. */
 async function work({ once, pool }: Opened, kind: Defined): Promise<void> {
   if (await isDone(pool)) return
   let allDone = (): void => {}
@@ -141,7 +141,7 @@ function worked(
   )
 }
 
-/** Leaves an operation as an owner does that loses everything in the middle of its handler. */
+/** Leaves an operation as if its owner had crashed in the middle of the handler. */
 const deadOwner =
   (handler: (op: Op<pg.PoolClient>, die: () => never) => unknown, kind?: string) =>
   async ({ once, pool }: Opened): Promise<void> => {
@@ -159,7 +159,7 @@ const deadOwner =
     await once.check()
   }
 
-/** Only the intent is there: nobody knows whether the call was made. */
+/** Only the intent is stored, so it is unknown whether the call was made. */
 const diesBeforeTheCall =
   (delivery: Delivery) =>
   (op: Op<pg.PoolClient>, die: () => never): unknown =>
@@ -172,7 +172,7 @@ const diesBeforeTheCall =
       ),
     )
 
-/** A call that may have been made and cannot be made again: somebody asks the provider, and says what is so. */
+/** A call that may have been made and must not be repeated: an operator asks the provider and resolves it. */
 const decidedByAPerson: DrillFile = path<FakeProvider>(
   async ({ once }, { providerUrl }) => {
     const handler = charge('at-most-once')
@@ -259,7 +259,7 @@ export const leasedPaths: Paths = {
     },
     { ...file, prepare: withTables() },
   ),
-  'run, taken over behind a step': run(
+  'run, taken over after a step': run(
     async (op, url) => {
       await op.memo('first', () => 'a')
       return await charge('keyed')(op, url)
@@ -271,10 +271,10 @@ export const leasedPaths: Paths = {
       }),
     },
   ),
-  'run, taken over behind an intent, reconciled': run(charge('reconciled'), {
+  'run, taken over after an intent, reconciled': run(charge('reconciled'), {
     prepare: deadOwner(diesBeforeTheCall('reconciled')),
   }),
-  'run, taken over behind an intent, keyed': run(charge('keyed'), {
+  'run, taken over after an intent, keyed': run(charge('keyed'), {
     prepare: deadOwner(diesBeforeTheCall('keyed')),
   }),
   'kind, started and worked on': worked(charge('keyed')),

@@ -1,4 +1,4 @@
-/** Paths of operations: the guard in its forms, and what is done inside of a transaction of the caller's. */
+/** Paths of operations: each form of the guard, and claims in the caller's own transaction. */
 import type pg from 'pg'
 import { rejected } from '../../../src/index.ts'
 import { type Opened, OUTCOMES, order, type Paths, path, rowsIn, same } from '../path.ts'
@@ -8,12 +8,12 @@ const created = { topic: 'order.created', payload: { ref: 'order-1' } }
 const ONE_ORDER = { orders: rowsIn('orders'), outcomes: OUTCOMES }
 const WITH_MESSAGE = { ...ONE_ORDER, messages: rowsIn('effectively_once.outbox') }
 
-/** Asked twice, so that the second one is told what the first one was. */
+/** Calls twice, and checks that both calls get the same outcome. */
 async function twice(ask: () => Promise<unknown>): Promise<void> {
   same(plain(await ask()), plain(await ask()))
 }
 
-/** Without what says which of them was first. */
+/** The outcome without `replayed`. */
 function plain(outcome: unknown): unknown {
   return { ...(outcome as object), replayed: undefined }
 }
@@ -71,7 +71,7 @@ export const operationPaths: Paths = {
       ),
     { effects: ONE_ORDER },
   ),
-  'transactions, one behind the other': path(
+  'transactions, one after the other': path(
     async ({ once }) => {
       for (const key of ['order-1', 'order-2', 'order-3']) {
         await once.transaction({ ...operation, key }, ({ tx }) => order(tx, key))

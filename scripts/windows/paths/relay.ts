@@ -1,4 +1,4 @@
-/** Paths of the relay: from a committed row to the broker's confirm, and what cannot be sent. */
+/** Paths of the relay: from a committed row to the broker's confirm, and messages that cannot be sent. */
 import amqp from 'amqplib'
 import { rabbitmq } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import type { RelayOptions } from '../../../src/index.ts'
@@ -65,7 +65,7 @@ const published = (count: number) => ({
   settled: `select ${count} - count(*) from ${PENDING}`,
 })
 const ONE_AT_A_TIME = { batchMax: 1, windowMax: 1 }
-/** Whoever comes next tries again, not this one. */
+/** So long that this relay never retries. */
 const LATER = { minMs: 3_600_000, maxMs: 3_600_000 }
 
 export const relayPaths: Paths = {

@@ -1,5 +1,5 @@
 /**
- * Drill: finds every dangerous window of a handler, hurts it there, and judges what is left.
+ * Drill: finds every dangerous window of a handler, injects a fault there, and judges the effects.
  *
  * @module
  */
@@ -8,10 +8,17 @@ import { availableParallelism } from 'node:os'
 import { relative, resolve } from 'node:path'
 import { checkedDrill } from './file/checked.ts'
 import { compile, load } from './file/compile.ts'
-import { refuseLiveKeys, refuseProduction } from './place/refuse.ts'
-import { type OpenStage, openStage } from './place/stage.ts'
+import { refuseLiveKeys, refuseProduction } from './resources/refuse.ts'
+import { openResources, type Resources } from './resources/resources.ts'
 import type { Boundary } from './run/boundary.ts'
-import { type CampaignOptions, campaign, isPossible, resultOf, takeApart, type WindowResult } from './run/campaign.ts'
+import {
+  type CampaignOptions,
+  campaign,
+  isolateDeliveries,
+  isPossible,
+  resultOf,
+  type WindowResult,
+} from './run/campaign.ts'
 import { execute, PLAIN, plainRun, type RunResult } from './run/execute.ts'
 import { readToken, tokenOf, windowName } from './run/window.ts'
 
@@ -23,7 +30,7 @@ export interface DrillOptions {
    * its own; with several URLs, runs can use one each at the same time.
    */
   readonly amqpUrl?: string | readonly string[] | undefined
-  /** Runs at the same time. Default: number of processors, 2 to 4. */
+  /** Processors to keep busy. Each takes two runs at the same time. Default: number of processors, 2 to 4. */
   readonly workers?: number | undefined
   /** Also test a second fault during the recovery from the first. Default false. */
   readonly pairs?: boolean | undefined
@@ -78,19 +85,21 @@ export interface DrillResult {
  * assert.ok(result.passed)
  */
 export function drill(file: string, options: DrillOptions = {}): Promise<DrillResult> {
-  return onStage(file, options, async (stage, plain, began) => {
+  return withResources(file, options, async (resources, plain, began) => {
     const { onProgress } = options
     const first = resultOf({ window: PLAIN, name: windowName(PLAIN) }, plain)
     onProgress?.({ done: 1, of: 1, latest: first })
     const settings: CampaignOptions = {
-      runs: stage.runs,
       pairs: options.pairs ?? false,
       first: options.first,
       endsAt: options.budgetMs === undefined ? Number.POSITIVE_INFINITY : began + options.budgetMs,
       signal: options.signal,
       onResult: (latest, done, of) => onProgress?.({ done: done + 1, of: of + 1, latest }),
     }
-    return [first, ...(await (first.passed ? campaign(stage, plain, settings) : takeApart(stage, settings)))]
+    return [
+      first,
+      ...(await (first.passed ? campaign(resources, plain, settings) : isolateDeliveries(resources, settings))),
+    ]
   })
 }
 
@@ -101,14 +110,14 @@ export function drill(file: string, options: DrillOptions = {}): Promise<DrillRe
  */
 export async function replayDrill(token: string, folder: string, options: DrillOptions = {}): Promise<DrillResult> {
   const { path, window } = readToken(token)
-  return onStage(resolve(folder, path), options, async (stage, plain) => {
+  return withResources(resolve(folder, path), options, async (resources, plain) => {
     const name = windowName(window)
-    if (!isPossible(stage, window)) {
+    if (!isPossible(resources, window)) {
       throw new TypeError(
         `${name}: the drill only restarts servers that it started itself; unset DATABASE_URL or AMQP_URL`,
       )
     }
-    return [resultOf({ window, name }, window.fault === 'none' ? plain : await execute(stage, window))]
+    return [resultOf({ window, name }, window.fault === 'none' ? plain : await execute(resources, window))]
   })
 }
 
@@ -117,29 +126,29 @@ export function drillToken(result: Pick<DrillResult, 'path'>, { window }: Window
   return tokenOf(relative(folder, result.path), window)
 }
 
-type Use = (stage: OpenStage, plain: RunResult, began: number) => Promise<readonly WindowResult[]>
+type Use = (resources: Resources, plain: RunResult, began: number) => Promise<readonly WindowResult[]>
 
 /** Opens everything, runs once without faults, and puts the result together. */
-async function onStage(file: string, options: DrillOptions, use: Use): Promise<DrillResult> {
+async function withResources(file: string, options: DrillOptions, use: Use): Promise<DrillResult> {
   const began = performance.now()
   const { env = process.env } = options
   const path = resolve(file)
   const compiled = await compile(path)
-  let stage: OpenStage | undefined
+  let resources: Resources | undefined
   try {
     refuseProduction(env)
     refuseLiveKeys(env, compiled.code)
     const loaded = checkedDrill(await load(compiled, path), path)
-    stage = await openStage(loaded, compiled, {
+    resources = await openResources(loaded, compiled, {
       databaseUrl: named(options.databaseUrl ?? env['DATABASE_URL']),
       amqpUrls: [options.amqpUrl ?? env['AMQP_URL'] ?? []].flat().filter((url) => url !== ''),
       workers: options.workers ?? Math.min(4, Math.max(2, availableParallelism())),
       permissions: { allowHosts: options.allowHosts ?? [], throwAway: options.throwAway },
       env,
     })
-    const plain = await plainRun(stage)
+    const plain = await plainRun(resources)
     const firstVerdictMs = performance.now() - began
-    const windows = await use(stage, plain, began)
+    const windows = await use(resources, plain, began)
     return {
       name: loaded.name,
       path,
@@ -150,10 +159,10 @@ async function onStage(file: string, options: DrillOptions, use: Use): Promise<D
       run: windows.filter(({ run }) => run !== undefined).length,
       firstVerdictMs,
       tookMs: performance.now() - began,
-      versions: stage.versions,
+      versions: resources.versions,
     }
   } finally {
-    await stage?.close()
+    await resources?.close()
     await compiled.remove()
   }
 }

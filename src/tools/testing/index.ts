@@ -44,7 +44,7 @@ export {
   type RequestDelivery,
   type Started,
 } from '../drill/file/format.ts'
-export { DrillRefused } from '../drill/place/refuse.ts'
+export { DrillRefused } from '../drill/resources/refuse.ts'
 export type { WindowResult } from '../drill/run/campaign.ts'
 export type { Verdict } from '../drill/run/judge.ts'
 export {

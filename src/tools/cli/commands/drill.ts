@@ -8,11 +8,11 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
 import { type DrillOptions, type DrillResult, drill as drillFile, replayDrill } from '../../drill/drill.ts'
-import { DrillRefused } from '../../drill/place/refuse.ts'
 import { certificate } from '../../drill/report/certificate.ts'
 import { html } from '../../drill/report/html.ts'
 import { junit } from '../../drill/report/junit.ts'
 import { inTime, lastLine, progressLine, steps, story, verdictText } from '../../drill/report/story.ts'
+import { DrillRefused } from '../../drill/resources/refuse.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 
 interface DrillFlags {

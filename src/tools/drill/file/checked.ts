@@ -1,5 +1,5 @@
 /**
- * Checked: a drill file with its defaults filled in, or a TypeError that names what is wrong with it.
+ * Checked: validates a drill file and fills in its defaults.
  *
  * @module
  */
@@ -52,7 +52,7 @@ const REQUEST: readonly (keyof RequestDelivery)[] = ['path', 'method', 'headers'
 const MESSAGE: readonly (keyof MessageDelivery)[] = ['queue', 'body', 'messageId', 'headers']
 const EFFECTS_MAX = 1_000_000
 
-/** @throws {TypeError} when the module's default export is no drill. */
+/** @throws {TypeError} The module's default export is not a valid drill. */
 export function checkedDrill(module: unknown, path: string): Drill {
   const wrong = (what: string): never => {
     throw new TypeError(`${path}: ${what}`)

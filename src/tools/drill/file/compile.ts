@@ -2,8 +2,9 @@
  * Compile: turns a drill file and the files around it into one module, once, so that every process of the drill starts
  * as fast as plain JavaScript does.
  *
- * TypeScript goes through esbuild as the tsx of the user's project brings it; packages stay outside and are found from
- * the file that imports them. JavaScript is run as it is, and TypeScript too where Node.js strips types by itself.
+ * TypeScript is compiled by the esbuild that comes with the project's tsx. Packages are not bundled, and are resolved
+ * from the file that imports them. JavaScript runs unchanged, and so does TypeScript if only Node.js is there to strip
+ * the types.
  *
  * @module
  */
@@ -19,17 +20,17 @@ import { openFolder } from './folder.ts'
 /** A module that any process can import. */
 export interface Compiled {
   readonly url: string
-  /** What it runs; packages are not in it. */
+  /** Its code, without packages. */
   readonly code: string
-  /** SHA-256 over the code, hex; the same wherever the project lies. */
+  /** SHA-256 of the code in hexadecimal; independent of the project's location. */
   readonly codeHash: string
-  /** Removes what was written. */
+  /** Removes the compiled files. */
   remove(): Promise<void>
 }
 
 const TYPESCRIPT = new Set(['.ts', '.mts', '.cts', '.tsx'])
 
-/** @throws {TypeError} when the file is missing, or is TypeScript and nothing here can run it. */
+/** @throws {TypeError} The file is missing, or it is TypeScript and no compiler is installed. */
 export async function compile(path: string): Promise<Compiled> {
   const there = await stat(path).catch(() => undefined)
   if (there === undefined) throw new TypeError(`${path} does not exist`)
@@ -41,14 +42,14 @@ export async function compile(path: string): Promise<Compiled> {
   throw new TypeError(`${path} is a TypeScript file, which needs tsx. Run: npm install --save-dev tsx`)
 }
 
-/** Imports what was compiled from `path`. @throws {TypeError} in one line that says why it cannot be loaded. */
+/** Imports the module compiled from `path`. @throws {TypeError} It cannot be loaded; the message is one line. */
 export async function load({ url }: Compiled, path: string): Promise<unknown> {
   try {
     return await import(url)
   } catch (error) {
     const [reason = ''] = String(error).split('\n', 1)
     const where = error instanceof SyntaxError ? `; node --check "${path}" shows the place` : ''
-    // Where a compiled file lies is nobody's concern.
+    // The temporary path of the compiled file would not help the user.
     throw new TypeError(`${path} cannot be loaded: ${reason.replace(/ imported from .*/, '')}${where}`, {
       cause: error,
     })
@@ -65,7 +66,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
   try {
     await esbuild.build({
       entryPoints: [path],
-      // Its comments name files as seen from there.
+      // The comments in the bundle name files relative to this folder.
       absWorkingDir: dirname(path),
       outfile,
       bundle: true,
@@ -75,7 +76,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
       // Node's own conditions; esbuild would add one for bundlers.
       conditions: [],
       sourcemap: 'inline',
-      // Lines and columns; every process reads this.
+      // Positions only, because every process reads the source map.
       sourcesContent: false,
       logLevel: 'silent',
       banner: {
@@ -90,7 +91,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
   return { url: pathToFileURL(outfile).href, ...(await codeOf(outfile, path)), remove }
 }
 
-/** What esbuild says of the first thing that is wrong, with its place. */
+/** The first error of esbuild, with its position. */
 function firstOf(error: unknown): string {
   const [first] = (error as { readonly errors?: readonly EsbuildMessage[] }).errors ?? []
   if (first === undefined) return error instanceof Error ? error.message : String(error)
@@ -106,7 +107,7 @@ interface EsbuildMessage {
 /** @param source - The drill file that the code was made of. */
 async function codeOf(path: string, source: string): Promise<{ readonly code: string; readonly codeHash: string }> {
   const text = await readFile(path, 'utf8')
-  // The map beside the code names folders of this machine.
+  // The source map contains paths of this machine.
   const code = text.replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n')
   const root = projectOf(source)
   const anywhere = code.replaceAll(pathToFileURL(root).href, '').replaceAll(JSON.stringify(root).slice(1, -1), '')
@@ -126,9 +127,8 @@ function projectOf(path: string): string {
 const OWN_DOOR = 'effectively-once/testing'
 
 /**
- * Packages are imported by the address at which the importing file finds them; those that say that importing them does
- * nothing are left out where nothing of them is used. Of this package's door only what the file uses is taken along: all
- * of it would be a quarter of what each process loads.
+ * Imports each package by its resolved path, and drops unused packages that declare no side effects. Only the used
+ * parts of our testing door are bundled: the whole door would be a quarter of the code that each process loads.
  */
 const packagesOutside: Plugin = {
   name: 'packages-outside',
@@ -148,7 +148,7 @@ const packagesOutside: Plugin = {
       const outside = kind === 'require-call' ? found.path : pathToFileURL(found.path).href
       return { path: outside, external: true, sideEffects }
     })
-    // What the door shares with the package's other doors stays one.
+    // Modules that the door shares with our other doors stay external, so that they are loaded only once.
     build.onResolve({ filter: /^\./ }, async ({ path, importer }) =>
       importer === door
         ? { path: pathToFileURL(resolve(dirname(importer), path)).href, external: true, sideEffects: false }
@@ -203,7 +203,7 @@ export interface Esbuild {
   build(options: Readonly<Record<string, unknown>>): Promise<unknown>
 }
 
-/** esbuild as tsx of the project at `path` brings it, else the project's own. */
+/** The esbuild of the tsx in the project at `path`, otherwise the project's own. */
 export async function esbuildOf(path: string): Promise<Esbuild | undefined> {
   const fromProject = createRequire(path)
   for (const through of ['tsx/package.json', undefined]) {

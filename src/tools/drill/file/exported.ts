@@ -1,5 +1,5 @@
 /**
- * Exported: what a drill file exports. It stands alone because every process of a drill loads it.
+ * Exported: reads the export of a drill file. It is a module of its own because every process of a drill loads it.
  *
  * @module
  */

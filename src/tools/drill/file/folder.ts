@@ -1,5 +1,5 @@
 /**
- * Folder: holds what one drill has compiled, and goes with it, also when the process is ended in the middle of it.
+ * Folder: a temporary folder for the compiled files of one drill. It is removed even if the process exits early.
  *
  * @module
  */

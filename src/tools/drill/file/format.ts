@@ -1,8 +1,8 @@
 /**
- * Format: what a drill file exports by default. A drill needs the handler and the count; everything else has a default.
+ * Format: the default export of a drill file. A drill needs the handler and the count; everything else has a default.
  *
- * `start` runs in a process of its own that will be killed, paused and cut off. Everything else runs in the drill, beside
- * it, so it may keep ledgers and count.
+ * `start` runs in a process of its own that will be killed, paused and cut off. All other functions run in the drill's
+ * process, so they may keep state.
  *
  * @module
  */
@@ -102,7 +102,7 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
   readonly provider?: (() => P | Promise<P>) | undefined
   /** Starts the handler, in a process of its own. */
   readonly start: (world: DrillWorld) => Started | Promise<Started>
-  /** What to deliver. Each delivery must have one effect. Default: the job `{}`. */
+  /** The requests, messages or jobs to deliver. Each must have one effect. Default: the job `{}`. */
   readonly deliver?: Delivery | readonly Delivery[] | undefined
   /** Counts the effects, which must happen once for each delivery. One count, or several by name. */
   readonly effects: Count<P> | Readonly<Record<string, Count<P>>>

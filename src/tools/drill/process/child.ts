@@ -1,6 +1,6 @@
 /**
- * Child: the process in which the handler runs. It loads the drill file, waits until a run takes it, starts the handler
- * and does nothing else; whatever happens to it comes from outside.
+ * Child: the process in which the handler runs. It loads the drill file, waits until a run takes it, and starts the
+ * handler. All faults come from outside.
  *
  * @module
  */
@@ -10,18 +10,18 @@ import { createServer, type RequestListener, Server } from 'node:http'
 import { type AddressInfo, Server as NetServer } from 'node:net'
 import { exported } from '../file/exported.ts'
 import type { DrillFile } from '../file/format.ts'
-import { bringOutgoing } from './outgoing.ts'
+import { useLoadCache } from './load-cache.ts'
+import { redirectOutgoing } from './outgoing.ts'
 import type { FromProcess, ProcessArguments, ToProcess } from './protocol.ts'
-import { loadQuickly } from './quick-load.ts'
 
 const given = JSON.parse(process.argv[2] ?? '{}') as ProcessArguments
-const tell = (message: FromProcess): void => {
+const report = (message: FromProcess): void => {
   if (process.connected) process.send?.(message)
 }
-// Without its drill it has nothing to do here. It may have gone while this file was loaded.
+// Exit with the drill, which may already have ended while this file was loading.
 process.on('disconnect', () => process.exit(0))
 if (!process.connected) process.exit(0)
-bringOutgoing(given, tell)
+redirectOutgoing(given, report)
 listenAnywhere()
 
 let file: DrillFile | undefined
@@ -29,16 +29,16 @@ let job: ((job: unknown) => unknown) | undefined
 
 process.on('message', (message: ToProcess) => {
   if (message.kind === 'start') void start(message)
-  else if (message.kind === 'ping') setImmediate(tell, { kind: 'pong' })
+  else if (message.kind === 'ping') setImmediate(report, { kind: 'pong' })
   else void call(message.call, message.job)
 })
-const loaded = loadQuickly(given.folder)
+const loaded = useLoadCache(given.folder)
 try {
   file = exported(await import(given.module))
   loaded()
-  tell({ kind: 'loaded' })
+  report({ kind: 'loaded' })
 } catch (error) {
-  tell({ kind: 'failed', message: inWords(error) })
+  report({ kind: 'failed', message: stackOf(error) })
 }
 
 async function start({ world, serves }: Extract<ToProcess, { kind: 'start' }>): Promise<void> {
@@ -47,17 +47,17 @@ async function start({ world, serves }: Extract<ToProcess, { kind: 'start' }>): 
     const started = await file?.start(world)
     if (serves) {
       const server = await listening(started as RequestListener | Server | undefined)
-      tell({ kind: 'started', port: (server.address() as AddressInfo).port })
+      report({ kind: 'started', port: (server.address() as AddressInfo).port })
     } else {
       if (typeof started === 'function') job = started as (job: unknown) => unknown
-      tell({ kind: 'started' })
+      report({ kind: 'started' })
     }
   } catch (error) {
-    tell({ kind: 'failed', message: inWords(error) })
+    report({ kind: 'failed', message: stackOf(error) })
   }
 }
 
-/** Many processes of a handler live at once, so a port that its code names would be taken. The drill asks for the real one. */
+/** Many processes of a handler run at once, so a fixed port would be taken. The real port is reported to the drill. */
 function listenAnywhere(): void {
   const original = Reflect.get(NetServer.prototype, 'listen') as (...args: unknown[]) => NetServer
   Reflect.set(NetServer.prototype, 'listen', function listenOnFreePort(this: NetServer, ...args: unknown[]) {
@@ -90,16 +90,16 @@ async function call(number: number, argument: unknown): Promise<void> {
   try {
     if (job === undefined) throw new TypeError('`start` must return the function that does the job')
     await job(argument)
-    tell({ kind: 'done', call: number })
+    report({ kind: 'done', call: number })
   } catch (error) {
-    tell({ kind: 'done', call: number, error: inWords(error) })
+    report({ kind: 'done', call: number, error: stackOf(error) })
   }
 }
 
-function inWords(error: unknown): string {
+function stackOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const { cause, message, stack = message } = error
-  // Of a failed fetch this is all that says why.
+  // A failed fetch has its reason only in the cause.
   const why = cause instanceof Error && cause.message !== '' ? ` (${cause.message})` : ''
   return stack.replace(/\n|$/, (end) => `${why}${end}`)
 }

@@ -1,9 +1,9 @@
 /**
- * Gateway: everything that one process of the handler says to the outside goes through here.
+ * Gateway: the proxy for all connections of one process of the handler.
  *
- * It has two doors. Database and broker are reached by the addresses that the process is given when it starts, before it
- * is known for which run; where they lead is decided when a run takes the process. Every other connection is brought
- * here by the process itself (./outgoing.ts), which tells from which port it comes and where it wanted to go.
+ * It has two ports. The process gets the first as the address of database and broker, before its run is known; the
+ * destination is set when a run takes the process. The process redirects every other connection to the second port
+ * (./outgoing.ts), and reports its source port and original destination.
  *
  * @module
  */
@@ -12,22 +12,22 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { bounded } from '../../../shared/waiting.ts'
-import { hasLiveKey } from '../place/refuse.ts'
+import { hasLiveKey } from '../resources/refuse.ts'
 import { amqpCodec } from '../wire/amqp.ts'
 import type { Codec } from '../wire/codec.ts'
 import { httpCodec } from '../wire/http.ts'
 import { postgresCodec } from '../wire/postgres.ts'
 import { type Decide, type Link, link } from './link.ts'
-import { type TlsWish, unpacked } from './outgoing-tls.ts'
+import { type TlsOptions, unpacked } from './outgoing-tls.ts'
 
 export interface Address {
   readonly host: string
   readonly port: number
 }
 
-/** Where the process itself wanted to go, and whether with TLS. */
+/** The original destination of a connection, and its TLS options. */
 export interface Target extends Address {
-  readonly tls?: TlsWish | undefined
+  readonly tls?: TlsOptions | undefined
 }
 
 /** Where the connections of one run lead. */
@@ -39,32 +39,32 @@ export interface Route {
 }
 
 export interface Gateway {
-  /** Port that stands for the database and the broker: their protocols begin differently. */
+  /** The port for both database and broker: their protocols differ in the first bytes. */
   readonly port: number
-  /** Port to which the process brings its other connections. */
+  /** The port to which the process redirects its other connections. */
   readonly outgoingPort: number
-  /** Asked at every step from now on. */
+  /** Called before and after every step. */
   decide: Decide
-  /** Since when nothing has passed, by performance.now(). */
+  /** When the last bytes passed, by performance.now(). */
   readonly quietSince: number
   /** Steps that are under way. */
   readonly waiting: number
   /** Messages handed to the process and not acknowledged. */
   readonly unsettled: number
-  /** Whether the process was about to send a live key of a provider. It went nowhere. */
+  /** Whether the process tried to send a live key of a provider. The bytes were dropped. */
   readonly sentLiveKey: boolean
   /** Acknowledgements that have reached the broker. */
   readonly acknowledged: number
   lead(route: Route): void
   /** The process has opened a connection from this port of its own and wanted to reach `target`. */
   expect(localPort: number, target: Target): void
-  /** The broker loses the process: it delivers again what was not acknowledged. */
+  /** Disconnects the process on the broker's side, so that its unacknowledged messages are delivered again. */
   abandonBroker(): void
   close(): Promise<void>
 }
 
 const CLOSE_MS = 2_000
-/** Longest wait for the process to say where an outgoing connection wants to go. */
+/** The longest wait for the process to report the destination of a connection. */
 const TARGET_MS = 5_000
 
 export async function openGateway(): Promise<Gateway> {
@@ -124,9 +124,9 @@ export async function openGateway(): Promise<Gateway> {
     client.on('error', () => {})
     const { remotePort = 0 } = client
     const target = new Promise<Target>((resolve) => {
-      const told = known.get(remotePort)
-      if (told === undefined) targets.set(remotePort, resolve)
-      else resolve(told)
+      const reported = known.get(remotePort)
+      if (reported === undefined) targets.set(remotePort, resolve)
+      else resolve(reported)
     })
     client.pause()
     void bounded(target, TARGET_MS).then((result) => {

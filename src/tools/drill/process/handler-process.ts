@@ -1,8 +1,5 @@
 /**
- * Handler process: one process of the handler as the drill holds it, from its spawn to its death.
- *
- * Processes are started ahead and load the drill file while another run is going on; a run takes one, so that it waits
- * for nothing but `start`.
+ * Handler process: the drill's handle on one process of the handler, from spawn to exit.
  *
  * @module
  */
@@ -26,18 +23,18 @@ export interface HandlerProcess {
   readonly port: number
   /** Resolves when it is dead. */
   readonly ended: Promise<void>
-  /** The end of what it has printed. */
+  /** The end of its output. */
   readonly output: string
-  /** Leads its connections and starts the handler. @throws {Error} when that fails or takes too long. */
+  /** Routes its connections and starts the handler. @throws {Error} That fails or takes too long. */
   start(route: Route, world: DrillWorld, serves: boolean): Promise<void>
-  /** Does one job; rejects when it fails or the process dies. */
+  /** Runs one job; rejects if the job fails or the process dies. */
   job(argument: unknown): Promise<void>
-  /** Resolves when it has found time to answer, or is dead. */
+  /** Resolves when the process answers or dies. */
   ping(): Promise<void>
   signal(name: NodeJS.Signals): void
   /** SIGKILL; resolves when it is dead. */
   kill(): Promise<void>
-  /** Kills it with all that it has started, and closes its gateway. */
+  /** Kills the process and its children, and closes its gateway. */
   close(): Promise<void>
 }
 
@@ -47,7 +44,7 @@ export interface ProcessKind {
   readonly module: string
   /** The process's entry, compiled. */
   readonly entry: string
-  /** Shared by the processes of one drill; see ./quick-load.ts. */
+  /** Shared by the processes of one drill; see ./load-cache.ts. */
   readonly folder: string
   readonly hosts: readonly string[]
   /** Connection strings whose host and port are replaced by the gateway's. */
@@ -76,15 +73,16 @@ export async function spawnHandler(kind: ProcessKind): Promise<HandlerProcess> {
     execArgv: ['--enable-source-maps'],
     env: { ...kind.env, DATABASE_URL: databaseUrl, AMQP_URL: amqpUrl, DRILL: '1' },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    // Ctrl+C is for the drill, which ends its processes itself; else their deaths would look like the handler's.
+    // Keeps Ctrl+C from the process. The drill ends it itself; otherwise its death would look like a crash of the
+    // handler.
     detached: true,
   })
-  return new Held(child, gateway, databaseUrl, amqpUrl)
+  return new ForkedHandler(child, gateway, databaseUrl, amqpUrl)
 }
 
 /**
- * Ids of processes that are not closed yet. A drill that is ended in the middle takes them along: who is busy in a loop does
- * not hear that it has gone, and what the handler has started is told by nobody.
+ * Ids of the processes that are not closed yet. They are killed if the drill exits early, because a process in a busy
+ * loop does not notice the disconnect, and neither do the handler's own children.
  */
 const open = new Set<number>()
 
@@ -92,16 +90,16 @@ function endAll(): void {
   for (const pid of open) endGroup(pid)
 }
 
-/** Each process has a group of its own, to which belongs what it has started. */
+/** Each process leads a process group, which includes its children. */
 function endGroup(pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL')
   } catch {
-    // Nobody is left in it.
+    // The group is already empty.
   }
 }
 
-class Held implements HandlerProcess {
+class ForkedHandler implements HandlerProcess {
   readonly gateway: Gateway
   readonly pid: number
   readonly ended: Promise<void>
@@ -220,7 +218,7 @@ class Held implements HandlerProcess {
 
   signal(name: NodeJS.Signals): void {
     if (!this.#alive) return
-    // What stands still cannot hear that its drill has gone.
+    // A stopped process cannot notice that the drill has exited.
     if (name === 'SIGSTOP') this.#unwatch ??= watchStopped(this.pid)
     this.#child.kill(name)
     if (name === 'SIGCONT') this.#release()
@@ -262,13 +260,13 @@ function through(url: string, port: number): string {
 
 export interface ProcessEntry {
   readonly path: string
-  /** For what the processes of one drill share. */
+  /** For the files that the processes of one drill share. */
   readonly folder: string
   /** Removes the folder. */
   remove(): Promise<void>
 }
 
-/** The process's entry: beside this file when it is built; compiled first when it runs from its sources. */
+/** The entry module of the processes. If the package runs from its sources, the module is compiled first. */
 export async function processEntry(): Promise<ProcessEntry> {
   const { path: folder, remove } = await openFolder()
   if (!import.meta.url.endsWith('.ts')) {

@@ -1,8 +1,8 @@
 /**
- * Link: one connection of the handler's process, led to its server piece by piece.
+ * Link: forwards one connection of the handler's process to its server, piece by piece.
  *
- * In front of a step and behind its answer the link asks what to do, and while it waits for that nothing more passes in
- * this direction. A process that dies meanwhile changes nothing about what it has sent before.
+ * Before a step and after its answer the link waits for a decision, and holds all further bytes in that direction.
+ * Bytes that a process has already sent are not affected if it dies in the meantime.
  *
  * @module
  */
@@ -12,24 +12,24 @@ import type { Codec, Step } from '../wire/codec.ts'
 
 export type Side = 'before' | 'after'
 
-/** What becomes of the bytes at a step: on their way, or the connection is reset instead, or the server refuses. */
+/** At a step: forward the bytes, reset the connection, or make the server refuse with a SQLSTATE. */
 export type Decision = 'pass' | 'reset' | { readonly refuse: string }
 
 export type Decide = (step: Step, side: Side) => Decision | Promise<Decision>
 
 export interface Link {
   readonly codec: Codec
-  /** Steps that are asked for and not answered. */
+  /** Steps that are sent and not yet answered. */
   readonly waiting: number
   readonly closed: Promise<void>
-  /** The server hears that the client has gone; the client learns of it at its next step. */
+  /** Closes the server's side. The client notices at its next step. */
   abandon(): void
   /** Resets both sides. */
   reset(): void
 }
 
 /**
- * @param decide - When it fails the connection is reset; whoever decides has to tell why.
+ * @param decide - If it fails, the connection is reset. It must report its own error.
  * @param onBytes - Called for each packet of either side.
  */
 export function link(client: Socket, server: Socket, codec: Codec, decide: Decide, onBytes: () => void): Link {
@@ -39,7 +39,7 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
   const reset = (): void => {
     over = true
     client.resetAndDestroy()
-    // Whatever was sent on before arrives first.
+    // Not a reset, so that the bytes already forwarded still arrive.
     server.end()
   }
   const write = (to: Socket, bytes: Buffer): Promise<void> =>
@@ -58,7 +58,7 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
       }
       waiting += 1
       const decision = await decide(asks, 'before')
-      // Whoever writes to a peer that has given it up is told so.
+      // A write to a peer that has closed the connection causes a reset.
       if (decision === 'reset' || abandoned) return reset()
       const out = typeof decision === 'object' ? codec.refuse?.(asks, decision.refuse) : piece.bytes
       await write(server, out ?? piece.bytes)
@@ -90,7 +90,7 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
     onBytes()
     serverQueue = serverQueue.then(() => fromServer(bytes)).catch(reset)
   })
-  // An end waits for what came before it.
+  // The end of a connection is forwarded after the bytes that are queued.
   const clientGone = (): void => void clientQueue.then(() => server.end())
   const serverGone = (): void => void serverQueue.then(() => abandoned || client.end())
   client

@@ -1,10 +1,9 @@
 /**
- * Outgoing TLS: loaded in the handler's process; a call over TLS goes to the drill's gateway in the clear, and the gateway
- * does the TLS, with the same certificates and the same distrust. So calls over https are seen and cut off as those over
- * http are.
+ * Outgoing TLS: runs in the handler's process. A TLS connection goes to the gateway unencrypted, and the gateway does
+ * the TLS with the same certificates and checks. So https calls can be traced and cut off like http calls.
  *
- * What cannot be handed over keeps its own TLS and is not seen: HTTP/2, checks and contexts made by the handler's own code,
- * and TLS inside of another connection (proxies).
+ * Some connections keep their own TLS and are not traced: HTTP/2, those with custom checks or contexts, and TLS inside
+ * another connection (proxies).
  *
  * @module
  */
@@ -13,8 +12,8 @@ import { syncBuiltinESMExports } from 'node:module'
 import { isIP, Socket } from 'node:net'
 import tls from 'node:tls'
 
-/** What the gateway needs to speak TLS in the handler's place. Binary values are base64. */
-export type TlsWish = Readonly<Record<string, unknown>>
+/** The options with which the gateway does TLS for the handler. Binary values are base64. */
+export type TlsOptions = Readonly<Record<string, unknown>>
 
 const HANDED_OVER = [
   'ca',
@@ -28,19 +27,19 @@ const HANDED_OVER = [
 ] as const
 const NOT_HANDED_OVER = ['socket', 'secureContext', 'checkServerIdentity', 'pskCallback', 'path'] as const
 
-const wishes = new WeakMap<Socket, TlsWish>()
+const tlsOptions = new WeakMap<Socket, TlsOptions>()
 
-/** What the gateway is asked for with this connection; undefined = no TLS. */
-export const wishOf = (socket: Socket): TlsWish | undefined => wishes.get(socket)
+/** The TLS options of a connection; undefined without TLS. */
+export const tlsOptionsOf = (socket: Socket): TlsOptions | undefined => tlsOptions.get(socket)
 
-export function bringTls(): void {
+export function redirectTls(): void {
   const original = tls.connect as (...args: unknown[]) => Socket
   const replaced = (...args: unknown[]): Socket => {
-    const { options, callback } = sortedOut(args)
+    const { options, callback } = normalizedArguments(args)
     if (!canBeHandedOver(options)) return original.apply(tls, args)
     const socket = new Socket()
-    wishes.set(socket, wishFrom(options))
-    Object.assign(socket, LOOKS)
+    tlsOptions.set(socket, tlsOptionsFrom(options))
+    Object.assign(socket, TLS_MEMBERS)
     if (typeof callback === 'function') socket.once('secureConnect', callback as () => void)
     socket.once('connect', () => socket.emit('secureConnect'))
     socket.connect({
@@ -54,8 +53,8 @@ export function bringTls(): void {
   syncBuiltinESMExports()
 }
 
-/** The parts of a TLSSocket at which clients look. */
-const LOOKS = {
+/** The members of a TLSSocket that clients read. */
+const TLS_MEMBERS = {
   encrypted: true,
   authorized: true,
   authorizationError: null,
@@ -70,7 +69,7 @@ const LOOKS = {
 
 type Options = Readonly<Record<string, unknown>>
 
-function sortedOut(args: readonly unknown[]): { readonly options: Options; readonly callback: unknown } {
+function normalizedArguments(args: readonly unknown[]): { readonly options: Options; readonly callback: unknown } {
   const callback = args.findLast((arg) => typeof arg === 'function')
   const objects = args.filter((arg): arg is Options => typeof arg === 'object' && arg !== null)
   const [port, host] = args
@@ -86,18 +85,18 @@ function canBeHandedOver(options: Options): boolean {
 
 const hostOf = ({ host }: Options): string => (typeof host === 'string' ? host : 'localhost')
 
-function wishFrom(options: Options): TlsWish {
+function tlsOptionsFrom(options: Options): TlsOptions {
   const host = hostOf(options)
-  const wish: Record<string, unknown> = {
+  const forwarded: Record<string, unknown> = {
     rejectUnauthorized: process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0',
     ...(isIP(host) === 0 ? { servername: host } : {}),
   }
   for (const name of HANDED_OVER) {
     const value = options[name]
-    // An agent says '' for a host that is an address.
-    if (value !== undefined && value !== null && value !== '') wish[name] = packed(value)
+    // An agent passes '' if the host is an IP address.
+    if (value !== undefined && value !== null && value !== '') forwarded[name] = packed(value)
   }
-  return wish
+  return forwarded
 }
 
 function packed(value: unknown): unknown {
@@ -107,7 +106,7 @@ function packed(value: unknown): unknown {
 }
 
 /** The options as the gateway hands them to `tls.connect`. */
-export function unpacked(wish: TlsWish): Record<string, unknown> {
+export function unpacked(forwarded: TlsOptions): Record<string, unknown> {
   const open = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(open)
     if (typeof value === 'object' && value !== null && 'base64' in value) {
@@ -115,5 +114,5 @@ export function unpacked(wish: TlsWish): Record<string, unknown> {
     }
     return value
   }
-  return Object.fromEntries(Object.entries(wish).map(([name, value]) => [name, open(value)]))
+  return Object.fromEntries(Object.entries(forwarded).map(([name, value]) => [name, open(value)]))
 }

@@ -1,17 +1,17 @@
 /**
- * Outgoing: loaded first in the handler's process; brings its connections to the drill's gateway, so that calls with
- * fetch, http or any other client can be seen and cut off, and refuses those that leave the machine.
+ * Outgoing: runs first in the handler's process. It redirects connections to the gateway, so that the calls of any
+ * client can be traced and cut off, and refuses connections to other machines.
  *
- * It changes where `Socket.connect` leads, which every client of Node.js uses. What is named in `hosts` is let through.
+ * It patches `Socket.connect`, which every Node.js client uses. The machines in `hosts` are allowed.
  *
  * @module
  */
 
 import { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { bringTls, type TlsWish, wishOf } from './outgoing-tls.ts'
+import { redirectTls, type TlsOptions, tlsOptionsOf } from './outgoing-tls.ts'
 
-/** What the process is told when it starts (./protocol.ts). */
+/** Part of the arguments of the process (./protocol.ts). */
 export interface OutgoingOptions {
   /** Ports of the gateway. */
   readonly wirePort: number
@@ -28,25 +28,25 @@ interface ConnectOptions {
 
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1|\[::1\]|)$/i
 
-/** @param tell - Says to the drill from which port a connection comes and where it wanted to go. */
-export function bringOutgoing(
+/** @param report - Sends the source port and the original destination of a connection to the drill. */
+export function redirectOutgoing(
   { wirePort, outgoingPort, hosts }: OutgoingOptions,
-  tell: (message: {
+  report: (message: {
     readonly kind: 'outgoing'
     readonly localPort: number
     readonly host: string
     readonly port: number
-    readonly tls?: TlsWish | undefined
+    readonly tls?: TlsOptions | undefined
   }) => void,
 ): void {
-  bringTls()
+  redirectTls()
   const original = Reflect.get(Socket.prototype, 'connect') as (...args: unknown[]) => Socket
   Reflect.set(Socket.prototype, 'connect', function connectThroughDrill(this: Socket, ...args: unknown[]) {
-    // net.connect() hands its arguments over as one array that is already sorted out.
-    const [sorted] = args
-    const isSorted = Array.isArray(sorted)
-    const [options, callback] = isSorted ? (sorted as [ConnectOptions, unknown]) : sortedOut(args)
-    // Agents of node:http say null.
+    // net.connect() passes its arguments as one array that is already normalized.
+    const [normalized] = args
+    const isNormalized = Array.isArray(normalized)
+    const [options, callback] = isNormalized ? (normalized as [ConnectOptions, unknown]) : normalizedArguments(args)
+    // Agents of node:http pass null.
     const path = options.path ?? undefined
     const host = options.host ?? 'localhost'
     const port = Number(options.port)
@@ -56,15 +56,15 @@ export function bringOutgoing(
     if (LOOPBACK.test(host) && (port === wirePort || this instanceof TLSSocket)) return original.apply(this, args)
     this.prependOnceListener('connect', () => {
       if (this.localPort !== undefined)
-        tell({ kind: 'outgoing', localPort: this.localPort, host, port, tls: wishOf(this) })
+        report({ kind: 'outgoing', localPort: this.localPort, host, port, tls: tlsOptionsOf(this) })
     })
     const led = { ...options, host: '127.0.0.1', port: outgoingPort }
-    if (!isSorted) return original.call(this, led, callback)
-    return original.call(this, Object.assign([led, callback], marks(sorted)))
+    if (!isNormalized) return original.call(this, led, callback)
+    return original.call(this, Object.assign([led, callback], marks(normalized)))
   })
 }
 
-function sortedOut(args: readonly unknown[]): [ConnectOptions, unknown] {
+function normalizedArguments(args: readonly unknown[]): [ConnectOptions, unknown] {
   const callback = args.findLast((arg) => typeof arg === 'function')
   const [first, second] = args
   if (typeof first === 'object' && first !== null) return [first, callback]
@@ -72,16 +72,18 @@ function sortedOut(args: readonly unknown[]): [ConnectOptions, unknown] {
   return [{ port: Number(first), ...(typeof second === 'string' ? { host: second } : {}) }, callback]
 }
 
-/** The mark by which Socket.connect knows arguments that are sorted out. */
-function marks(sorted: unknown[]): Record<symbol, unknown> {
-  return Object.fromEntries(Object.getOwnPropertySymbols(sorted).map((mark) => [mark, Reflect.get(sorted, mark)]))
+/** The symbol by which Socket.connect recognises normalized arguments. */
+function marks(normalized: unknown[]): Record<symbol, unknown> {
+  return Object.fromEntries(
+    Object.getOwnPropertySymbols(normalized).map((mark) => [mark, Reflect.get(normalized, mark)]),
+  )
 }
 
 function refused(socket: Socket, where: string): Socket {
   const error = new Error(
     `the drill refuses a connection to ${where}, because it is not on this machine. To allow it, use --allow-host (allowHosts)`,
   )
-  // Clients and handlers hide it behind words of their own; what is printed stands in the story.
+  // Clients and handlers replace the message with their own, but the output of the process appears in the report.
   process.stderr.write(`${error.message}\n`)
   process.nextTick(() => socket.destroy(Object.assign(error, { code: 'DRILL_REFUSED' })))
   return socket

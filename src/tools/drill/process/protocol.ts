@@ -1,22 +1,22 @@
 /**
- * Protocol: what the drill and a process of the handler say to each other.
+ * Protocol: the messages between the drill and a process of the handler.
  *
  * @module
  */
 
 import type { DrillWorld } from '../file/format.ts'
-import type { TlsWish } from './outgoing-tls.ts'
+import type { TlsOptions } from './outgoing-tls.ts'
 
 export type ToProcess =
   | { readonly kind: 'start'; readonly world: DrillWorld; readonly serves: boolean }
   | { readonly kind: 'job'; readonly call: number; readonly job: unknown }
-  /** Answered by `pong` as soon as it comes to that. */
+  /** Answered with `pong` as soon as the event loop is free. */
   | { readonly kind: 'ping' }
 
 export type FromProcess =
   /** The module is loaded, nothing has been started. */
   | { readonly kind: 'loaded' }
-  /** `port` = where the handler's server listens, when it has one. */
+  /** `port` is that of the handler's server, if it has one. */
   | { readonly kind: 'started'; readonly port?: number }
   | { readonly kind: 'failed'; readonly message: string }
   | { readonly kind: 'pong' }
@@ -26,11 +26,11 @@ export type FromProcess =
       readonly localPort: number
       readonly host: string
       readonly port: number
-      /** Set when the gateway is to speak TLS with it. */
-      readonly tls?: TlsWish | undefined
+      /** Set if the gateway must connect with TLS. */
+      readonly tls?: TlsOptions | undefined
     }
 
-/** What a process is given on its command line, as JSON. */
+/** The command line of a process, as JSON. */
 export interface ProcessArguments {
   /** The module with the drill. */
   readonly module: string

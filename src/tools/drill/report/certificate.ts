@@ -1,5 +1,5 @@
 /**
- * Certificate: what a drill has shown, as JSON that can be kept beside a release.
+ * Certificate: the result of a drill as JSON, to be kept with a release.
  *
  * @module
  */
@@ -24,14 +24,14 @@ export interface Certificate {
   readonly firstVerdictMs: number
   readonly tookMs: number
   readonly versions: Readonly<Record<string, string>>
-  /** What the handler does without faults. */
+  /** The steps of the handler without faults. */
   readonly boundaries: readonly string[]
   readonly verdicts: readonly CertifiedWindow[]
 }
 
 export interface CertifiedWindow {
   readonly window: string
-  /** Null when it was not run. */
+  /** Null if the window was not run. */
   readonly verdict: string | null
   readonly reached: boolean
   readonly passed: boolean

@@ -1,6 +1,6 @@
 /**
- * HTML: the map of a handler as one page without scripts or anything from elsewhere: its boundaries downwards, the
- * faults across, a verdict in each place, and the story of each failure.
+ * HTML: the result as one self-contained page without scripts. It has a row for each boundary, a column for each fault,
+ * a verdict in each cell, and the steps of each failure.
  *
  * @module
  */
@@ -69,10 +69,10 @@ function failures(result: DrillResult, folder: string): string {
   const failed = result.windows.filter(({ passed, run }) => !passed && run !== undefined)
   if (failed.length === 0) return ''
   const stories = failed.map((window) => {
-    const told = window.run === undefined ? '' : steps(window.run).join('\n')
+    const text = window.run === undefined ? '' : steps(window.run).join('\n')
     const again = `npx --no effectively-once drill replay ${drillToken(result, window, folder)}`
     return `<details><summary class="bad">${escaped(verdictText(window))}: ${escaped(window.name)}</summary>
-<pre>${escaped(told)}</pre><p>Again: <code>${again}</code></p></details>`
+<pre>${escaped(text)}</pre><p>Again: <code>${again}</code></p></details>`
   })
   return `<h2>Failures</h2>\n${stories.join('\n')}`
 }

@@ -1,5 +1,5 @@
 /**
- * Story: a drill's result for the terminal. For each kind of failure the shortest run is told, step by step.
+ * Story: a drill's result for the terminal. It shows the steps of the shortest run for each kind of failure.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { WindowResult } from '../run/campaign.ts'
 import type { RunResult } from '../run/execute.ts'
 
 const WIDTH = 60
-/** What a drill may take on two processors, milliseconds. */
+/** The time limits of a drill on two processors, milliseconds. */
 const FIRST_VERDICT_MS_MAX = 30_000
 const TEN_WINDOWS_MS_MAX = 90_000
 
@@ -41,7 +41,7 @@ export function lastLine(result: DrillResult): string {
   )
 }
 
-/** Whether the drill was as quick as drills are meant to be. */
+/** Whether the drill kept its time limits. */
 export function inTime(result: DrillResult): boolean {
   return result.firstVerdictMs <= FIRST_VERDICT_MS_MAX && result.tookMs <= longestMs(result)
 }
@@ -78,7 +78,7 @@ export function steps({ events, ended, output }: RunResult): readonly string[] {
   for (const [index, { actor, text, answers }] of events.entries()) {
     const who = actor === 0 ? '' : `process ${actor}: `
     if (answers === undefined) lines.push(`${who}${text}`)
-    // An answer that comes at once stands behind what it answers.
+    // An immediate answer goes on the line of its step.
     else if (answers === events[index - 1]) lines[lines.length - 1] += ` -> ${text}`
     else lines.push(`${who}${answers.text} is answered: ${text}`)
   }
@@ -98,7 +98,7 @@ export function steps({ events, ended, output }: RunResult): readonly string[] {
   return [...numbered, ...reasons, ...printed]
 }
 
-/** The verdict, or why there is none. */
+/** The verdict, or the reason why it is missing. */
 export function verdictText({ verdict, reached }: WindowResult): string {
   if (verdict === undefined) return 'NOT RUN'
   return reached ? verdict : 'NOT REACHED'
@@ -107,9 +107,9 @@ export function verdictText({ verdict, reached }: WindowResult): string {
 /** Longest group of steps that is looked for as a repetition. */
 const GROUP_MAX = 16
 
-/** Steps that are repeated one after the other are told once. */
+/** Prints consecutive repetitions only once. */
 function shortened(lines: readonly string[]): readonly string[] {
-  // A step's place among all differs, the step does not.
+  // Repetitions differ only in their position numbers.
   const alike = lines.map((line) => line.replaceAll(/\b(sql|amqp):\d+:/g, '$1:'))
   const out: string[] = []
   for (let at = 0; at < lines.length; ) {

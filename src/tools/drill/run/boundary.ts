@@ -14,17 +14,28 @@ export interface BoundaryName {
   readonly nth: number
 }
 
-/** A boundary as a run has met it. */
+/** A boundary as one run reached it. */
 export interface Boundary extends BoundaryName {
-  /** Its place among those of its kind in the trace, from 1. */
+  /** Its position among the steps of its kind in the trace, from 1. */
   readonly position: number
-  /** Undefined as long as it was not answered. */
+  /** Undefined until the step is answered. */
   answer?: Answer | undefined
-  /** How many deliveries had been told their end when it was asked for. */
+  /** How many deliveries had their final answer when the step was sent. */
   readonly toldBefore: number
-  /** How many when it was answered. */
+  /** How many deliveries had their final answer when the step was answered. */
   toldAfter?: number | undefined
 }
+
+/** The steps of one process. */
+export interface Trace {
+  readonly actor: number
+  readonly boundaries: readonly Boundary[]
+  /** Where the first fault hit the process. */
+  readonly struckAt: Boundary | undefined
+}
+
+/** The name of a step, without its number. */
+export const stepName = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): string => `${kind}:${label}`
 
 /** `sql:3:insert into orders`. */
 export function boundaryText({ kind, position, label }: Pick<Boundary, 'kind' | 'position' | 'label'>): string {

@@ -1,13 +1,14 @@
 /**
- * Campaign: all windows of a handler, several at once, until every one has a verdict or the time is over.
+ * Campaign: runs the windows of a handler, several at once, until each has a verdict or the time is over.
  *
  * @module
  */
 
-import { deliveryWindows, type FoundWindow, pairsOf, windowsOf } from './enumerate.ts'
-import { execute, type RunResult, type Stage } from './execute.ts'
+import type { Resources } from '../resources/resources.ts'
+import { execute, type RunResult } from './execute.ts'
+import { deliveryWindows, type FoundWindow, pairsOf, windowsOf } from './find-windows.ts'
 import { isGood, type Verdict } from './judge.ts'
-import { Turns } from './turns.ts'
+import { inPool } from './pool.ts'
 import type { Fault, Window } from './window.ts'
 
 /** A window and its result. */
@@ -21,9 +22,7 @@ export interface WindowResult extends FoundWindow {
 }
 
 export interface CampaignOptions {
-  /** Runs under way at once. */
-  readonly runs: number
-  /** Faults during the recovery from a fault too. */
+  /** Also inject a second fault during the recovery from the first. */
   readonly pairs: boolean
   /** Name of the window to begin with. */
   readonly first: string | undefined
@@ -33,78 +32,77 @@ export interface CampaignOptions {
   readonly onResult: (result: WindowResult, done: number, of: number) => void
 }
 
-/** A window that was not reached is run again this often: what a handler does may depend on time. */
+/** Most runs for a window that is not reached: the steps of a handler may depend on timing. */
 const TRIES = 3
 
-/** The run without faults has shown `plain`; its trace says what there is to try. */
+/** Runs the windows found in the trace of `plain`, the run without faults. */
 export async function campaign(
-  stage: Stage,
+  resources: Resources,
   plain: RunResult,
   options: CampaignOptions,
 ): Promise<readonly WindowResult[]> {
   const boundaries = plain.traces[0]?.boundaries ?? []
-  const found = windowsOf(stage.drill, boundaries).filter(({ window }) => isPossible(stage, window))
-  const singles = await all(stage, found, options, 0)
+  const found = windowsOf(resources.drill, boundaries).filter(({ window }) => isPossible(resources, window))
+  const singles = await runAll(resources, found, options, 0)
   if (!options.pairs) return singles
   const pairs = singles.flatMap(({ window, run, passed }) =>
     run !== undefined && passed && ['kill', 'lost', 'reset'].includes(window.fault) ? pairsOf(window, run.traces) : [],
   )
-  return [...singles, ...(await all(stage, pairs, options, found.length))]
+  return [...singles, ...(await runAll(resources, pairs, options, found.length))]
 }
 
-/** What goes wrong without any fault: several deliveries are taken apart, so that the one that gets lost has a name. */
-export async function takeApart(stage: Stage, options: CampaignOptions): Promise<readonly WindowResult[]> {
-  return all(stage, deliveryWindows(stage.drill), options, 0)
+/** For a handler that fails without any fault: runs its deliveries alone and in pairs, to name the one that is lost. */
+export async function isolateDeliveries(
+  resources: Resources,
+  options: CampaignOptions,
+): Promise<readonly WindowResult[]> {
+  return runAll(resources, deliveryWindows(resources.drill), options, 0)
 }
 
-async function all(
-  stage: Stage,
+/** @param before - How many windows of this campaign were reported earlier. */
+async function runAll(
+  resources: Resources,
   found: readonly FoundWindow[],
-  { runs, pairs, first, endsAt, signal, onResult }: CampaignOptions,
+  { first, endsAt, signal, onResult }: CampaignOptions,
   before: number,
 ): Promise<readonly WindowResult[]> {
-  const turns = new Turns()
   const results = new Map<string, WindowResult>()
-  /** Windows for which a run answers, by the name of the one that is run. */
-  const answered = new Map<string, FoundWindow[]>()
-  for (const one of found) {
-    const name = one.equalTo ?? one.name
-    answered.set(name, [...(answered.get(name) ?? []), one])
-  }
-  const isFirst = ({ name }: FoundWindow): boolean => answered.get(name)?.some((one) => one.name === first) === true
-  const queue = found
-    .filter(({ equalTo }) => equalTo === undefined)
-    .toSorted((a, b) => Number(isFirst(b)) - Number(isFirst(a)))
-  let done = 0
-  const worker = async (): Promise<void> => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      if (signal?.aborted === true || performance.now() > endsAt) return
-      if (queue.length === 0 && (!pairs || before > 0)) stage.lastRuns()
-      const { window } = next
-      const once = (): Promise<RunResult> => execute(stage, window)
-      let run: RunResult | undefined
-      for (let tries = 0; tries < TRIES && run?.reached !== true; tries += 1) {
-        run = await (isRestart(window.fault) ? turns.alone(once) : turns.together(() => stage.slots.use(once)))
-      }
-      if (run === undefined) return
-      const result = resultOf(next, run)
-      for (const one of answered.get(next.name) ?? []) {
-        const told = one === next ? result : { ...result, ...one, run: undefined }
-        results.set(one.name, told)
-        done += 1
-        onResult(told, before + done, before + found.length)
-      }
+  let done = before
+  const runOne = async (next: FoundWindow): Promise<void> => {
+    if (signal?.aborted === true || performance.now() > endsAt) return
+    let run = await execute(resources, next.window)
+    for (let tries = 1; tries < TRIES && !run.reached; tries += 1) run = await execute(resources, next.window)
+    const own = resultOf(next, run)
+    const equals = found.filter(({ equalTo }) => equalTo === next.name)
+    for (const result of [own, ...equals.map((equal) => ({ ...own, ...equal, run: undefined }))]) {
+      results.set(result.name, result)
+      done += 1
+      onResult(result, done, before + found.length)
     }
   }
-  await Promise.all(Array.from({ length: runs }, worker))
+  for (const phase of phasesOf(found, first)) await inPool(phase, resources.runs, runOne)
   return found.map((one) => results.get(one.name) ?? { ...one, reached: false, passed: false })
 }
 
+/** The windows that need a run, in groups that may run at once: the `first` one, all ordinary ones, then each restart. */
+export function phasesOf(
+  found: readonly FoundWindow[],
+  first: string | undefined,
+): readonly (readonly FoundWindow[])[] {
+  const firstRun = found.find(({ name }) => name === first)?.equalTo ?? first
+  const rest = found.filter(({ name, equalTo }) => equalTo === undefined && name !== firstRun)
+  return [
+    found.filter(({ name }) => name === firstRun),
+    rest.filter(({ window }) => !isRestart(window.fault)),
+    ...rest.filter(({ window }) => isRestart(window.fault)).map((restart) => [restart]),
+  ].filter((phase) => phase.length > 0)
+}
+
 /** Servers that the drill has not started are not restarted. */
-export const isPossible = ({ restarts }: Stage, { fault }: Window): boolean =>
+export const isPossible = ({ restarts }: Resources, { fault }: Window): boolean =>
   !isRestart(fault) || restarts[fault] !== undefined
 
-/** A server is there for all runs. */
+/** A restart hits every run, because all share the server. */
 const isRestart = (fault: Fault): fault is 'restart' | 'broker-restart' =>
   fault === 'restart' || fault === 'broker-restart'
 

@@ -12,9 +12,9 @@ export interface Ended {
   readonly delivery: number
   readonly kind:
     | 'done'
-    /** Told for good that it will not be done, or that it is in conflict with something, as long as it was asked. */
+    /** A final refusal, or a conflict on every retry. */
     | 'refused'
-    /** Told when to come again, and that is later than the drill waits. */
+    /** Retry-After is later than the drill waits. */
     | 'pending'
     | 'unsettled'
   /** The final answer. */
@@ -28,13 +28,13 @@ export interface Ended {
 export interface Evidence {
   readonly ended: readonly Ended[]
   readonly counts: Readonly<Record<string, number>>
-  /** What is promised, for each count. */
+  /** The promised value of each count. */
   readonly expected: Readonly<Record<string, number>>
   /** Whether every answer to the same delivery must be the same. */
   readonly sameAnswers: boolean
-  /** How a delivery ends without any fault; undefined = nobody knows yet. */
+  /** How a delivery ends without any fault. Undefined in the first run. */
   readonly usually: (delivery: number) => Ended['kind'] | undefined
-  /** Another payload under the same key was told that it is done. */
+  /** Another payload under the same key was answered with success. */
   readonly otherDone?: boolean | undefined
 }
 
@@ -46,13 +46,13 @@ export function judge({ ended, counts, expected, sameAnswers, usually, otherDone
     if (all('done')) return 'LOST'
     return all('done', 'pending') ? 'retry pending' : 'STUCK'
   }
-  // Its sender believes that something has happened which has not.
+  // Its sender believes in an effect that did not happen.
   if (otherDone) return 'LOST'
   if (!all('done', 'refused', 'pending')) return 'STUCK'
   return !sameAnswers || (all('done', 'refused') && agree(ended, usually)) ? 'one effect' : 'RESPONSE DIFFERS'
 }
 
-/** Whether all senders of a delivery were told the same, and as without any fault that it is done or that it is not. */
+/** Whether all senders of a delivery got the same answer, of the same kind as in the run without faults. */
 function agree(ended: readonly Ended[], usually: Evidence['usually']): boolean {
   const first = new Map<number, string | undefined>()
   return ended.every(({ delivery, kind, answer }) => {
@@ -61,5 +61,5 @@ function agree(ended: readonly Ended[], usually: Evidence['usually']): boolean {
   })
 }
 
-/** Whether nothing is wrong with it. */
+/** Whether the verdict passes. */
 export const isGood = (verdict: Verdict): boolean => verdict === 'one effect' || verdict === 'retry pending'

@@ -1,113 +1,119 @@
 /**
- * Settle: delivers one thing again and again, as clients, brokers and runners do, until nobody has to send it any more.
+ * Settle: repeats one delivery, as clients, brokers and runners do, until it has a final answer.
  *
  * @module
  */
 
 import { pause } from '../../../shared/waiting.ts'
+import { isMessage } from '../file/checked.ts'
 import type { Delivery, MessageDelivery } from '../file/format.ts'
-import type { Attempt } from './deliver.ts'
+import type { Attempt } from './attempt.ts'
 import type { Ended } from './judge.ts'
-import type { Actor, Scene } from './scene.ts'
+import { type Actor, LOOK_MS, type Run } from './run.ts'
 
 const RETRY_MS = { first: 25, max: 400 }
-/** From so long a wait on another run goes on meanwhile. */
-const LENT_MS = 100
-/** How long an empty queue must stay empty: a broker gives back what a dead consumer held a moment later. */
+/** How long a queue must stay empty: the broker requeues the messages of a dead consumer a moment later. */
 const EMPTY_MS = { acknowledged: 40, otherwise: 500 }
 
+/** Delivers until the delivery has settled or the run is given up, and records its end. */
+export async function deliver(run: Run, delivery: Delivery): Promise<void> {
+  run.delivering = delivery
+  run.stall.begin()
+  run.ended.push(isMessage(delivery) ? await untilAcknowledged(run, delivery) : await untilSettled(run, delivery))
+}
+
 /**
- * Sends a request or does a job until its answer is final. A sender that is told when to come again comes sooner: that
- * asks more of the handler, and no run has to wait for it.
+ * Sends a request or a job until its answer is final. It retries earlier than Retry-After asks, which is harder on the
+ * handler and keeps the run short.
  *
  * @param to - The process to send to as long as it lives; default the latest.
- * @param onAgain - Hears of each attempt in vain.
+ * @param onAgain - Called after each failed attempt.
  */
 export async function untilSettled(
-  scene: Scene,
+  run: Run,
   delivery: Delivery,
   to?: Actor,
   onAgain: () => void = () => {},
 ): Promise<Ended> {
-  const { patience } = scene
-  const number = scene.drill.deliveries.indexOf(delivery)
+  const { stall } = run
+  const number = run.drill.deliveries.indexOf(delivery)
+  const usualEnd = run.baseline.end(number)
   let delayMs = RETRY_MS.first
   let before: Attempt | undefined
   let conflictAt: number | undefined
   for (;;) {
-    const beganAt = patience.now
-    let result = await attemptAt(scene, to, delivery)
+    const beganAt = stall.now
+    let result = await attemptAt(run, to, delivery)
     if (result.kind === 'done') return { delivery: number, kind: 'done', answer: result.answer, reason: '' }
     if (result.kind === 'refused') return refused(number, result.answer)
-    // Told without any fault, it is no conflict with somebody else's attempt.
-    if (result.conflict !== undefined && scene.isUsualRefusal(number, result.conflict)) {
-      scene.told()
+    // The same 409 came without any fault, so it is a refusal and not a conflict with another attempt.
+    if (result.conflict !== undefined && usualEnd?.kind === 'refused' && usualEnd.answer === result.conflict) {
+      run.countAnswer()
       return refused(number, result.conflict)
     }
     onAgain()
-    // An attempt that was cut off would have been told what the one before was told.
-    if (scene.givenUp.aborted && before?.kind === 'again') result = before
+    // An attempt that was cut off would have got the same answer as the previous one.
+    if (run.givenUp.aborted && before?.kind === 'again') result = before
     before = result
     const { afterMs = 0, conflict, reason } = result
-    if (afterMs > patience.settleMs) return { delivery: number, kind: 'pending', reason }
-    patience.inVain(beganAt)
+    if (afterMs > stall.settleMs) return { delivery: number, kind: 'pending', reason }
+    stall.attemptFailed(beganAt)
     conflictAt = conflict === undefined ? undefined : (conflictAt ?? beganAt)
-    if (patience.over) {
+    if (stall.isStalled) {
       if (conflict === undefined) return { delivery: number, kind: 'unsettled', reason }
-      // Every lease is over, so nobody works on the same any more: it is the last word.
-      return { ...refused(number, conflict), vainMs: patience.now - (conflictAt ?? beganAt) }
+      // Every lease has expired, so no other attempt is running and the 409 is final.
+      return { ...refused(number, conflict), vainMs: stall.now - (conflictAt ?? beganAt) }
     }
-    const waited = pause(delayMs, scene.givenUp)
-    await (delayMs < LENT_MS ? waited : scene.idle(waited))
+    await pause(delayMs, run.givenUp)
     delayMs = Math.min(2 * delayMs, RETRY_MS.max)
   }
 }
 
 const refused = (delivery: number, answer: string): Ended => ({ delivery, kind: 'refused', answer, reason: answer })
 
-async function attemptAt(scene: Scene, to: Actor | undefined, delivery: Delivery): Promise<Attempt> {
+async function attemptAt(run: Run, to: Actor | undefined, delivery: Delivery): Promise<Attempt> {
   try {
-    return await scene.attempt(to?.process.alive === true ? to : await scene.current(), delivery)
+    return await run.attempt(to?.process.alive === true ? to : await run.current(), delivery)
   } catch (error) {
-    return { kind: 'again', reason: inWords(error) }
+    return { kind: 'again', reason: messageOf(error) }
   }
 }
 
 /** Publishes a message once and waits until its queue is empty and all is acknowledged. */
-export async function untilAcknowledged(scene: Scene, delivery: MessageDelivery): Promise<Ended> {
-  const { patience, drill, ground } = scene
-  const { vhost } = ground
+async function untilAcknowledged(run: Run, delivery: MessageDelivery): Promise<Ended> {
+  const { stall, drill, sandbox } = run
+  const { vhost } = sandbox
   if (vhost === undefined) throw new TypeError('a message needs a broker')
   const number = drill.deliveries.indexOf(delivery)
   let reason = 'it is not acknowledged'
   let emptySince: number | undefined
   let consumer: { readonly actor: Actor; readonly sinceAt: number } | undefined
-  scene.note(0, `a message is published to ${delivery.queue}`)
+  run.note(0, `a message is published to ${delivery.queue}`)
   await vhost.publish(delivery)
-  while (!patience.over) {
-    const beganAt = patience.now
+  while (!stall.isStalled) {
+    const beganAt = stall.now
     try {
-      const actor = await scene.current()
-      // Whoever died with the message has tried in vain.
-      if (consumer !== undefined && consumer.actor !== actor) patience.inVain(consumer.sinceAt)
+      const actor = await run.current()
+      // A consumer that died with the message counts as a failed attempt.
+      if (consumer !== undefined && consumer.actor !== actor) stall.attemptFailed(consumer.sinceAt)
       if (consumer?.actor !== actor) consumer = { actor, sinceAt: beganAt }
     } catch (error) {
-      reason = inWords(error)
-      patience.inVain(beganAt)
+      reason = messageOf(error)
+      stall.attemptFailed(beganAt)
     }
-    const gateways = scene.actors.map(({ process: { gateway, alive } }) => ({ gateway, alive }))
+    const gateways = run.actors.map(({ process: { gateway, alive } }) => ({ gateway, alive }))
     const held = gateways.reduce((sum, { gateway, alive }) => sum + (alive ? gateway.unsettled : 0), 0)
     const acknowledged = gateways.reduce((sum, { gateway }) => sum + gateway.acknowledged, 0)
     const empty = gateways.some(({ alive }) => alive) && held === 0 && (await vhost.ready(delivery.queue)) === 0
     emptySince = empty ? (emptySince ?? performance.now()) : undefined
     const enoughMs = acknowledged >= vhost.published ? EMPTY_MS.acknowledged : EMPTY_MS.otherwise
     if (emptySince !== undefined && performance.now() - emptySince >= enoughMs) {
-      scene.told()
+      run.countAnswer()
       return { delivery: number, kind: 'done', reason: '' }
     }
-    await scene.moment()
+    await pause(LOOK_MS)
   }
   return { delivery: number, kind: 'unsettled', reason }
 }
 
-const inWords = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

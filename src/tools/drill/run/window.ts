@@ -1,5 +1,5 @@
 /**
- * Window: one place and one way in which a handler is hurt, with its name and its token.
+ * Window: one fault at one place of a handler, with its name and its token.
  *
  * @module
  */
@@ -7,37 +7,37 @@
 import type { Side } from '../process/link.ts'
 import { type BoundaryName, boundaryText } from './boundary.ts'
 
-/** What is done at a boundary. */
+/** A fault at a boundary. */
 export type BoundaryFault =
   /** SIGKILL. */
   | 'kill'
-  /** The connection is reset and the server never hears of the step. */
+  /** The connection is reset before the step reaches the server. */
   | 'reset'
-  /** The server does it, and the connection is reset instead of its answer. */
+  /** The server executes the step, and the connection is reset instead of its answer. */
   | 'lost'
-  /** The server does it, and its answer comes later than anybody waits. */
+  /** The server executes the step, and its answer is held back for longer than the handler waits. */
   | 'timeout'
   /** The server refuses it: SQLSTATE 40001. */
   | 'serialization'
   /** The server refuses it: SQLSTATE 40P01. */
   | 'deadlock'
-  /** The same is delivered to another process while this one stands here. */
+  /** Another process gets the same delivery while this one is held here. */
   | 'during'
-  /** SIGSTOP for longer than the lease; the same is delivered to another process; SIGCONT. */
+  /** SIGSTOP for longer than the lease; another process gets the same delivery; SIGCONT. */
   | 'pause'
   /** PostgreSQL is restarted. */
   | 'restart'
   /** RabbitMQ is restarted. */
   | 'broker-restart'
 
-/** What is done with deliveries. */
+/** A fault in the way the deliveries arrive. */
 export type DeliveryFault =
   | 'none'
-  /** The same three times at once. */
+  /** The same delivery three times at once. */
   | 'at-once'
-  /** The same again when it is settled, to the same process and to a new one. */
+  /** The same delivery again after it has settled, to the same process and to a new one. */
   | 'again'
-  /** The same again when `expire` has run. */
+  /** The same delivery again after `expire` has run. */
   | 'retention'
   /** Another payload under the same key. */
   | 'other-payload'
@@ -45,18 +45,18 @@ export type DeliveryFault =
   | 'reorder'
   /** One of several deliveries without the others. */
   | 'alone'
-  /** One delivery behind another, which may leave nothing of either out. */
+  /** One delivery after another; both must have all their effects. */
   | 'behind'
 
 export type Fault = BoundaryFault | DeliveryFault
 
-/** A boundary and the side of it at which the fault strikes. */
+/** A boundary, and the side of it at which the fault is injected. */
 export interface At extends BoundaryName {
   readonly position: number
   readonly side: Side
 }
 
-export interface Strike {
+export interface Injection {
   readonly fault: BoundaryFault
   readonly at: At
 }
@@ -66,8 +66,8 @@ export interface Window {
   readonly at?: At | undefined
   /** For `alone` and `behind`: which of the drill's deliveries, in their order, from 0. */
   readonly deliveries?: readonly number[] | undefined
-  /** A second fault, for whoever recovers from the first. */
-  readonly second?: (Strike & { /** Process that it strikes, from 1. */ readonly actor: number }) | undefined
+  /** A second fault, for the process that recovers from the first. */
+  readonly second?: (Injection & { /** Process that it hits, from 1. */ readonly actor: number }) | undefined
 }
 
 const WORDS: Readonly<Record<Fault, string>> = {
@@ -97,16 +97,16 @@ export const faultText = (fault: Fault): string => WORDS[fault]
 /** `kill before sql:3:insert into orders`. */
 export function windowName({ fault, at, second, deliveries = [] }: Window): string {
   if (deliveries.length > 0) {
-    const [first = '', behind] = deliveries.map((delivery) => `delivery ${delivery + 1}`)
-    return behind === undefined ? `${first} alone` : `${behind} behind ${first}`
+    const [first = '', later] = deliveries.map((delivery) => `delivery ${delivery + 1}`)
+    return later === undefined ? `${first} alone` : `${later} behind ${first}`
   }
-  const first = strikeName(WORDS[fault], at)
+  const first = injectionName(WORDS[fault], at)
   return second === undefined
     ? first
-    : `${first}, then ${strikeName(WORDS[second.fault], second.at)} in process ${second.actor}`
+    : `${first}, then ${injectionName(WORDS[second.fault], second.at)} in process ${second.actor}`
 }
 
-const strikeName = (words: string, at: At | undefined): string =>
+const injectionName = (words: string, at: At | undefined): string =>
   at === undefined ? words : `${words} ${at.side} ${boundaryText(at)}`
 
 const TOKEN = /^d1\.([\w-]+)$/
@@ -116,14 +116,14 @@ export function tokenOf(path: string, window: Window): string {
   return `d1.${Buffer.from(JSON.stringify([path, window])).toString('base64url')}`
 }
 
-/** @throws {TypeError} for what is no token. */
+/** @throws {TypeError} The token is invalid. */
 export function readToken(token: string): { readonly path: string; readonly window: Window } {
   try {
     const [, text = ''] = TOKEN.exec(token) ?? []
     const [path, window] = JSON.parse(Buffer.from(text, 'base64url').toString()) as [string, Window]
     if (typeof path === 'string' && window.fault in WORDS) return { path, window }
   } catch {
-    // Told below.
+    // Reported below.
   }
   throw new TypeError('this is not a token of a drill; the report of a failed window shows it after `drill replay`')
 }

@@ -1,8 +1,8 @@
 /**
  * AMQP 0-9-1: publishes, their confirms and acknowledgements, read off one connection.
  *
- * A publish is a step with its header and body; on a channel in confirm mode it is answered by the confirm, else it is
- * done when it has arrived. Opening connections, declaring and heartbeats are no steps.
+ * A publish is one step with its header and body. In confirm mode the confirm answers it; otherwise it is done once it
+ * is forwarded. Opening a connection, declarations and heartbeats are not steps.
  *
  * @module
  */
@@ -36,7 +36,7 @@ interface Channel {
   readonly silent: Set<string>
 }
 
-/** @param vhost - Where connections of this run lead, whatever virtual host the client names. */
+/** @param vhost - The virtual host of this run. It replaces the one that the client names. */
 export function amqpCodec(vhost: string): Codec {
   let toServer: Buffer = Buffer.alloc(0)
   let toClient: Buffer = Buffer.alloc(0)
@@ -162,7 +162,7 @@ export function amqpCodec(vhost: string): Codec {
   }
 }
 
-/** The first frame, when all of it is there: type, channel, size, payload, end mark. */
+/** The first frame, if it is complete: type, channel, size, payload, end mark. */
 function frameOf(bytes: Buffer): Buffer | undefined {
   if (bytes.length < 8) return undefined
   const length = bytes.readUInt32BE(3) + 8

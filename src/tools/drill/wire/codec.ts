@@ -1,21 +1,19 @@
 /**
- * Codec: what a protocol must say about the bytes of one connection, so that the gateway can tell steps from each other
- * and stop at any of them.
+ * Codec: splits the bytes of one connection into steps, so that the gateway can stop at any of them.
  *
- * A codec reads both directions and hands every byte on as pieces. A piece may carry a step: something the client asks
- * for, that the world may do and that is answered. Pieces are produced one at a time, so that what became of the last
- * one is known before the next is read.
+ * A codec reads both directions and passes every byte on in pieces. A piece may carry a step or its answer. Pieces are
+ * produced lazily, so that the decision on one is known before the next is read.
  *
  * @module
  */
 
-/** Something that a process asks of the world outside. */
+/** A statement, a broker command or an HTTP request that a process sends. */
 export interface Step {
   readonly kind: 'sql' | 'amqp' | 'http'
-  /** What it is, without values: `insert into orders`, `publish`, `POST /v1/charges`. */
+  /** Its name, without values: `insert into orders`, `publish`, `POST /v1/charges`. */
   readonly label: string
-  /** What a statement calls itself in a comment; it tells apart what has the same label. */
-  readonly calledItself?: string | undefined
+  /** The name in a statement's comment, which distinguishes statements with the same label. */
+  readonly ownName?: string | undefined
   /** Known once it was answered. */
   answer?: Answer | undefined
 }
@@ -27,7 +25,7 @@ export interface Answer {
   readonly failed: boolean
   /** Whether something outside of the process may have changed for good. */
   readonly durable: boolean
-  /** Whether a database transaction is open behind it. */
+  /** Whether a database transaction is open after the step. */
   readonly inTransaction: boolean
 }
 

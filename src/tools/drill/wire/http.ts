@@ -57,7 +57,7 @@ export function httpCodec(): Codec {
   }
 }
 
-/** Ids in a path differ from run to run; a step's name may not. */
+/** Ids in a path differ from run to run, but the name of a step must not. */
 function withoutValues(target: string): string {
   const [path = ''] = target.split('?')
   return path.replaceAll(/[0-9a-f]{8}-[0-9a-f-]{27}|\b\d+\b|[0-9a-f]{16,}/gi, ':id')
@@ -69,7 +69,7 @@ class Messages {
   /** Bytes of the body that are still to come; 'chunks' = until the empty chunk, 'end' = until the connection ends. */
   #body: number | 'chunks' | 'end' = 0
 
-  /** Length of the next chunk with its frame, when all of it is there. */
+  /** Length of the next chunk with its frame, if it is complete. */
   #chunkBytes(): number | undefined {
     const line = this.#rest.indexOf('\r\n')
     if (line < 0) return undefined

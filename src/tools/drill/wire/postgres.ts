@@ -1,9 +1,9 @@
 /**
  * PostgreSQL: statements and their answers, read off one connection (protocol 3.0).
  *
- * A step is a Query or an Execute. What prepares an Execute (Parse, Bind, Describe) belongs to it, so that nothing of a
- * step has left in front of it, also when several are pipelined. An answer ends where the client knows that the step is
- * over: at ReadyForQuery, or at CommandComplete when more steps are behind it under the same Sync.
+ * A step is a Query or an Execute. Parse, Bind and Describe are held back with their Execute, so that no part of a step
+ * reaches the server before the decision, even in a pipeline. An answer ends at ReadyForQuery, or at CommandComplete if
+ * more steps follow before the Sync.
  *
  * @module
  */
@@ -15,7 +15,7 @@ const SSL_REQUEST = 80_877_103
 const GSS_REQUEST = 80_877_104
 const CANCEL_REQUEST = 80_877_102
 
-/** What the server still owes, in order. */
+/** An answer that the server still owes. */
 interface Owed {
   readonly kind: 'query' | 'execute' | 'sync'
   readonly step?: Step | undefined
@@ -27,7 +27,7 @@ interface Owed {
 }
 
 /**
- * @param database - Where connections of this run lead, whatever database the client names.
+ * @param database - The database of this run. It replaces the one that the client names.
  */
 export function postgresCodec(database: string): Codec {
   let toServer: Buffer = Buffer.alloc(0)
@@ -49,11 +49,12 @@ export function postgresCodec(database: string): Codec {
   const owe = (kind: Owed['kind'], text = '', step?: Step, hide?: string): void => {
     owed.push({ kind, text, step, tags: [], hide })
   }
-  const stepOf = (text: string): Step => ({ kind: 'sql', label: statementLabel(text), calledItself: ownName(text) })
+  const stepOf = (text: string): Step => ({ kind: 'sql', label: statementLabel(text), ownName: ownName(text) })
 
   function* clientMessage(type: string, message: Buffer, body: Buffer): Generator<Piece> {
     if (dropping) {
-      // An error skips what is behind it up to the Sync; the refusal was a Query and has ended its group itself.
+      // After an error the server skips messages up to the Sync. The refusal was a Query, which has its own
+      // ReadyForQuery.
       if (type === 'S') dropping = false
       return
     }
@@ -95,7 +96,7 @@ export function postgresCodec(database: string): Codec {
     }
   }
 
-  /** The server's answer to the oldest step is complete. In front of its Sync, nothing of it lasts yet. */
+  /** Completes the answer to the oldest step. Before its Sync, nothing of the step is committed. */
   function finish({ step, text, failed, tags }: Owed, synced: boolean): Piece | undefined {
     const bytes = Buffer.concat(held)
     held = []
@@ -160,7 +161,7 @@ export function postgresCodec(database: string): Codec {
       }
     },
     *fromServer(bytes) {
-      // One byte answers a wish for encryption.
+      // The server answers a request for encryption with one byte.
       if (!started) {
         yield { bytes }
         return
@@ -185,7 +186,7 @@ export function postgresCodec(database: string): Codec {
         owe('query', '', step)
         return raise
       }
-      // A COMMIT that fails leaves no transaction behind.
+      // A failed COMMIT ends the transaction.
       owed.push(
         { kind: 'query', text: '', tags: [], hide: 'Z' },
         { kind: 'query', text: '', tags: [], hide: 'C', step, failed: sqlState },
@@ -208,7 +209,7 @@ function query(text: string): Buffer {
   return Buffer.concat([head, body])
 }
 
-/** The same start-up message, led to another database. */
+/** The same start-up message for another database. */
 function startup(message: Buffer, database: string): Buffer {
   const words = message.toString('utf8', 8).split('\0')
   const at = words.findIndex((word, index) => index % 2 === 0 && word === 'database')

@@ -1,5 +1,5 @@
 /**
- * Statement: a stable name for an SQL text, and whether what it did can outlive its process.
+ * Statement: a stable name for an SQL text, and whether its effect can outlive the process.
  *
  * @module
  */
@@ -9,7 +9,7 @@ const LABEL_CHARS = 60
 /** The statement without its values: `insert into orders`, `select from users for update`, `COMMIT`. */
 export function statementLabel(text: string): string {
   const statements = withoutComments(text)
-    // No value may become part of a name, or a statement end in one.
+    // Literals must not appear in a name, and a semicolon in one does not end the statement.
     .replaceAll(/'(?:[^']|'')*'/g, '?')
     .split(';')
     .map((statement) => statement.replaceAll('"', '').replaceAll(/\s+/g, ' ').trim())
@@ -17,7 +17,7 @@ export function statementLabel(text: string): string {
   return statements.slice(0, 3).map(oneLabel).join('; ').slice(0, LABEL_CHARS) || 'empty statement'
 }
 
-/** What a statement calls itself: the first comment in it that is a single word. */
+/** The first comment of a statement that is a single word. */
 export function ownName(text: string): string | undefined {
   return /\/\*\s*([\w.:-]+)\s*\*\//.exec(text)?.[1]
 }
@@ -33,7 +33,7 @@ const VERBS: readonly (readonly [RegExp, string])[] = [
   [/^(rollback|abort)\b/, 'ROLLBACK'],
 ]
 
-/** A `from` behind which no table stands: `extract(epoch from at)`, `a is distinct from b`. */
+/** A `from` that no table follows: `extract(epoch from at)`, `a is distinct from b`. */
 const NO_TABLE = /\((?![^()]*\bselect\b)[^()]*\bfrom\b|\bdistinct from\b/g
 
 function oneLabel(statement: string): string {
@@ -47,7 +47,7 @@ function oneLabel(statement: string): string {
   if (from !== null)
     // sql-built: a label for people, never sent.
     return `select from ${from[1]}${/\bfor (no key )?(update|share)\b/.test(lower) ? ' for update' : ''}`
-  // A function that is called for what it does.
+  // A function that is called for its side effect.
   const call = /^select ([\w$.]+)\s*\(/.exec(lower)
   if (call !== null) return `select ${call[1]}`
   return lower.split(' ').slice(0, 4).join(' ')

@@ -1,5 +1,5 @@
 /**
- * Refuse: what a drill does not touch. It kills, floods and empties, so it runs only where nothing can be lost.
+ * Refuse: the safety checks. A drill kills processes and empties queues, so it runs only where no data can be lost.
  *
  * @module
  */
@@ -24,7 +24,7 @@ export class DrillRefused extends Error {
 export interface Permissions {
   /** Hosts outside of this machine that may be reached. */
   readonly allowHosts: readonly string[]
-  /** Name of a database or a virtual host that may be used although nothing about it says that it is throw-away. */
+  /** Name of a database or virtual host that may be used although it is not marked as throw-away. */
   readonly throwAway: string | undefined
 }
 
@@ -36,7 +36,7 @@ const LIVE_KEY = /\b(?:(?:sk|rk|pk|rzp|key|api)_live_[A-Za-z0-9]{8,}|live_[A-Za-
 /** A database with this table is throw-away. */
 export const MARKER_TABLE = 'effectively_once_throw_away'
 
-/** @throws {DrillRefused} in an environment that says of itself that it is production. */
+/** @throws {DrillRefused} NODE_ENV is production. */
 export function refuseProduction(env: Readonly<Record<string, string | undefined>>): void {
   if (env['NODE_ENV'] !== 'production') return
   throw new DrillRefused(
@@ -45,8 +45,8 @@ export function refuseProduction(env: Readonly<Record<string, string | undefined
 }
 
 /**
- * @throws {DrillRefused} for a host that is not this machine and not allowed by name. @throws {TypeError} for a URL that
- *   does not name its host where everybody looks for it.
+ * @throws {DrillRefused} The host is neither this machine nor allowed by name. @throws {TypeError} The URL has no host,
+ *   or overrides it in a parameter.
  */
 export function refuseHost(url: string, what: string, { allowHosts }: Permissions): void {
   const { hostname, searchParams } = URL.canParse(url) ? new URL(url) : { hostname: '', searchParams: undefined }
@@ -78,7 +78,7 @@ export async function refuseDatabase(
 /**
  * A drill deletes its queues and makes them anew.
  *
- * @throws {DrillRefused} for a queue that is there already, unless its virtual host is throw-away by its name.
+ * @throws {DrillRefused} A queue exists already, and the name of its virtual host does not mark it as throw-away.
  */
 export async function refuseQueues(
   vhost: string,
@@ -96,7 +96,7 @@ export async function refuseQueues(
   }
 }
 
-/** @throws {DrillRefused} when an environment variable or the drill file holds a live key of a provider. */
+/** @throws {DrillRefused} An environment variable or the drill file holds a live key of a provider. */
 export function refuseLiveKeys(env: Readonly<Record<string, string | undefined>>, source: string): void {
   const variable = Object.keys(env).find((name) => LIVE_KEY.test(env[name] ?? ''))
   if (variable !== undefined) {

@@ -1,5 +1,5 @@
 /**
- * Vendors: `pg` and `amqplib`, taken from the user's project, for what the drill itself asks of database and broker.
+ * Vendors: `pg` and `amqplib` from the user's project, for the drill's own connections.
  *
  * @module
  */
@@ -42,7 +42,7 @@ export interface Amqp {
   connect(url: string): Promise<AmqpConnection>
 }
 
-/** @throws {TypeError} with the command that installs it when the project at `path` has no such package. */
+/** @throws {TypeError} The project at `path` lacks the package; the message has the command that installs it. */
 export async function vendor<T>(name: 'pg' | 'amqplib', path: string): Promise<T> {
   let found: string
   try {
@@ -56,14 +56,14 @@ export async function vendor<T>(name: 'pg' | 'amqplib', path: string): Promise<T
   return module.default
 }
 
-/** @throws {Error} that says what could not be reached where, without user and password. */
+/** @throws {Error} The connection fails. The message names the server and its address, but no user or password. */
 export async function reach<T>(what: string, url: string, connecting: Promise<T>): Promise<T> {
   try {
     return await connecting
   } catch (error) {
-    // A host with several addresses fails with several errors and no words of its own.
+    // A host with several addresses fails with an AggregateError, whose own message is empty.
     const reason: unknown = error instanceof AggregateError ? error.errors[0] : error
-    const told = reason instanceof Error ? reason.message : String(reason)
-    throw new Error(`${what} at ${new URL(url).host} cannot be reached: ${told}`, { cause: error })
+    const message = reason instanceof Error ? reason.message : String(reason)
+    throw new Error(`${what} at ${new URL(url).host} cannot be reached: ${message}`, { cause: error })
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Vhost: a virtual host as the drill itself uses it, without any fault in between. One run at a time has it.
+ * Vhost: the drill's own connection to a virtual host, free of faults. One run uses it at a time.
  *
- * When the broker is restarted its connection is opened again, and what was asked meanwhile is asked once more.
+ * After a restart of the broker it reconnects, and repeats the calls that failed in the meantime.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { pause } from '../../../shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
 import { type Amqp, type AmqpChannel, type AmqpConnection, reach } from './vendors.ts'
 
-/** What one run does with its virtual host. */
+/** The virtual host of one run. */
 export interface Vhost {
   readonly name: string
   readonly url: string
@@ -19,7 +19,7 @@ export interface Vhost {
   readonly published: number
   /** Messages that wait to be delivered. */
   ready(queue: string): Promise<number>
-  /** Takes everything from a queue; how many different messages it has held in this run. */
+  /** Empties a queue, and returns how many different messages it has held in this run. */
   drain(queue: string): Promise<number>
   /** Gives it back. */
   release(): Promise<void>
@@ -30,7 +30,7 @@ interface Opened {
   readonly channel: AmqpChannel
 }
 
-/** A node accepts connections a moment before its virtual hosts are up; longest time for that. */
+/** The longest wait for a virtual host: a node accepts connections a moment before its virtual hosts are up. */
 const UP_MS = 30_000
 const LOOK_MS = 50
 
@@ -50,17 +50,17 @@ export class OpenVhost {
     this.url = url
     this.name = vhostName(url)
     this.#opened = this.#open()
-    // Told to whoever waits for it.
+    // The error reaches the callers that await the connection.
     this.#opened.catch(() => {})
   }
 
-  /** @throws {Error} when it cannot be reached. */
+  /** @throws {Error} The virtual host cannot be reached. */
   async ready(): Promise<this> {
     await this.#opened
     return this
   }
 
-  /** Its connection ends with the broker's, and a new one is opened behind `restarted`. */
+  /** Opens a new connection after `restarted` has resolved. */
   async reopen(restarted: Promise<void>): Promise<void> {
     this.#opened = restarted.then(() => this.#open())
     this.#opened.catch(() => {})
@@ -101,10 +101,10 @@ export class OpenVhost {
     }
   }
 
-  /** Whether a queue of the drill is there already, which then is somebody's. */
+  /** Whether a queue exists already, and so belongs to another application. */
   async hasQueue(queue: string): Promise<boolean> {
     const { connection } = await this.#opened
-    // The broker closes the channel of whoever asks for what is not there.
+    // A channel of its own, because the broker closes a channel that asks for a missing queue.
     const channel = await connection.createConfirmChannel()
     channel.on('error', () => {})
     return channel.checkQueue(queue).then(
@@ -113,14 +113,14 @@ export class OpenVhost {
     )
   }
 
-  /** Removes its queues and leaves. */
+  /** Deletes its queues and disconnects. */
   async close(): Promise<void> {
     const { channel } = await this.#opened
     for (const queue of this.#queues) await channel.deleteQueue(queue)
     await this.leave()
   }
 
-  /** Leaves everything as it is. */
+  /** Disconnects without deleting anything. */
   async leave(): Promise<void> {
     const { connection } = await this.#opened
     await connection.close()

@@ -14,26 +14,25 @@ import { OpenVhost, type Vhost } from './vhost.ts'
 
 export interface Broker {
   readonly address: Address
-  readonly how: string
   /** Connection string, as the handler's processes need it. */
   readonly url: string
-  /** Takes a virtual host with the drill's queues, empty. Waits when all are taken. */
+  /** Takes a virtual host in which the drill's queues are empty. Waits if all are taken. */
   take(): Promise<Vhost>
   /** How many runs can go on at once. */
   readonly vhosts: number
-  /** Ends the broker as an administrator does and starts it again; undefined = it is not ours. */
+  /** Shuts the broker down cleanly and starts it again. Undefined if the drill did not start it. */
   readonly restart: (() => Promise<void>) | undefined
   close(): Promise<void>
 }
 
 /**
- * @param urls - Virtual hosts of one broker that exists; none = a broker of our own.
- * @param workers - Virtual hosts to make, when the broker is ours.
+ * @param urls - Virtual hosts of one existing broker. If empty, a private broker is started.
+ * @param runs - How many virtual hosts a private broker gets.
  */
 export async function openBroker(
   drill: Drill,
   urls: readonly string[],
-  workers: number,
+  runs: number,
   permissions: Permissions,
 ): Promise<Broker | undefined> {
   if (drill.queues.length === 0) return undefined
@@ -49,7 +48,7 @@ export async function openBroker(
       await Promise.allSettled(vhosts.map((vhost) => vhost.leave()))
       throw error
     }
-    return broker(url, 'the broker that AMQP_URL names', vhosts, { count: 0, opened: Promise.resolve([]) })
+    return broker(url, vhosts, { count: 0, opened: Promise.resolve([]) })
   }
   const found = await findRabbit({ url: false })
   if (found.kind !== 'server') {
@@ -57,14 +56,13 @@ export async function openBroker(
     throw new TypeError(`the drill names queues and needs RabbitMQ: ${reason}`)
   }
   const node = await startRabbit({ server: found.server })
-  const names = Array.from({ length: workers - 1 }, (_, index) => `drill-${index + 2}`)
-  // Starting the control program takes seconds of a processor, so the first run does not wait for it.
+  const names = Array.from({ length: runs - 1 }, (_, index) => `drill-${index + 2}`)
+  // The control program needs seconds of CPU time to start, so the first run does not wait for it.
   const opened = node
     .addVhosts(names)
     .then(() => Promise.all(names.map((name) => new OpenVhost(amqp, node.urlOf(name), drill.queues, true).ready())))
   return broker(
     node.url,
-    'a private RabbitMQ node',
     [new OpenVhost(amqp, node.urlOf('/'), drill.queues, true)],
     { count: names.length, opened },
     node,
@@ -73,7 +71,6 @@ export async function openBroker(
 
 async function broker(
   url: string,
-  how: string,
   first: readonly OpenVhost[],
   others: { readonly count: number; readonly opened: Promise<readonly OpenVhost[]> },
   node?: RabbitService,
@@ -94,7 +91,6 @@ async function broker(
   const { hostname, port } = new URL(url)
   return {
     address: { host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port || 5672) },
-    how,
     url,
     vhosts: first.length + others.count,
     async take() {

@@ -1,35 +1,35 @@
 /**
- * Ground: the fresh database, queues and provider of one run, and the counting in them.
+ * Sandbox: the fresh database, queues and provider of one run, in which its effects are counted.
  *
  * @module
  */
 
 import type { Drill } from '../file/checked.ts'
 import type { Count, DrillPlace, DrillProvider, DrillWorld } from '../file/format.ts'
+import { callHook } from '../file/hook.ts'
 import type { Route } from '../process/gateway.ts'
 import type { Broker } from './broker.ts'
 import { type Databases, rowsOf } from './databases.ts'
-import { part } from './part.ts'
 import type { PgClient } from './vendors.ts'
 import type { Vhost } from './vhost.ts'
 
-export interface Ground {
+export interface Sandbox {
   readonly route: Route
   readonly world: DrillWorld
   readonly vhost: Vhost | undefined
   readonly place: DrillPlace
-  /** How often each effect is there. */
+  /** The current value of each count. */
   counts(): Promise<Readonly<Record<string, number>>>
   close(): Promise<void>
 }
 
-export interface Places {
+export interface Servers {
   readonly drill: Drill
   readonly databases: Databases
   readonly broker: Broker | undefined
 }
 
-export async function openGround({ drill, databases, broker }: Places, database: string): Promise<Ground> {
+export async function openSandbox({ drill, databases, broker }: Servers, database: string): Promise<Sandbox> {
   const [provider, vhost] = await Promise.all([providerOf(drill), broker?.take()])
   const session = reopening(() => databases.client(database))
   const place: DrillPlace = {
@@ -59,7 +59,7 @@ export async function openGround({ drill, databases, broker }: Places, database:
     async close() {
       await vhost?.release()
       await session.end()
-      if (provider !== undefined) await part('`stop` of the provider', () => provider.stop())
+      if (provider !== undefined) await callHook('`stop` of the provider', () => provider.stop())
       await databases.drop(database)
     },
   }
@@ -67,13 +67,13 @@ export async function openGround({ drill, databases, broker }: Places, database:
 
 async function providerOf({ provider }: Drill): Promise<DrillProvider | undefined> {
   if (provider === undefined) return undefined
-  const started: Partial<DrillProvider> | undefined = await part('`provider`', provider)
+  const started: Partial<DrillProvider> | undefined = await callHook('`provider`', provider)
   if (typeof started?.url === 'string' && typeof started.stop === 'function') return started as DrillProvider
   throw new TypeError('`provider` must return { url, stop() }')
 }
 
 async function numberOf(name: string, count: Count, place: DrillPlace, vhost: Vhost | undefined): Promise<number> {
-  const value = await part(`\`effects\` (${name})`, async (): Promise<unknown> => {
+  const value = await callHook(`\`effects\` (${name})`, async (): Promise<unknown> => {
     if (typeof count === 'function') return count(place)
     if (typeof count === 'object') return vhost?.drain(count.queue)
     return Object.values((await place.query(count))[0] ?? {})[0]
@@ -85,7 +85,7 @@ async function numberOf(name: string, count: Count, place: DrillPlace, vhost: Vh
   return number
 }
 
-/** A session that is opened at its first use, and again when the server was away in between. */
+/** A session that is opened at its first use, and again after a restart of the server. */
 function reopening(open: () => Promise<PgClient>): { readonly query: DrillPlace['query']; end(): Promise<void> } {
   let client: PgClient | undefined
   const end = async (): Promise<void> => {
@@ -99,7 +99,7 @@ function reopening(open: () => Promise<PgClient>): { readonly query: DrillPlace[
       try {
         return await rowsOf(client)(text, values)
       } catch (error) {
-        // What the server itself says has a SQLSTATE of five characters; 57P is its farewell.
+        // Errors of the server have a SQLSTATE of five characters; 57P means that it has shut down.
         const code = error instanceof Error && 'code' in error ? String(error.code) : ''
         if (before === undefined || (code.length === 5 && !code.startsWith('57P') && !code.startsWith('E'))) throw error
         await end()

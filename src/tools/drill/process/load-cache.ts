@@ -1,8 +1,8 @@
 /**
- * Quick load: what the first process of a drill finds out while it loads the drill file is not looked for again by those
- * behind it. Loading packages is most of what a run costs a processor.
+ * Load cache: later processes of a drill reuse the package paths that the first one resolved, and its compiled code if
+ * Node.js can cache that. Loading packages is most of the CPU time of a run.
  *
- * It changes nothing about what is loaded: the places of packages, and their compiled code where Node.js can keep that.
+ * The same modules are loaded with and without it.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { join } from 'node:path'
 
 /** Members of `node:module` that only newer versions have, or that are not in its types. */
 interface Loader {
-  /** Where `require` has found what, from which folders. It looks here first. */
+  /** The paths that `require` has resolved. It looks here first. */
   readonly _pathCache?: Record<string, string> | undefined
   readonly enableCompileCache?: ((folder: string) => unknown) | undefined
   readonly flushCompileCache?: (() => void) | undefined
@@ -22,32 +22,32 @@ interface Loader {
 /**
  * Called before anything is loaded.
  *
- * @param folder - That the processes of one drill share. Its files stay where they are meanwhile.
+ * @param folder - Shared by the processes of one drill. Packages must not move while it is in use.
  * @returns To be called when everything is loaded.
  */
-export function loadQuickly(folder: string): () => void {
+export function useLoadCache(folder: string): () => void {
   const loader = module as unknown as Loader
   const places = join(folder, 'places.json')
   loader.enableCompileCache?.(join(folder, 'code'))
-  const known = readPlaces(places)
+  const known = readPaths(places)
   if (known !== undefined) Object.assign(loader._pathCache ?? {}, known)
   const forget = answerForCloudflare()
   return () => {
     forget()
     if (known !== undefined) return
     try {
-      // A process is killed at any time, so it cannot do this as it ends, and nobody may find half a file.
+      // The process may be killed at any time, so it writes now and not at exit, and renames to avoid a partial file.
       loader.flushCompileCache?.()
       const own = `${places}.${process.pid}`
       writeFileSync(own, JSON.stringify(loader._pathCache ?? {}))
       renameSync(own, places)
     } catch {
-      // Then the others find it out themselves.
+      // Later processes then resolve the paths themselves.
     }
   }
 }
 
-function readPlaces(path: string): Record<string, string> | undefined {
+function readPaths(path: string): Record<string, string> | undefined {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as Record<string, string>
   } catch {
@@ -57,8 +57,8 @@ function readPlaces(path: string): Record<string, string> | undefined {
 }
 
 /**
- * To find out whether it runs at Cloudflare, pg makes a `Response` where there is no `navigator`, and Node.js 20 loads all
- * of fetch for that: a tenth of what starting a handler costs. It is told so instead, and nobody else is told anything.
+ * To detect Cloudflare, pg creates a `Response` if `navigator` is missing, and Node.js 20 loads all of fetch for that:
+ * a tenth of a handler's start-up. This defines a `navigator` that only pg sees.
  */
 function answerForCloudflare(): () => void {
   if ('navigator' in globalThis) return () => {}

@@ -1,12 +1,12 @@
-/** Which windows are made out of a trace, and what is counted. */
+/** The windows that are found in a trace, and how they are counted. */
 import { describe, expect, test } from 'vitest'
-import { type Death, has, Turn, windowsIn } from '../../scripts/windows/found.ts'
 import type { Moment } from '../../scripts/windows/moment.ts'
 import type { PathResult } from '../../scripts/windows/run.ts'
+import { type Death, has, Trigger, windowsIn } from '../../scripts/windows/states.ts'
 import { FOUND_MIN, summary } from '../../scripts/windows/summary.ts'
 import { type Boundary, boundaryText } from '../../src/tools/drill/run/boundary.ts'
 
-/** A run: each step with what lies outside behind it when it changes that, or `sent` for a publish. */
+/** A run: each step with the state after it if it changes the database, or `sent` for a publish. */
 type Steps = readonly (readonly [label: string, change?: string])[]
 
 function runOf(steps: Steps): readonly Moment[] {
@@ -15,10 +15,10 @@ function runOf(steps: Steps): readonly Moment[] {
     const nth = steps.slice(0, index + 1).filter(([other]) => other === label).length
     const answer = { text: 'OK', failed: false, durable: true, inTransaction: false }
     const boundary: Boundary = { kind, label, nth, position: index + 1, toldBefore: 0, toldAfter: 0, answer }
-    const look = kind === 'sql' && change !== undefined ? { digest: change, changed: ['orders'] } : undefined
+    const snapshot = kind === 'sql' && change !== undefined ? { digest: change, changed: ['orders'] } : undefined
     return [
-      { what: label, boundary, side: 'before' },
-      { what: label, boundary, side: 'after', look },
+      { step: label, boundary, side: 'before' },
+      { step: label, boundary, side: 'after', snapshot },
     ]
   })
 }
@@ -26,15 +26,15 @@ function runOf(steps: Steps): readonly Moment[] {
 const deathsOf = (...runs: readonly Steps[]): readonly (readonly string[])[] =>
   windowsIn(runs.map(runOf)).map(({ deaths }) => deaths.map(({ name }) => name))
 
-describe('R48: windows lie between changes of the world', () => {
-  test('a transaction has two, whatever its statements are called and however many they are', () => {
+describe('R48: windows are the states between changes', () => {
+  test('a transaction has two, regardless of the names and the number of its statements', () => {
     expect(deathsOf([['BEGIN'], ['select f'], ['insert'], ['COMMIT', 'a'], ['select g']])).toEqual([
       ['kill before sql:1:BEGIN', 'kill before sql:4:COMMIT'],
       ['kill after sql:4:COMMIT'],
     ])
   })
 
-  test('what is published or acknowledged begins one, and each is tried behind its beginning and in front of its end', () => {
+  test('a publish or an acknowledgement opens a window, and each window is tried at both ends', () => {
     expect(deathsOf([['COMMIT', 'a'], ['select'], ['ack', 'sent']])).toEqual([
       ['kill before sql:1:COMMIT'],
       ['kill after sql:1:COMMIT', 'kill before amqp:3:ack'],
@@ -42,7 +42,7 @@ describe('R48: windows lie between changes of the world', () => {
     ])
   })
 
-  test('a world that was there before is no new one, and the third round of a loop is as the second', () => {
+  test('an earlier state is not a new window, and neither is the third round of a loop', () => {
     expect(
       deathsOf([
         ['lock', 'a'],
@@ -60,7 +60,7 @@ describe('R48: windows lie between changes of the world', () => {
     ).toBe(3)
   })
 
-  test('two steps under way at once lie in no window between them', () => {
+  test('two concurrent steps get no kill before the second one', () => {
     const [a, b] = [runOf([['a', 'x']]), runOf([['b', 'y']])]
     const together = [a[0], b[0], a[1], b[1]] as readonly Moment[]
     expect(windowsIn([together]).map(({ deaths }) => deaths.map(({ name }) => name))).toEqual([
@@ -71,7 +71,7 @@ describe('R48: windows lie between changes of the world', () => {
   })
 })
 
-describe('R48: what belongs to the time of a run is no window', () => {
+describe('R48: timing creates no windows', () => {
   const fast: Steps = [
     ['claim', 'a'],
     ['COMMIT', 'c'],
@@ -82,7 +82,7 @@ describe('R48: what belongs to the time of a run is no window', () => {
     ['COMMIT', 'c'],
   ]
 
-  test('a change that only some runs make begins none and ends none', () => {
+  test('a change that only some runs make neither opens nor closes a window', () => {
     expect(deathsOf(slow, fast)).toEqual([
       ['kill before sql:1:claim'],
       ['kill after sql:1:claim', 'kill before sql:3:COMMIT'],
@@ -91,7 +91,7 @@ describe('R48: what belongs to the time of a run is no window', () => {
     expect(deathsOf(slow, slow).length).toBe(4)
   })
 
-  test('a poll that finds nothing moves no death: it is met where the change is, in whatever run', () => {
+  test('an empty poll moves no death: it is reached at its change in every run', () => {
     const [, , window] = windowsIn([
       runOf([
         ['poll', 'a'],
@@ -103,7 +103,7 @@ describe('R48: what belongs to the time of a run is no window', () => {
     expect(window?.deaths.map((death) => metAt(late, death))).toEqual(['after sql:4:poll', 'before amqp:5:ack'])
   })
 
-  test('a run that was not struck says whether a death is still there', () => {
+  test('a run without a kill shows whether the place of a death still exists', () => {
     const runs = [runOf(slow), runOf(slow)]
     const deaths = windowsIn(runs).flatMap((window) => window.deaths)
     expect(deaths.filter((death) => !has(runOf(slow), death, runs))).toEqual([])
@@ -117,8 +117,8 @@ describe('R48: what belongs to the time of a run is no window', () => {
 
 /** Where a process dies. */
 function metAt(moments: readonly Moment[], death: Death): string | undefined {
-  const turn = new Turn(death)
-  const met = moments.find((moment) => turn.comesWith(moment))
+  const trigger = new Trigger(death)
+  const met = moments.find((moment) => trigger.firesAt(moment))
   return met && `${met.side} ${boundaryText(met.boundary)}`
 }
 

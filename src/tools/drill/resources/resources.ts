@@ -1,22 +1,21 @@
 /**
- * Stage: everything that the runs of one drill share, opened once: server, broker, template, processes made ahead.
+ * Resources: the database server, broker, template and spare processes that all runs of one drill share.
  *
  * @module
  */
 
 import type { Drill } from '../file/checked.ts'
 import type { Compiled } from '../file/compile.ts'
-import { processEntry, spawnHandler } from '../process/handler-process.ts'
-import { Ahead } from '../run/ahead.ts'
-import { Backlog } from '../run/backlog.ts'
-import { type Stage, UNKNOWN } from '../run/execute.ts'
-import { Slots } from '../run/slots.ts'
+import { type HandlerProcess, processEntry } from '../process/handler-process.ts'
+import { spareProcesses } from '../process/spares.ts'
+import { type Baseline, NO_BASELINE } from '../run/baseline.ts'
+import type { Restarts } from '../run/faults.ts'
 import { openBroker } from './broker.ts'
 import { openDatabases } from './databases.ts'
-import { openGround } from './ground.ts'
 import type { Permissions } from './refuse.ts'
+import { openSandbox, type Sandbox } from './sandbox.ts'
 
-export interface StageOptions {
+export interface ResourceOptions {
   readonly databaseUrl: string | undefined
   readonly amqpUrls: readonly string[]
   readonly workers: number
@@ -25,18 +24,23 @@ export interface StageOptions {
   readonly env: Readonly<Record<string, string | undefined>>
 }
 
-export interface OpenStage extends Stage {
-  /** Runs that can be under way at once; those that wait lend their slots to others. */
+export interface Resources {
+  readonly drill: Drill
+  /** Set after the run without faults. */
+  baseline: Baseline
+  /** How many runs may be in progress at once. */
   readonly runs: number
+  readonly restarts: Restarts
   readonly versions: Readonly<Record<string, string>>
-  readonly how: readonly string[]
+  openSandbox(): Promise<Sandbox>
+  spawn(): Promise<HandlerProcess>
   close(): Promise<void>
 }
 
-/** So many times more runs than workers: the others wait for a lease or a time-out. */
-const WAITING = 2
+/** A run spends about half of its time waiting for a lease, a time-out or the server. */
+const RUNS_PER_WORKER = 2
 
-export async function openStage(drill: Drill, compiled: Compiled, options: StageOptions): Promise<OpenStage> {
+export async function openResources(drill: Drill, compiled: Compiled, options: ResourceOptions): Promise<Resources> {
   const { permissions, env } = options
   const closing: (() => Promise<unknown>)[] = []
   const close = async (): Promise<void> => {
@@ -47,11 +51,10 @@ export async function openStage(drill: Drill, compiled: Compiled, options: Stage
   try {
     const [databases, broker] = await both(
       openDatabases(options.databaseUrl, drill.path, permissions),
-      openBroker(drill, options.amqpUrls, WAITING * options.workers, permissions),
+      openBroker(drill, options.amqpUrls, RUNS_PER_WORKER * options.workers, permissions),
       closing,
     )
-    const runs = Math.min(WAITING * options.workers, broker?.vhosts ?? Number.POSITIVE_INFINITY)
-    const workers = Math.min(options.workers, runs)
+    const runs = Math.min(RUNS_PER_WORKER * options.workers, broker?.vhosts ?? Number.POSITIVE_INFINITY)
     const entry = await processEntry()
     closing.push(() => entry.remove())
     const kind = {
@@ -63,39 +66,18 @@ export async function openStage(drill: Drill, compiled: Compiled, options: Stage
       amqpUrl: broker?.url,
       env,
     }
-    const processes = new Ahead(
-      workers,
-      () => spawnHandler(kind),
-      (process) => process.close(),
-    )
+    const processes = spareProcesses(kind, Math.min(options.workers, runs))
     closing.push(() => processes.close())
     // The first processes load meanwhile.
     await databases.prepare(drill.setUp, broker?.url ?? '')
-    const copies = new Ahead(
-      workers,
-      () => databases.create(),
-      (database) => databases.drop(database),
-    )
-    const backlog = new Backlog(2 * workers)
-    closing.push(
-      () => copies.close(),
-      () => backlog.done(),
-    )
     return {
       drill,
       runs,
-      slots: new Slots(workers),
-      usual: UNKNOWN,
+      baseline: NO_BASELINE,
       restarts: { restart: databases.restart, 'broker-restart': broker?.restart },
       versions: { node: process.version, postgres: databases.version },
-      how: [`PostgreSQL: ${databases.how}`, ...(broker === undefined ? [] : [`RabbitMQ: ${broker.how}`])],
-      openGround: async () => openGround({ drill, databases, broker }, await copies.take()),
-      tidyUp: (work) => backlog.add(work),
+      openSandbox: async () => openSandbox({ drill, databases, broker }, await databases.create()),
       spawn: () => processes.take(),
-      lastRuns() {
-        processes.enough()
-        copies.enough()
-      },
       close,
     }
   } catch (error) {
@@ -104,7 +86,7 @@ export async function openStage(drill: Drill, compiled: Compiled, options: Stage
   }
 }
 
-/** Opens both at once; what was opened is closed also when the other one fails. */
+/** Waits for both. If one fails, the other is still registered for closing. */
 async function both<A extends Closable, B extends Closable | undefined>(
   first: Promise<A>,
   second: Promise<B>,

@@ -1,5 +1,5 @@
 /**
- * Watch: follows the steps of one process, gives them their names, and does what a window asks for at one of them.
+ * Tracer: records and names the steps of one process, and triggers the fault that is armed at one of them.
  *
  * @module
  */
@@ -8,29 +8,34 @@ import type { Decide, Decision, Side } from '../process/link.ts'
 import type { Step } from '../wire/codec.ts'
 import { type Boundary, type BoundaryName, sameBoundary } from './boundary.ts'
 
-/** What happens at the armed boundary. */
+/** The action at an armed boundary. */
 export type Act = () => Decision | Promise<Decision>
 
-export interface Watch {
+export type Observer = (step: Step, boundary: Boundary, side: Side) => Promise<Decision>
+
+export interface Tracer {
   readonly decide: Decide
   readonly boundaries: readonly Boundary[]
   /** Whether every armed boundary was met. */
   readonly met: boolean
-  /** The boundary at which the first fault struck. */
+  /** The boundary of the first fault. */
   readonly struckAt: Boundary | undefined
   arm(at: BoundaryName, side: Side, act: Act): void
+  /** Lets `observer` decide on every step at which no fault is armed. */
+  observe(observer: Observer): void
 }
 
-export interface WatchOptions {
-  /** How many deliveries have been told their end by now. */
-  readonly told: () => number
+export interface TracerOptions {
+  /** How many deliveries have their final answer by now. */
+  readonly answered: () => number
   readonly onStep: (boundary: Boundary, side: Side) => void
 }
 
-export function watch({ told, onStep }: WatchOptions): Watch {
+export function createTracer({ answered, onStep }: TracerOptions): Tracer {
   const boundaries: Boundary[] = []
   const ofStep = new WeakMap<Step, Boundary>()
   const armed = new Set<{ readonly at: BoundaryName; readonly side: Side; readonly act: Act }>()
+  let observer: Observer | undefined
   let struckAt: Boundary | undefined
 
   const begin = (step: Step): Boundary => {
@@ -41,7 +46,7 @@ export function watch({ told, onStep }: WatchOptions): Watch {
       label: step.label,
       nth: alike.length + 1,
       position,
-      toldBefore: told(),
+      toldBefore: answered(),
     }
     boundaries.push(boundary)
     ofStep.set(step, boundary)
@@ -58,13 +63,16 @@ export function watch({ told, onStep }: WatchOptions): Watch {
     arm(at, side, act) {
       armed.add({ at, side, act })
     },
+    observe(next) {
+      observer = next
+    },
     decide(step, side) {
       const boundary = side === 'before' ? begin(step) : ofStep.get(step)
-      // Asked for before the watch began.
+      // The step was sent before tracing began.
       if (boundary === undefined) return 'pass'
       if (side === 'after') {
         boundary.answer = step.answer
-        boundary.toldAfter = told()
+        boundary.toldAfter = answered()
       }
       onStep(boundary, side)
       for (const arm of armed) {
@@ -73,7 +81,7 @@ export function watch({ told, onStep }: WatchOptions): Watch {
         struckAt ??= boundary
         return arm.act()
       }
-      return 'pass'
+      return observer?.(step, boundary, side) ?? 'pass'
     },
   }
 }

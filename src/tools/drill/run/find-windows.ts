@@ -1,10 +1,9 @@
 /**
- * Enumerate: from the trace of a run without faults, every place and way in which the handler is going to be hurt.
+ * Finds the windows of a handler in the trace of a run without faults.
  *
- * Two windows are equal when the world outside of the process cannot be told apart and the process does not go on: a
- * death in front of the commit leaves the same as a death in front of any other statement of that transaction. Equal
- * windows count as found, and what one of them shows holds for all. Where the process goes on, its own code decides what
- * happens next, so every place is a window of its own.
+ * Two kills are equal if they leave the same state outside the process: a kill before COMMIT leaves the same as a kill
+ * before any other statement of that transaction. Equal windows count as found, and share the verdict of one run. If
+ * the process survives a fault, its own code decides how it continues, so every boundary is a window of its own.
  *
  * @module
  */
@@ -13,9 +12,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Drill, isRequest } from '../file/checked.ts'
 import type { RequestDelivery } from '../file/format.ts'
 import type { Side } from '../process/link.ts'
-import type { Boundary } from './boundary.ts'
-import type { Trace } from './execute.ts'
-import { type BoundaryFault, type Fault, type Strike, type Window, windowName } from './window.ts'
+import type { Boundary, Trace } from './boundary.ts'
+import { type BoundaryFault, type Fault, type Injection, type Window, windowName } from './window.ts'
 
 export interface FoundWindow {
   readonly window: Window
@@ -24,12 +22,12 @@ export interface FoundWindow {
   readonly equalTo?: string | undefined
 }
 
-/** Statements at which nothing has happened yet that the next one would not meet as well. */
+/** A fault at one of these statements shows nothing that a fault at the next statement would not show. */
 const NOTHING = /^(BEGIN|ROLLBACK|set\b|select pg_|show\b|discard\b|listen\b|deallocate\b|savepoint\b|release\b)/
 const LOCKING = /^(insert into|update|delete from|merge into)\b|for update$/
 const KEY_HEADER = /^idempotency-key$/i
 
-/** Most telling first, for drills whose time ends before they do. */
+/** The faults that find most mistakes come first, in case the time runs out. */
 const ORDER: readonly Fault[] = [
   'kill',
   'at-once',
@@ -49,38 +47,38 @@ const ORDER: readonly Fault[] = [
 ]
 
 export function windowsOf(drill: Drill, trace: readonly Boundary[]): readonly FoundWindow[] {
-  const strikes = strikesOf(trace)
-  const found = strikes.map(({ strike, state }) => ({ window: strike as Window, state }))
+  const injections = injectionsOf(trace)
+  const found = injections.map(({ injection, state }) => ({ window: injection as Window, state }))
   for (const fault of deliveryFaults(drill)) found.push({ window: { fault }, state: undefined })
   found.sort((a, b) => ORDER.indexOf(a.window.fault) - ORDER.indexOf(b.window.fault))
   return withEquals(found)
 }
 
-/** Most deliveries of which every pair is tried; of more only neighbours are. */
+/** Up to this many deliveries every pair is tried; above it only neighbours are. */
 const PAIRED_MAX = 5
 
-/** Where to look when several deliveries go wrong without any fault: each alone, and each behind each. */
+/** The windows for deliveries that fail without any fault: each one alone, and each one after another. */
 export function deliveryWindows({ deliveries }: Drill): readonly FoundWindow[] {
   if (deliveries.length < 2) return []
   const numbers = [...deliveries.keys()]
   const alone = numbers.map((number): Window => ({ fault: 'alone', deliveries: [number] }))
-  const behind = numbers.flatMap((first) =>
+  const paired = numbers.flatMap((first) =>
     numbers
       .filter((second) => second > first && (deliveries.length <= PAIRED_MAX || second === first + 1))
       .map((second): Window => ({ fault: 'behind', deliveries: [first, second] })),
   )
-  return [...alone, ...behind].map((window) => ({ window, name: windowName(window) }))
+  return [...alone, ...paired].map((window) => ({ window, name: windowName(window) }))
 }
 
-/** Second faults for whoever recovered from the first: a new process, or the same one behind the place of the fault. */
+/** Second faults for the process that recovered from the first: a new process, or the same one after the fault. */
 export function pairsOf(first: Window, traces: readonly Trace[]): readonly FoundWindow[] {
   return withEquals(
     traces.flatMap(({ actor, boundaries, struckAt }) => {
-      const behind = struckAt === undefined ? boundaries : boundaries.slice(boundaries.indexOf(struckAt) + 1)
-      return strikesOf(behind)
-        .filter(({ strike: { fault } }) => fault === 'kill' || fault === 'lost')
-        .map(({ strike, state }) => ({
-          window: { ...first, second: { ...strike, actor } },
+      const later = struckAt === undefined ? boundaries : boundaries.slice(boundaries.indexOf(struckAt) + 1)
+      return injectionsOf(later)
+        .filter(({ injection: { fault } }) => fault === 'kill' || fault === 'lost')
+        .map(({ injection, state }) => ({
+          window: { ...first, second: { ...injection, actor } },
           state: state === undefined ? undefined : `${actor} ${state}`,
         }))
     }),
@@ -97,19 +95,19 @@ function withEquals(found: readonly { window: Window; state: string | undefined 
   })
 }
 
-interface FoundStrike {
-  readonly strike: Strike
-  /** What the world looks like when the process ends here; undefined = it goes on. */
+interface FoundInjection {
+  readonly injection: Injection
+  /** The outside state that a kill here leaves. Undefined if the process survives the fault. */
   readonly state?: string | undefined
 }
 
-function strikesOf(trace: readonly Boundary[]): readonly FoundStrike[] {
-  const found: FoundStrike[] = []
+function injectionsOf(trace: readonly Boundary[]): readonly FoundInjection[] {
+  const found: FoundInjection[] = []
   let lasting = 0
   for (const boundary of trace) {
     const { kind, label, nth, position, answer, toldBefore, toldAfter = toldBefore } = boundary
     const add = (fault: BoundaryFault, side: Side, state?: string): void => {
-      found.push({ strike: { fault, at: { kind, label, nth, position, side } }, state })
+      found.push({ injection: { fault, at: { kind, label, nth, position, side } }, state })
     }
     const nothing = kind === 'sql' && NOTHING.test(label)
     add('kill', 'before', `dead ${lasting} ${toldBefore}`)
@@ -126,10 +124,10 @@ function strikesOf(trace: readonly Boundary[]): readonly FoundStrike[] {
     if (answer.durable) lasting += 1
     add('kill', 'after', `dead ${lasting} ${toldAfter}`)
     if (!answer.durable) continue
-    // What goes one way has no answer that could be lost.
+    // A one-way step has no answer that could be lost.
     if (answer.text !== 'sent') add('lost', 'after')
     if (kind === 'http') add('timeout', 'after')
-    // What was published has to outlive it; what was not acknowledged comes again.
+    // A published message must survive the restart, and an unacknowledged one is delivered again.
     if (kind === 'amqp') add('broker-restart', label.startsWith('publish') ? 'after' : 'before')
     if (kind === 'sql') {
       add('restart', 'before')
@@ -147,7 +145,7 @@ function deliveryFaults(drill: Drill): readonly Fault[] {
   return faults
 }
 
-/** The first request with a key, and its body changed; undefined = nothing says what another payload would be. */
+/** The drill's `otherPayload`, or else its first request with a key, with a changed body. Undefined without either. */
 export function otherPayloadOf({ otherPayload, deliveries }: Drill): Drill['otherPayload'] {
   if (otherPayload !== undefined) return otherPayload
   const keyed = deliveries.find((delivery): delivery is RequestDelivery => isRequest(delivery) && hasKey(delivery))
@@ -157,7 +155,7 @@ export function otherPayloadOf({ otherPayload, deliveries }: Drill): Drill['othe
   return isDeepStrictEqual(body, json) ? undefined : { ...keyed, body }
 }
 
-/** Whether a request carries the key by which its repeats are known. */
+/** Whether a request has an Idempotency-Key header. */
 export function hasKey({ headers = {} }: RequestDelivery): boolean {
   return Object.keys(headers).some((name) => KEY_HEADER.test(name))
 }

@@ -1,5 +1,5 @@
 /**
- * Deliver: one attempt to have the handler do its work, and what the sender learns from it.
+ * Attempt: sends one request or job to the handler, and classifies the answer as its sender would.
  *
  * @module
  */
@@ -9,20 +9,20 @@ import { isJob, isRequest } from '../file/checked.ts'
 import type { Delivery, RequestDelivery } from '../file/format.ts'
 import type { HandlerProcess } from '../process/handler-process.ts'
 
-/** What a sender knows after one attempt. */
+/** The result of one attempt, as the sender sees it. */
 export type Attempt =
-  /** Told that it is done; nobody will send it again. */
+  /** Success; the sender does not repeat the delivery. */
   | { readonly kind: 'done'; readonly answer: string }
-  /** Told for good that it will not be done. */
+  /** A final refusal. */
   | { readonly kind: 'refused'; readonly answer: string }
-  /** No answer, or one that asks to come again; `afterMs` when it says when. */
+  /** No answer, or one that asks for a retry. `afterMs` comes from Retry-After. */
   | {
       readonly kind: 'again'
       readonly reason: string
       readonly afterMs?: number | undefined
       /**
-       * The answer, when it is a 409 that does not say when to come again: somebody may be working on the same, or this is
-       * what the handler has decided. Which of both, repeats have to show.
+       * The answer, if it is a 409 without Retry-After. Either another attempt is still running, or the handler has
+       * refused for good; only retries can show which.
        */
       readonly conflict?: string | undefined
     }
@@ -32,7 +32,7 @@ const NO_ANSWER: Attempt = { kind: 'again', reason: 'no answer' }
 /** Statuses after which a client sends the same request again. */
 const AGAIN = new Set([408, 409, 423, 425, 429])
 
-/** Never rejects. @param givenUp - Aborts when no answer is waited for any more. */
+/** Never rejects. @param givenUp - Ends the wait for the answer. */
 export async function attempt(process: HandlerProcess, delivery: Delivery, givenUp: AbortSignal): Promise<Attempt> {
   if (givenUp.aborted) return NO_ANSWER
   if (isRequest(delivery)) return send(process.port, delivery, givenUp)

@@ -1,18 +1,18 @@
 /**
- * Found: which windows a path has, out of what runs of it without faults have done.
+ * States: finds the states in which the process of a path can die, from several runs without faults.
  *
- * A window is a state of the world in which the process can die: what lies outside, and who was told. All deaths between two
- * changes of the world leave the same, so they are one window, however many statements lie there. It is tried at both of its
- * ends: right behind the change that began it, unanswered, and in front of the step that ends it, not sent.
+ * A window here is one state of the database, the broker and the senders. All kills between two changes leave the same
+ * state, so they are one window. It is tried at both ends: right after the change that opens it, with the answer
+ * withheld, and before the step that closes it is sent.
  *
- * Changes are told apart by what is asked and which tables are others behind it, and places are counted in changes: a poll
- * that finds nothing moves no window. What only few runs do, or more often than others (a
- * renewal on a slow machine), belongs to the time that a run took and not to the path: it begins and ends no window.
+ * The drill (src/tools/drill/run/find-windows.ts) places a fault at the nth statement of one trace. Our relays and
+ * workers poll, so this file counts changes of rows instead: an empty poll moves no window. A change that only a
+ * minority of runs makes, such as a renewal on a slow machine, depends on timing and neither opens nor closes a window.
  */
 import { type Boundary, boundaryText } from '../../src/tools/drill/run/boundary.ts'
 import { changeOf, type Moment } from './moment.ts'
 
-/** Something behind which a window begins: the first step, the nth change of its name, or a delivery that was told its end. */
+/** The event that opens a window: the first step, the nth change of a name, or the final answer to a delivery. */
 export type Mark =
   | { readonly kind: 'beginning' }
   | { readonly kind: 'change'; readonly change: string; readonly nth: number }
@@ -21,18 +21,17 @@ export type Mark =
 export interface Death {
   readonly name: string
   readonly since: Mark
-  /** In front of the first step since then that asks for this; undefined = right behind the change itself. */
+  /** Kill before the first step of this name since the mark. Undefined: kill right after the change itself. */
   readonly before?: string | undefined
 }
 
 export interface PathWindow {
-  /** By what begins it. */
+  /** Named after the event that opens it. */
   readonly name: string
-  /** Between which two changes it lies: the same in every run that has it. */
+  /** The two changes around it; the same in every run that has it. */
   readonly place: string
   /**
-   * What had happened for good, and what would have happened next. Windows of several paths for which both are the same
-   * are one.
+   * All changes so far, and the next one. Windows of several paths count as one if they agree in this.
    */
   readonly between: string
   /** One death, or one at each end. */
@@ -40,15 +39,15 @@ export interface PathWindow {
 }
 
 /**
- * The same step may change the same tables again and again: a renewal, the next of many messages. What lies behind it the
- * third time is as behind the second.
+ * A step may change the same tables many times, such as a renewal or the next of many messages. The state after the
+ * third time is treated as that after the second.
  */
 const ROUNDS = 2
 
-/** Windows that most of these runs have, with the deaths that most of them have, named as in the first one that has them. */
+/** The windows and deaths that most of these runs have, named as in the first run that has them. */
 export function windowsIn(runs: readonly (readonly Moment[])[]): readonly PathWindow[] {
   const usual = usualChanges(runs)
-  const all = runs.flatMap((moments) => windowsOf(moments, usual))
+  const all = runs.flatMap((moments) => statesOf(moments, usual))
   const inMost = (one: Death): boolean =>
     2 * all.filter(({ deaths }) => deaths.some((death) => isSame(death, one))).length > runs.length
   const found = new Map<string, PathWindow>()
@@ -60,9 +59,9 @@ export function windowsIn(runs: readonly (readonly Moment[])[]): readonly PathWi
   return [...found.values()].filter(({ deaths }) => deaths.length > 0)
 }
 
-/** Whether a run that was not struck could have had a death. @param among - The runs out of which it was found. */
+/** Whether a run without a kill passed the place of `death`. @param among - The runs in which the death was found. */
 export function has(moments: readonly Moment[], death: Death, among: readonly (readonly Moment[])[]): boolean {
-  return windowsOf(moments, usualChanges(among)).some(({ deaths }) => deaths.some((one) => isSame(one, death)))
+  return statesOf(moments, usualChanges(among)).some(({ deaths }) => deaths.some((one) => isSame(one, death)))
 }
 
 const isSame = (a: Death, b: Death): boolean => a.before === b.before && markText(a.since) === markText(b.since)
@@ -83,7 +82,7 @@ function usualChanges(runs: readonly (readonly Moment[])[]): ReadonlyMap<string,
   return new Map([...changes].map((change) => [change, usual(change)]))
 }
 
-function windowsOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>): readonly PathWindow[] {
+function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>): readonly PathWindow[] {
   const known = new Set<string>()
   const rounds = new Map<string, number>()
   const times = new Map<string, number>()
@@ -94,7 +93,7 @@ function windowsOf(moments: readonly Moment[], usual: ReadonlyMap<string, number
   let told = 0
   let since: Mark = { kind: 'beginning' }
   let name = 'from the beginning'
-  let behind: Death | undefined
+  let atStart: Death | undefined
   /** Steps that were begun since the window began. */
   let begun = new Map<Boundary, Moment>()
 
@@ -104,7 +103,7 @@ function windowsOf(moments: readonly Moment[], usual: ReadonlyMap<string, number
     rounds.set(roundOf(since), round)
     const [first] = begun.values()
     const last = ended && begun.get(ended)
-    const deaths = [behind ?? (first && deathBefore(first, since)), last && deathBefore(last, since)].filter(
+    const deaths = [atStart ?? (first && deathBefore(first, since)), last && deathBefore(last, since)].filter(
       (death) => death !== undefined,
     )
     if (!known.has(state) && round <= ROUNDS && deaths.length > 0) {
@@ -119,7 +118,7 @@ function windowsOf(moments: readonly Moment[], usual: ReadonlyMap<string, number
     begun = new Map()
   }
   for (const moment of moments) {
-    const { boundary, side, look } = moment
+    const { boundary, side, snapshot } = moment
     if (side === 'before') {
       begun.set(boundary, moment)
       continue
@@ -130,33 +129,33 @@ function windowsOf(moments: readonly Moment[], usual: ReadonlyMap<string, number
     times.set(change, nth)
     if (nth > (usual.get(change) ?? 0)) continue
     if (boundary.toldBefore > told) {
-      // Nobody will deliver again what was told to be done.
+      // A sender that has its final answer does not retry, so this is a new state.
       const late = [...begun].filter(([{ toldBefore }]) => toldBefore > told)
       close('told')
       history.push('told')
       told = boundary.toldBefore
       since = { kind: 'told', told }
       name = `told, before ${boundaryText(boundary)}`
-      behind = undefined
+      atStart = undefined
       begun = new Map(late)
     }
     close(change, boundary)
     history.push(change)
-    digest = look?.digest ?? digest
+    digest = snapshot?.digest ?? digest
     sent += boundary.kind === 'sql' ? 0 : 1
     told = Math.max(told, boundary.toldAfter ?? told)
     since = { kind: 'change', change, nth }
-    name = `behind ${boundaryText(boundary)}`
-    behind = { name: `kill after ${boundaryText(boundary)}`, since }
+    name = `after ${boundaryText(boundary)}`
+    atStart = { name: `kill after ${boundaryText(boundary)}`, since }
   }
   close('nothing')
   return found
 }
 
-const deathBefore = ({ boundary, what }: Moment, since: Mark): Death => ({
+const deathBefore = ({ boundary, step }: Moment, since: Mark): Death => ({
   name: `kill before ${boundaryText(boundary)}`,
   since,
-  before: what,
+  before: step,
 })
 
 function markText(mark: Mark): string {
@@ -164,11 +163,11 @@ function markText(mark: Mark): string {
   return mark.kind === 'told' ? `told ${mark.told}` : 'beginning'
 }
 
-/** What lies behind the second of many is as behind the third, whichever of them it is. */
+/** The same for every repetition of a change; see ROUNDS. */
 const roundOf = (mark: Mark): string => (mark.kind === 'change' ? mark.change : markText(mark))
 
 /** Follows a run to the place of one death. */
-export class Turn {
+export class Trigger {
   readonly #death: Death
   readonly #times = new Map<string, number>()
   #since: boolean
@@ -178,12 +177,12 @@ export class Turn {
     this.#since = death.since.kind === 'beginning'
   }
 
-  /** Whether the process has to die at this moment; called with each of them, in their order. */
-  comesWith(moment: Moment): boolean {
+  /** Whether the process must die at this moment. Call it with every moment, in order. */
+  firesAt(moment: Moment): boolean {
     const { since, before } = this.#death
     const { boundary, side } = moment
     if (since.kind === 'told' && boundary.toldBefore >= since.told) this.#since = true
-    if (side === 'before') return this.#since && before === moment.what
+    if (side === 'before') return this.#since && before === moment.step
     const change = changeOf(moment)
     if (change === undefined) return false
     const nth = (this.#times.get(change) ?? 0) + 1

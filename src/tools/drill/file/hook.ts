@@ -1,0 +1,25 @@
+/**
+ * Hook: a function of the drill file that runs in the drill's own process, such as `setUp`, `provider` or a count. Its
+ * errors name it, and a time limit keeps it from hanging the drill.
+ *
+ * @module
+ */
+
+import { bounded } from '../../../shared/waiting.ts'
+
+/** Longer than migrations of a large schema take. */
+const HOOK_MS = 120_000
+
+/** @param name - Its name in the drill file. @throws {Error} It fails or takes too long. */
+export async function callHook<T>(name: string, work: () => T | Promise<T>, hookMs: number = HOOK_MS): Promise<T> {
+  const result = await bounded(
+    // Turns a synchronous error into a rejection.
+    new Promise<T>((resolve) => resolve(work())),
+    hookMs,
+  ).catch((error: unknown) => {
+    const [reason = ''] = (error instanceof Error ? error.message : String(error)).split('\n', 1)
+    throw new Error(`${name} failed: ${reason}`, { cause: error })
+  })
+  if (result.kind === 'timeout') throw new Error(`${name} is not done after ${hookMs / 1_000} s`)
+  return result.value
+}
