@@ -1,5 +1,5 @@
 /**
- * 202 and the status resource: what the place that `Location` names says about the operation.
+ * Accepted: reads the state of an operation from the status resource that a 202 names in `Location`.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { jsonObject } from './problem.ts'
 
 export type OperationStatus =
   | { readonly state: 'in-progress' | 'unknown' | 'not-found' }
-  /** `result` is undefined where the resource does not hold it; the operation, sent again, gives it. */
+  /** `result` is undefined if the resource lacks it; sending the operation again returns it. */
   | { readonly state: 'completed'; readonly result: unknown }
 
 /** The status document; undefined for anything else, such as a job resource of the service's own. */
@@ -29,7 +29,7 @@ export function statusOf(body: Uint8Array): OperationStatus | undefined {
   }
 }
 
-/** Where a 202 may be asked about. Another origin is not: it would be shown this one's credentials. */
+/** The status URL of a 202. Null for another origin, which must not see this origin's credentials. */
 export function statusUrlOf(url: string, location: string | null): string | null {
   if (location === null) return null
   try {
@@ -42,8 +42,8 @@ export function statusUrlOf(url: string, location: string | null): string | null
 }
 
 /**
- * The result that a status resource holds, as the answer that it stands for: `{ status, headers, body | body_base64 }`,
- * or anything else, which then is the body of a 200.
+ * Turns the result in a status resource into a response. It is either `{ status, headers, body | body_base64 }`, or any
+ * other value, which becomes the body of a 200.
  */
 export function answerOf(result: unknown, headers: Headers): Answer {
   const base = { bodyOmitted: false, opaque: false }

@@ -66,7 +66,7 @@ export async function attempt(request: AttemptRequest): Promise<Attempted> {
       signal: controller.signal,
     }
     const response = await request.fetch(request.url, init)
-    // Node's fetch lets it through, and no `Response` can be made with it.
+    // Node's fetch accepts such a status, but the `Response` constructor does not.
     if (response.status > 599) throw new RangeError(`${response.status} is no status of HTTP`)
     const body = await bodyOf(response, request.responseBytesMax)
     return {
@@ -88,7 +88,7 @@ export async function attempt(request: AttemptRequest): Promise<Attempted> {
   }
 }
 
-/** The whole body; undefined when it is longer than `bytesMax`. */
+/** The whole body; undefined if it is longer than `bytesMax`. */
 async function bodyOf(response: Response, bytesMax: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
   if (response.body === null) return new Uint8Array(0)
   const reader = (response.body as ReadableStream<Uint8Array>).getReader()
@@ -118,6 +118,6 @@ const NO_BODY = new Set([101, 103, 204, 205, 304])
 
 /** The answer as a `Response` that can be read like any other. */
 export function responseOf({ status, headers, body }: Answer): Response {
-  // What a browser hides has status 0, which nobody can build a Response with; it is never a result with one.
+  // A hidden redirect has status 0, which `Response` refuses, but its result never includes a response.
   return new Response(NO_BODY.has(status) ? null : body, { status, headers })
 }

@@ -13,14 +13,14 @@ export interface BackoffOptions {
 
 const BASE_MS = 250
 const CAP_MS = 20_000
-/** Clients that were told the same instant must not come back in the same instant. */
+/** Clients that got the same Retry-After must not all retry at the same moment. */
 const SPREAD = 0.2
 
 /**
  * Milliseconds to wait.
  *
  * @param retries - How many retries there were before this one.
- * @param floorMs - What the server asked for; null when it did not.
+ * @param floorMs - The wait that the server asked for, or null.
  * @param random - From 0 up to, not including, 1.
  */
 export function backoffMs(

@@ -1,6 +1,6 @@
 /**
- * Bytes as text, and the checksum that tells a damaged entry from a whole one. Web APIs only: `Uint8Array.toBase64`
- * is too new, `crypto.subtle` is missing on pages that are not secure.
+ * Base64, and the checksum that detects a damaged entry. Web APIs only: `Uint8Array.toBase64` is too new, and
+ * `crypto.subtle` is missing on insecure pages.
  *
  * @module
  */
@@ -16,7 +16,7 @@ export function toBase64(bytes: Uint8Array): string {
   return btoa(binary)
 }
 
-/** undefined when the text is not base64 as `toBase64` writes it. */
+/** Undefined if the text is not base64 as `toBase64` writes it. */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> | undefined {
   if (!/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(text)) return undefined
   const binary = atob(text)

@@ -12,7 +12,7 @@ import { ClientError } from './errors.ts'
 export interface FrozenBody {
   /** A copy of our own; null = the request has no body. */
   readonly bytes: Uint8Array<ArrayBuffer> | null
-  /** What the kind of body implies; null where the caller has to say. */
+  /** The type that the kind of body implies; null if the caller must give one. */
   readonly contentType: string | null
 }
 
@@ -72,7 +72,7 @@ function json(body: unknown): string {
   return text
 }
 
-/** A sum that could not be computed would be sent as `null`, a Map as `{}`. */
+/** Refuses values that JSON would change: NaN would be sent as `null`, a Map as `{}`. */
 function unchanged(name: string, value: unknown): unknown {
   if ((typeof value === 'number' && !Number.isFinite(value)) || value instanceof Map || value instanceof Set) {
     throw new TypeError(`createOperation: body has a value that JSON cannot keep, at ${JSON.stringify(name)}`)
@@ -85,7 +85,7 @@ function isStream(body: unknown): boolean {
   return 'getReader' in body || 'pipe' in body || Symbol.asyncIterator in body
 }
 
-/** Plain objects, arrays, and what says itself how it looks in JSON. A Map or Set would become `{}`. */
+/** Plain objects, arrays, and objects with `toJSON`. A Map or Set would become `{}`. */
 function isJsonLike(body: unknown): boolean {
   if (typeof body === 'number') return Number.isFinite(body)
   if (body === null || typeof body === 'boolean' || Array.isArray(body)) return true

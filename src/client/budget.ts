@@ -1,6 +1,6 @@
 /**
- * The retry budget: when most answers are failures, retrying makes it worse for everybody, so retries cost tokens and
- * answers give them back. First attempts are always free.
+ * The retry budget. If most requests fail, retries only add load, so a retry costs tokens and an answer refunds them.
+ * First attempts are always free.
  *
  * @module
  */
@@ -44,7 +44,7 @@ export function retryBudget(options: RetryBudgetOptions = {}): RetryBudget {
   }
 }
 
-/** The `1` grows when a RetryBudget changes: another release may have made those that are there. */
+/** Raise the `1` if RetryBudget changes, because another release may have created the existing budgets. */
 const BUDGETS = Symbol.for('effectively-once client budgets 1')
 const page: { [BUDGETS]?: Map<string, RetryBudget> } = globalThis as object
 

@@ -1,9 +1,10 @@
 /**
- * What an answer means: the problem's `code` first, then the service's mark, then `retryable`, then the status.
+ * Classifies an answer: by the problem's `code` first, then the service's mark, then `retryable`, then the status.
  *
- * The status alone is not enough: 409 says "still running", "outcome unknown" and "not applied". And an answer without code
- * and mark may come from a proxy, a gateway or a login page: it speaks for its own attempt only. While an earlier attempt has
- * no answer, such a "no" says nothing about the operation, so the operation stays and a new key is never called safe.
+ * The status alone is not enough: 409 can mean "still running", "outcome unknown" or "not applied". An answer without
+ * code and mark may come from a proxy, a gateway or a login page, and then describes only its own attempt. If an
+ * earlier attempt has no answer, such a refusal says nothing about the operation, so the operation stays pending and a
+ * new key is not safe.
  *
  * @module
  */
@@ -11,21 +12,21 @@
 import type { Problem } from './problem.ts'
 import type { LaterReason, UnknownReason } from './result.ts'
 
-/** What a decision looks at. */
+/** The input of a decision. */
 export interface Seen {
   readonly status: number
   /** The service marked it as the operation's recorded answer, which every repeat gets. */
   readonly recorded: boolean
-  /** The body is a page for people. */
+  /** The body is an HTML page. */
   readonly page: boolean
   /** An earlier attempt may have done the operation; its answer is not known. */
   readonly unanswered: boolean
   /** The answer was a redirect that the browser does not let us see. */
   readonly opaque: boolean
   readonly retryAfterMs: number | null
-  /** Where a 202 says that the outcome will be found; null without one that may be asked. */
+  /** The status URL of a 202; null if it is missing or on another origin. */
   readonly statusUrl: string | null
-  /** A 202 whose body says that the operation goes on behind the answer. */
+  /** A 202 whose body says that the operation continues after the response. */
   readonly accepted: boolean
   readonly problem: Problem | undefined
 }
@@ -33,15 +34,15 @@ export interface Seen {
 export type Decision =
   /** The operation was done. */
   | { readonly kind: 'completed' }
-  /** A final no. */
+  /** A final refusal. */
   | { readonly kind: 'refused'; readonly safeNewKey: boolean | null }
-  /** Neither yes nor no, and asking again will not tell. */
+  /** The outcome is unknown, and a retry will not reveal it. */
   | { readonly kind: 'unknown'; readonly reason: UnknownReason }
-  /** The same again, not before `floorMs`. */
+  /** Retry, but not before `floorMs`. */
   | { readonly kind: 'again'; readonly floorMs: number | null }
   /** Accepted; the outcome is found there. */
   | { readonly kind: 'ask'; readonly statusUrl: string; readonly floorMs: number | null }
-  /** The operation was not judged; the same can be sent when somebody has mended the cause. */
+  /** The operation was not decided. It can be sent again after the cause is fixed. */
   | { readonly kind: 'later'; readonly reason: LaterReason }
 
 type Rule = 'again' | 'refused' | 'fault' | UnknownReason
@@ -88,10 +89,10 @@ const RULES: ReadonlyMap<string, Rule> = new Map(Object.entries({ ...CODES, ...R
 /** A new key is safe for these only; a problem that says otherwise is not believed. */
 const NEW_KEY_IS_SAFE = new Set(['IDEMPOTENCY_KEY_MISSING', 'IDEMPOTENCY_KEY_INVALID', 'NOT_APPLIED'])
 
-/** These speak of the request as it arrived, so of one attempt. */
+/** These describe the request as it arrived, and so only one attempt. */
 const ABOUT_ONE_ATTEMPT = new Set(['IDEMPOTENCY_BODY_TOO_LARGE', 'IDEMPOTENCY_KEY_MISSING', 'IDEMPOTENCY_KEY_INVALID'])
 
-/** An accepted operation is worth asking about after this time, when the service says none. */
+/** The wait before an accepted operation is polled, if the service sends no Retry-After. */
 const ACCEPTED_MS = 1_000
 
 /** The codes of the table above, for the test that compares it with the service's. */
@@ -106,8 +107,7 @@ export function decide(seen: Seen): Decision {
 }
 
 /**
- * Whether the attempt with this answer has certainly done nothing: it was turned away, by the service or by what stands in
- * front of it.
+ * Whether this attempt certainly had no effect, because the service or a proxy turned it away.
  */
 export function turnedAway({ status, recorded, problem }: Seen): boolean {
   // The service's error handler may give every refusal a 400, also "still running".
@@ -126,7 +126,7 @@ function byRule(rule: Rule, code: string, seen: Seen): Decision {
   return rule === 'fault' ? { kind: 'later', reason: rule } : { kind: 'unknown', reason: rule }
 }
 
-/** The operation's own answer, whatever was sent before. */
+/** The operation's recorded answer, which holds regardless of earlier attempts. */
 function byRecord({ status, problem }: Seen): Decision {
   return status < 400 ? { kind: 'completed' } : refusal(status, problem)
 }
@@ -140,17 +140,17 @@ function byStatus(seen: Seen): Decision {
     const elsewhere = status === 301 || status === 307 || status === 308
     return elsewhere && !unanswered ? { kind: 'refused', safeNewKey: null } : { kind: 'unknown', reason: 'redirect' }
   }
-  // Not judged for want of credentials: with fresh ones the same key is right.
+  // Not decided because credentials are missing. The same key is right with fresh ones.
   if (status === 401 || status === 407 || (status === 403 && unanswered)) return { kind: 'later', reason: 'login' }
   if (problem?.retryable === true) return again
   if (status >= 500) {
-    // Without a code it is the frame around a crash that speaks, and after a crash the same key is right.
+    // Without a code the problem comes from a generic error handler, and after a crash the same key is right.
     const isFault = problem?.retryable === false && problem.code !== undefined
     return isFault ? { kind: 'later', reason: 'fault' } : again
   }
   if (problem?.retryable === false) return unanswered ? { kind: 'later', reason: 'fault' } : refusal(status, problem)
   if (status === 408 || status === 425 || status === 429) return again
-  // Services that name no code mean "still running" when they say when to come back.
+  // From a service without codes, 409 with Retry-After means "still running".
   if (status === 409 && retryAfterMs !== null) return again
   return unanswered ? again : refusal(status, problem)
 }
@@ -162,7 +162,7 @@ function bySuccess({ status, retryAfterMs, statusUrl, accepted, page }: Seen): D
   return page ? { kind: 'later', reason: 'login' } : { kind: 'completed' }
 }
 
-/** A stored no is given to every retry, so a corrected request needs another key. */
+/** Every retry gets a stored refusal, so a corrected request needs another key. */
 function refusal(status: number, problem: Problem | undefined): Decision {
   const byDefault = problem?.retryable === false || status === 409 || status === 412 ? null : true
   return { kind: 'refused', safeNewKey: problem?.safeNewKey ?? byDefault }

@@ -12,14 +12,14 @@ export interface Entry {
   /** @throws {ClientError} `STORAGE_FAILED` as long as the storage does not say that the operation was sent. */
   save(record: OperationRecord): Promise<void>
   remove(): Promise<void>
-  /** What went wrong with a write whose loss is harmless. */
+  /** The error of a write whose loss is harmless. */
   readonly error: unknown
 }
 
 /**
- * @param sent - The storage says already that the operation was sent, so a later write may fail: what is lost is a
- *   count and a waiting time.
- * @param note - Told every record that is to be written.
+ * @param sent - The storage already records that the operation was sent. A later write may then fail, which loses only
+ *   a count and a waiting time.
+ * @param note - Called with every record before it is written.
  */
 export function entryIn(
   storage: OperationStorage,
@@ -51,7 +51,7 @@ export function entryIn(
   return entry
 }
 
-/** What is pending under the key of `record`. @throws {ClientError} `KEY_IN_USE` when it is something else. */
+/** The pending record under the key of `record`. @throws {ClientError} `KEY_IN_USE` if it is for another request. */
 export async function pendingAs(
   record: OperationRecord,
   storage: OperationStorage,

@@ -1,5 +1,6 @@
 /**
- * What the client throws besides `TypeError` for wrong arguments. Answers of the server are results, never errors.
+ * The errors of the client, apart from `TypeError` for wrong arguments. Answers of the server are results, never
+ * errors.
  *
  * @module
  */

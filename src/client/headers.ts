@@ -1,8 +1,8 @@
 /**
  * Which headers are frozen with the operation, and which may differ between attempts.
  *
- * Credentials expire and must not lie in a storage, so they are asked for before each attempt. Everything that can
- * change what the request means is frozen.
+ * Credentials expire and must not be stored, so they are requested before each attempt. Every header that can change
+ * the meaning of the request is frozen.
  *
  * @module
  */
@@ -26,7 +26,7 @@ const USUALLY_SECRET =
   /(?:^|[-_])(?:(?:api|access|auth|master|private|subscription|functions)-?key|key-?secret|token|jwt|bearer|secret|password|passwd|passcode|pin|otp|credentials?|session|session-?id|sid|auth|authorization|authentication)$/
 /** Made by us from the key and the body. */
 const OURS = new Set(['idempotency-key', 'content-length', 'transfer-encoding', 'host'])
-/** Part of what the body means, hence of the payload. */
+/** These define how the body is read, so they are part of the payload. */
 const MEANING = new Set(['content-type', 'content-encoding', 'content-language'])
 
 /** The headers of an operation: those that are stored with it, and those that only this page or process knows. */
@@ -54,14 +54,14 @@ export function withContentType(pairs: HeaderPairs, contentType: string | null):
   return [...pairs, ['content-type', contentType]]
 }
 
-/** Why a header may not be part of an operation; undefined when it may. */
+/** Why a header may not be part of an operation; undefined if it may. */
 export function unfrozen(name: string): string | undefined {
   if (SECRET.has(name)) return 'is a credential and is not stored; give it by attemptHeaders'
   if (OURS.has(name)) return 'is set by the client'
   return undefined
 }
 
-/** The headers of one attempt. @throws {TypeError} when `attemptHeaders` changes what the request means. */
+/** The headers of one attempt. @throws {TypeError} `attemptHeaders` would change the meaning of the request. */
 export function headersOfAttempt(frozen: HeaderPairs, keyValue: string, extra: GivenHeaders): Headers {
   const all = new Headers(frozen.map(([name, value]): [string, string] => [name, value]))
   for (const [name, value] of pairsOf(extra, 'attemptHeaders')) {

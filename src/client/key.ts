@@ -5,7 +5,7 @@
  */
 
 const KEY = /^[\x21-\x7e]{1,255}$/
-/** What cannot stand in a key that is sent without quotes. */
+/** Characters that are not allowed in a key without quotes. */
 const NEEDS_QUOTES = /["\\,;]/
 
 /**
@@ -25,8 +25,8 @@ export function isKey(value: unknown): value is string {
 }
 
 /**
- * The header's value. Plain where that is unambiguous, as nearly every API documents it; else as a Structured Field
- * String, which is also what `quoted` asks for always.
+ * The header's value. It is plain, as nearly every API documents it, unless that is ambiguous or `quoted` is set. Then
+ * it is a Structured Field String.
  *
  * @see draft-ietf-httpapi-idempotency-key-header, section 2.1; RFC 9651, section 3.3.3
  */

@@ -78,8 +78,8 @@ export interface SendOperation {
   /** Why the outcome is unknown, if the storage says so. */
   readonly unknown: UnknownReason | null
   /**
-   * Deletes the operation from the storage without an answer: after you found out what happened to it, or if it must
-   * not be sent again.
+   * Deletes the operation from the storage without an answer: after you have found out its outcome, or if it must not
+   * be sent again.
    */
   forget(): Promise<void>
 }
@@ -105,7 +105,7 @@ export function createOperation(options: OperationOptions): SendOperation {
   const key = options.key ?? newKey()
   if (!isKey(key)) throw new TypeError('createOperation: key must have 1 to 255 visible ASCII characters')
   const { quotedKey = false, label = null } = options
-  // What is written down has to be readable after a restart.
+  // A record with other types could not be read after a restart.
   if (typeof quotedKey !== 'boolean') throw new TypeError('createOperation: quotedKey must be true or false')
   if (label !== null && typeof label !== 'string') throw new TypeError('createOperation: label must be text')
   const bytesMax = positive('bodyBytesMax', options.bodyBytesMax, BODY_BYTES_MAX)
@@ -133,7 +133,7 @@ export function createOperation(options: OperationOptions): SendOperation {
   })
   if (!(frozen instanceof Promise)) return sendable(base, record(frozen), settings, 'wait')
   const later = frozen.then(record)
-  // Told by the call that needs it; without one there is nobody to tell.
+  // The error is thrown by the first call that sends; until then it must not be an unhandled rejection.
   later.catch(() => undefined)
   return sendable(base, later, settings, 'wait')
 }
@@ -157,8 +157,8 @@ function absolute(url: string | URL): string {
 type Facts = Pick<OperationRecord, 'key' | 'method' | 'url' | 'label' | 'owner' | 'createdAt' | 'unknown'>
 
 /**
- * The operation that sends `made`. `try` is for operations found in a storage: they are left to another sender that is
- * at it, and not sent when they have left the storage.
+ * The function that sends `made`. `try` is for operations found in a storage: they are skipped if another sender has
+ * them, or if they are no longer stored.
  */
 export function sendable(
   { key, method, url, label, owner, createdAt, unknown }: Facts,
@@ -188,7 +188,7 @@ export function sendable(
       const result = await inHand
       if (result !== final) return result
     }
-    // Each caller gets a response that nobody has read.
+    // Each caller gets a response with an unread body.
     return { ...final, response: final.response.clone() }
   }
   const forget = async (): Promise<void> => {
@@ -213,13 +213,13 @@ async function sendInTurn(record: OperationRecord, call: InTurn): Promise<Operat
   const turn = await stored(() => obtainTurn(key, { storage, clock, patience, deadlineAt, stepMs, signal }))
   try {
     const found = await pendingAs(record, storage)
-    // Also what another sender wrote: when it was first sent counts, whoever did.
+    // The lifetime counts from the first attempt, even if another sender made it.
     if (found !== undefined) note(found)
     const current = found ?? record
     const entry = entryIn(storage, key, found !== undefined && found.attempts > 0, note)
     if (found === undefined && patience === 'try') return notSent('gone', record)
     if (turn !== undefined) return await new Sending(current, entry, turn, settings, deadlineAt, signal).run()
-    // It is the other sender's to write to; only when there is nothing yet it is written down here.
+    // The other sender owns the entry, so it is only written here if it does not exist yet.
     if (found === undefined) await entry.save(record)
     return notSent('held', current)
   } finally {

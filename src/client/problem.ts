@@ -20,10 +20,10 @@ export interface Problem {
   readonly operationRef?: string | undefined
 }
 
-/** Documents of this size and more are not looked into. */
+/** Documents of this size or larger are not parsed. */
 const BYTES_MAX = 64 * 1_024
 
-/** The problem that a response body holds; undefined when it is no problem document. */
+/** The problem in a response body; undefined if the body is not a problem document. */
 export function problemOf(contentType: string | null, body: Uint8Array): Problem | undefined {
   if (!/^application\/problem\+json\s*(;|$)/i.test(contentType ?? '') || body.length > BYTES_MAX) return undefined
   const document = jsonObject(body)

@@ -1,8 +1,8 @@
 /**
- * How an operation lies in a storage: versioned text with a checksum.
+ * The stored form of an operation: versioned text with a checksum.
  *
- * What cannot be read in full is reported and left where it is. It is never sent: a request put together from half an
- * entry is another payload, or another request.
+ * An entry that cannot be read in full is reported and left in place. It is never sent, because half an entry would
+ * make another payload or another request.
  *
  * @module
  */
@@ -32,7 +32,7 @@ export interface OperationRecord {
   /** An attempt may have done it, and its answer is not known. */
   readonly unanswered: boolean
   readonly firstSentAt: number | null
-  /** The service asked not to come back before. */
+  /** The service asked for no retry before this time. */
   readonly notBeforeAt: number | null
   readonly unknown: UnknownReason | null
 }
@@ -66,7 +66,7 @@ export function encodeRecord(record: OperationRecord): string {
   return `{"format":"${FORMAT}","version":${VERSION},"check":"${checksum(operation)}","operation":${operation}}`
 }
 
-/** @param key - Under which the entry was found; an entry that says another one was moved or copied. */
+/** @param key - The key under which the entry was found. An entry that contains another key was moved or copied. */
 export function decodeRecord(key: string, text: string): OperationRecord | UnreadableReason {
   const outer = parsed(text)
   if (outer === undefined) return text.includes(`"${FORMAT}"`) ? 'damaged' : 'foreign'
@@ -117,7 +117,7 @@ function recordOf(given: Readonly<Record<string, unknown>>): OperationRecord | u
   }
 }
 
-/** Whether two records are the same request of the same owner; what differs between attempts does not count. */
+/** Whether two records are the same request of the same owner. Members that change between attempts are ignored. */
 export function sameRequest(a: OperationRecord, b: OperationRecord): boolean {
   return requestText(a) === requestText(b) && (a.owner === b.owner || a.owner === null || b.owner === null)
 }

@@ -1,5 +1,5 @@
 /**
- * What becomes of a call: four results, and none says more than is known.
+ * The four results of a call.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import type { Problem } from './problem.ts'
 export type UnknownReason =
   /** An effect outside the service's database may or may not have happened. */
   | 'outcome-unknown'
-  /** It was done, but the answer is no longer there or could not be kept. Read what it made. */
+  /** It was done, but the answer is no longer there or could not be kept. Read the data that it created. */
   | 'result-unavailable'
   /** It failed too often and waits for a person. */
   | 'parked'
@@ -76,8 +76,8 @@ export interface Refused extends Common {
 }
 
 /**
- * The outcome is unknown. The operation stays in the storage and is not sent again automatically. Find out what
- * happened; do not send it with a new key.
+ * The outcome is unknown. The operation stays in the storage and is not sent again automatically. Find out whether it
+ * took effect; do not send it with a new key.
  */
 export interface Unknown extends Common {
   readonly state: 'unknown'

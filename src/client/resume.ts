@@ -1,5 +1,5 @@
 /**
- * After a reload or a restart: what a storage still holds, and sending it again.
+ * Resume: lists the operations that a storage still holds after a reload or restart, and sends them again.
  *
  * @module
  */
@@ -53,7 +53,7 @@ export interface ResumeReport {
   readonly results: readonly { readonly operation: SendOperation; readonly result: OperationResult }[]
   /** Operations whose call threw an error, from `onAnswer`, `attemptHeaders` or the storage. They stay pending. */
   readonly failed: readonly { readonly operation: SendOperation; readonly error: unknown }[]
-  /** Not sent, because their outcome is unknown. Find out what happened to them. */
+  /** Not sent, because their outcome is unknown. Find out whether they took effect. */
   readonly unknown: readonly SendOperation[]
   /** Not sent, because they belong to other owners. They stay in the storage. */
   readonly others: readonly OthersOperation[]
@@ -118,7 +118,10 @@ export async function resumeOperations(options: ResumeOptions): Promise<ResumeRe
   return { results, failed, unknown: operations.filter(({ unknown }) => unknown !== null), others, unreadable }
 }
 
-/** One with a path or a capital letter would match nothing, and a text would match by its parts. */
+/**
+ * An origin with a path or a capital letter would match nothing, and a string in place of the list would match
+ * substrings.
+ */
 function checkOrigins(origins: readonly string[] | undefined): void {
   if (origins === undefined || (Array.isArray(origins) && (origins as readonly string[]).every(isOrigin))) return
   throw new TypeError('client: origins must be a list of origins, for example https://api.example.org')

@@ -1,8 +1,8 @@
 /**
- * Sending one operation: written down first, tried until there is an answer, taken out of the storage after it.
+ * Sends one operation: stores it first, retries until there is an answer, then deletes it from the storage.
  *
- * The loop knows the instant before which it must not try (`nextAt`) and looks at it again after every wait, because
- * timers may end early. Nothing is decided here: answers by ./decide.ts, waits by ./backoff.ts.
+ * The loop checks the time of the next attempt (`nextAt`) after every wait, because timers may fire early. ./decide.ts
+ * classifies the answers and ./backoff.ts computes the waits.
  *
  * @module
  */
@@ -29,7 +29,7 @@ interface Accepted {
   readonly ours: boolean
 }
 
-/** A status resource that says nothing about it is asked again after this time. */
+/** The polling interval if the status resource sends no Retry-After. */
 const ASK_MS = 1_000
 
 export class Sending {
@@ -41,7 +41,7 @@ export class Sending {
   readonly #signal: AbortSignal | undefined
   readonly #budget: RetryBudget
   #nextAt: number
-  /** The latest instant that the clock has told. */
+  /** The latest time read from the clock. */
   #seenAt = 0
   #retries = 0
   #paid: RetryCause | undefined
@@ -72,7 +72,7 @@ export class Sending {
     for (;;) {
       const now = this.#now()
       const { firstSentAt, lifetimeMs } = this.#record
-      // A clock that is off by more than that cannot tell how old it is.
+      // With a clock that is off by more than the lifetime, the age of the operation is unknown.
       if (firstSentAt !== null && Math.abs(now - firstSentAt) >= lifetimeMs) return this.#unknown('lifetime')
       if (this.#signal?.aborted === true) return this.#gaveUp('aborted')
       if (now >= this.#deadlineAt || this.#nextAt >= this.#deadlineAt) return this.#gaveUp('deadline')
@@ -165,7 +165,7 @@ export class Sending {
     const attempted = await this.#attempt('GET', statusUrl, headers, null)
     if (attempted.kind !== 'answer') return this.#failed(attempted)
     const { answer } = attempted
-    // It speaks for the status resource.
+    // This answer is about the status resource, not about an attempt.
     const seen = { ...this.#seen(answer), unanswered: false }
     this.#last = { kind: 'answer', status: answer.status, problem: seen.problem }
     const status = statusOf(answer.body)
@@ -188,11 +188,11 @@ export class Sending {
         if (answer.status === 401 || answer.status === 407) return this.#gaveUp('login')
         const decision = answer.status >= 400 ? decide(seen) : undefined
         if (decision?.kind === 'again') return this.#again(decision.floorMs ?? ASK_MS, 'failure')
-        // A resource of the service's own: then the 202 was its answer, and this place is for the caller to look at.
+        // Not our status document, so the 202 was the final answer and the caller can follow its Location.
         if (!ours) return this.#completed(accepted.answer)
       }
     }
-    // Completed without its result, or not known there: the operation itself, sent again, tells.
+    // Completed without its result, or not found: sending the operation again returns its answer.
     this.#accepted = undefined
     return this.#again(0, 'paced')
   }
@@ -239,8 +239,8 @@ export class Sending {
   }
 
   /**
-   * Sets the time of the next attempt, or ends the call when there will be none. `progress`: the service works on it,
-   * so looking again is no retry and costs nothing of the budget.
+   * Sets the time of the next attempt, or ends the call if there will be no attempt. With `progress` the service is
+   * working on the operation, so the poll is not a retry and costs no budget.
    */
   async #again(floorMs: number | null, cause: RetryCause | 'progress'): Promise<OperationResult | undefined> {
     const { backoff, random } = this.#settings
@@ -249,7 +249,7 @@ export class Sending {
     if (cause === 'progress') {
       this.#budget.refund(this.#paid)
       this.#paid = undefined
-      // It says when to look again, so earlier failures no longer stretch the wait.
+      // The service named the time of the next poll, so earlier failures no longer lengthen the wait.
       if (notBeforeAt !== null) this.#retries = 0
     }
     this.#nextAt = now + backoffMs(this.#retries, floorMs, random, backoff)
@@ -305,7 +305,7 @@ function isTrue(header: string | null): boolean {
   return header?.toLowerCase() === 'true'
 }
 
-/** By how much at least the clock was set back since the operation was sent: its instants lie ahead by that. */
+/** A lower bound on how far the clock was set back since the first attempt. The stored times are ahead by that much. */
 function setBackMs({ firstSentAt }: OperationRecord, now: number): number {
   return firstSentAt === null ? 0 : Math.max(0, firstSentAt - now)
 }

@@ -1,5 +1,5 @@
 /**
- * Options of the client, and what they are when they are not given.
+ * The options of the client and their defaults.
  *
  * @module
  */
@@ -77,7 +77,7 @@ export interface SendCall {
   readonly deadlineMs?: number | undefined
 }
 
-/** The options with nothing left open. */
+/** The options with all defaults filled in. */
 export interface Settings {
   readonly storage: OperationStorage
   readonly owner: string | null
@@ -142,7 +142,7 @@ function ownerOf(owner: string | undefined): string | null {
   return owner
 }
 
-/** A number above 0, or what stands for it. */
+/** A number above 0, or the default. */
 export function positive<T extends number | undefined>(
   name: string,
   value: number | undefined,
@@ -153,7 +153,7 @@ export function positive<T extends number | undefined>(
   return value
 }
 
-/** One of the words; the first stands for none. */
+/** One of `words`; the first is the default. */
 export function oneOf<T extends string>(name: string, value: T | undefined, words: readonly [T, ...T[]]): T {
   if (value === undefined) return words[0]
   if (!words.includes(value)) throw new TypeError(`client: ${name} must be ${words.join(' or ')}`)

@@ -8,8 +8,8 @@ export interface OperationStorage {
   /** Name of the storage. Pages and processes that share entries use the same name. */
   readonly name: string
   /**
-   * Who shares the entries: nobody (`page`), the tabs and workers of an origin (`origin`), or the processes of a
-   * machine (`host`). Tabs use Web Locks, if the browser has them, so that only one of them sends an operation.
+   * The users of the entries: this page only (`page`), the tabs and workers of an origin (`origin`), or the processes
+   * of a machine (`host`). Tabs use Web Locks, if the browser has them, so that only one of them sends an operation.
    */
   readonly sharedBy: 'page' | 'origin' | 'host'
   /** All entries, including those of other programs. */
@@ -40,12 +40,12 @@ export interface Turn {
   readonly untilAt: number
 }
 
-/** Whether the turn found is in the way of `owner`. */
+/** Whether the existing turn blocks `owner`. */
 export function inTheWay(found: Turn | undefined, owner: string, now: number): boolean {
   return found !== undefined && found.owner !== owner && found.untilAt > now
 }
 
-/** A turn as it lies in a storage; undefined for what is none, which is in nobody's way. */
+/** Parses a stored turn. Invalid text gives undefined, and so blocks no sender. */
 export function turnOf(text: string | null | undefined): Turn | undefined {
   try {
     const value = JSON.parse(text ?? 'null') as Partial<Turn> | null

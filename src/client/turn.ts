@@ -1,11 +1,11 @@
 /**
  * One sender for an operation at a time, among tabs and processes that share a storage.
  *
- * It saves requests, it is not what makes them safe: two senders use the same key and the same bytes. So a turn that
- * is lost in the middle, or two at once for a moment, cost a request and nothing else.
+ * Turns only save requests. Safety comes from all senders using the same key and bytes, so a lost turn, or two turns at
+ * once, cost one more request and nothing else.
  *
- * Web Locks end with their page, however it ends. Where there are none, a turn has an end that is set before each step
- * and lies behind it; whoever dies is in the way until then, and no longer.
+ * Web Locks end with their page, even after a crash. Without them, a turn is extended before each step to just after
+ * the step's time limit, so a dead sender blocks others only until then.
  *
  * @module
  */
@@ -23,7 +23,7 @@ export interface HeldTurn {
 export interface TurnOptions {
   readonly storage: OperationStorage
   readonly clock: Clock
-  /** `wait` for whoever has it, up to `deadlineAt`; `try` only sees whether it is in living hands. */
+  /** `wait` waits for the current holder until `deadlineAt`; `try` only checks whether the holder is alive. */
   readonly patience: 'wait' | 'try'
   readonly deadlineAt: number
   /** How long a first step may take. */
@@ -35,7 +35,7 @@ export interface TurnOptions {
 const SLACK_MS = 5_000
 const POLL_MS = 250
 
-/** undefined when somebody else has the turn. */
+/** Undefined if another sender has the turn. */
 export function obtainTurn(id: string, options: TurnOptions): Promise<HeldTurn | undefined> {
   const locks = options.storage.sharedBy === 'origin' ? webLocks() : undefined
   return locks === undefined ? byStorage(id, options) : byWebLock(locks, id, options)
@@ -101,7 +101,7 @@ async function byStorage(id: string, options: TurnOptions): Promise<HeldTurn | u
     const other = await take(clock.now() + stepMs)
     if (other === undefined) break
     const now = clock.now()
-    // A page that died left its turn behind; one that lives takes another or prolongs it.
+    // The turn of a dead page stays unchanged; a living page replaces or extends its turn.
     if (patience === 'try') {
       const mayBeDead = storage.sharedBy === 'origin' && first === undefined && other.untilAt < deadlineAt
       if (!mayBeDead || signal?.aborted === true) return undefined

@@ -20,7 +20,7 @@ export interface FileStorageOptions {
 
 const ENTRY = '.operation'
 const TURN = '.turn'
-/** Tells this process from the one before it: after a restart in a container both have the same host name and id. */
+/** Distinguishes this process from its predecessor: after a restart in a container both have the same host name and id. */
 const RUN = randomUUID()
 /** Names of files have at most 255 bytes. */
 const NAME_MAX = 200
@@ -28,24 +28,24 @@ const NAME_MAX = 200
 /** Stores each operation in a file of its own. A write resolves when the file is safely on disk. */
 export function fileStorage({ folder }: FileStorageOptions): OperationStorage {
   const path = (id: string, suffix: string): string => join(folder, fileName(id) + suffix)
-  // Each time: somebody may have removed it, or mended what kept it from being made.
+  // On every use, because the folder may have been removed, or an earlier failure may have been fixed.
   const ready = () => mkdir(folder, { recursive: true, mode: 0o700 })
 
-  /** Written beside, flushed, then renamed, so that a reader sees the old text or the new one. */
+  /** Writes a temporary file, flushes it and renames it, so that a reader sees either the old or the new text. */
   const replace = async (target: string, text: string): Promise<void> => {
     await ready()
-    const beside = besideOf(target, HALF)
+    const temporary = temporaryName(target, HALF)
     try {
-      const file = await open(beside, 'wx', 0o600)
+      const file = await open(temporary, 'wx', 0o600)
       try {
         await file.writeFile(text)
         await file.sync()
       } finally {
         await file.close()
       }
-      await rename(beside, target)
+      await rename(temporary, target)
     } catch (error) {
-      await rm(beside, { force: true })
+      await rm(temporary, { force: true })
       throw error
     }
     await syncFolder(folder)
@@ -100,13 +100,13 @@ export function fileStorage({ folder }: FileStorageOptions): OperationStorage {
   }
 }
 
-/** What a process that died has left behind in the middle of a write: never read, and removed after this time. */
+/** Temporary files left by a crash are never read, and are removed after a while. */
 const HALF = '.tmp'
 const ASIDE = '.old'
 const LEFT_BEHIND_MS = 3_600_000
 
-/** Not by the process's id and a count: after a restart in a container both begin anew. */
-function besideOf(target: string, suffix: string): string {
+/** A random name, because process id and counter would repeat after a restart in a container. */
+function temporaryName(target: string, suffix: string): string {
   return `${target}.${randomUUID()}${suffix}`
 }
 
@@ -119,7 +119,7 @@ async function sweep(folder: string, names: readonly string[]): Promise<void> {
   }
 }
 
-/** A name that says the id where it can; ids are visible ASCII, so a space marks files that no id leads to. */
+/** A file name that shows the id if possible. Ids are visible ASCII, so a space marks the files that belong to no id. */
 function fileName(id: string): string {
   if (id.startsWith(' ')) return id.slice(1)
   const encoded = encodeURIComponent(id).replaceAll('.', '%2E')
@@ -134,7 +134,7 @@ function entryOf(name: string, content: string): { readonly id: string; readonly
     const id: unknown = JSON.parse(content.slice(0, Math.max(0, end)))
     if (typeof id === 'string' && fileName(id) === file) return { id, text: content.slice(end + 1) }
   } catch {
-    // Not an entry as we write it: told as it is.
+    // Not one of our entries, so it is returned unchanged.
   }
   return { id: ` ${file}`, text: content }
 }
@@ -166,26 +166,26 @@ function isDead(text: string): boolean {
 }
 
 /**
- * Makes a file that is there with all of its text or not at all; false when there is one. A file that is created and then
- * written can be read in between, and an empty turn is in nobody's way.
+ * Creates a file atomically with its text; false if it exists. A file that is first created and then written could be
+ * read in between, and an empty turn blocks no sender.
  */
 async function createWhole(target: string, text: string): Promise<boolean> {
-  const beside = besideOf(target, HALF)
+  const temporary = temporaryName(target, HALF)
   try {
-    await writeFile(beside, text, { flag: 'wx', mode: 0o600 })
-    await link(beside, target)
+    await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
+    await link(temporary, target)
     return true
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false
     throw error
   } finally {
-    await rm(beside, { force: true })
+    await rm(temporary, { force: true })
   }
 }
 
 /** Removes the turn that was read, and puts back another one that had come in between. */
 async function takeAway(target: string, old: string): Promise<void> {
-  const aside = besideOf(target, ASIDE)
+  const aside = temporaryName(target, ASIDE)
   try {
     await rename(target, aside)
   } catch (error) {

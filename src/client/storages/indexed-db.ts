@@ -138,7 +138,7 @@ function open(factory: Factory, closed: () => void): Promise<Database> {
   })
 }
 
-/** `InvalidStateError`: the connection is closed. `UnknownError`: WebKit has lost the process behind it. */
+/** `InvalidStateError`: the connection is closed. `UnknownError`: WebKit has lost its database process. */
 function isClosed(error: unknown): boolean {
   const { name, cause } = error as { readonly name?: string; readonly cause?: { readonly name?: string } | null }
   return [name, cause?.name].some((each) => each === 'InvalidStateError' || each === 'UnknownError')

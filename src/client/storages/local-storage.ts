@@ -62,7 +62,7 @@ export function localStorageStorage(options: LocalStorageOptions = {}): Operatio
       if (inTheWay(found, turn.owner, now)) return found
       area.setItem(turnKey(id), JSON.stringify(turn))
       if (found?.owner === turn.owner) return undefined
-      // There is no compare-and-set: the last writer has it, and everybody else sees that a moment later.
+      // There is no compare-and-set: the last writer wins, and the other tabs see that a moment later.
       await new Promise((resolve) => setTimeout(resolve, SETTLE_MS))
       const settled = turnOf(area.getItem(turnKey(id)))
       return inTheWay(settled, turn.owner, now) ? settled : undefined

@@ -1,5 +1,5 @@
 /**
- * Operations in memory: for tests, and where losing them with the page or process is meant.
+ * Operations in memory: for tests, and for operations that may be lost with the page or process.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The door `effectively-once/testing`: the contracts' conformance suites for whoever writes a store or a broker adapter,
- * the in-memory reference of both, and private servers for tests.
+ * The door `effectively-once/testing`: conformance suites for authors of a store or a broker adapter, the in-memory
+ * reference of both, and private servers for tests.
  *
  * @module
  */

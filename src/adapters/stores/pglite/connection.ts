@@ -18,8 +18,8 @@ const PROTOCOL_3 = 196_608
 const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:(\*)|"((?:[^"]|"")+)"|([^\s;"]+))/giu
 
 /**
- * Stands behind each statement. To a COPY FROM STDIN it is the refusal; PGlite would wait for data for ever, as all of them
- * have to be there when it starts. Elsewhere the protocol has the server ignore it.
+ * Sent after each statement. It refuses a COPY FROM STDIN, for whose data PGlite would wait forever, because it needs
+ * all of it at the start. After any other statement the server ignores it.
  */
 const NO_COPY = frame('f', 'the embedded database takes no data for COPY FROM STDIN; use insert')
 
@@ -38,7 +38,7 @@ export class Connection extends Duplex implements Listener {
   #free: (() => void) | undefined
 
   /**
-   * @param open - Opens the database; throws when it cannot be had.
+   * @param open - Opens the database, or throws.
    * @param waitMs - Longest wait for the transactions of others.
    */
   constructor(open: () => Session, waitMs: number) {
@@ -91,7 +91,7 @@ export class Connection extends Duplex implements Listener {
     this.#over = true
     this.#session?.listeners.delete(this)
     callbackify(() => this.#undo())(() => done(error))
-    // Behind the transactions of others: nobody waits for it.
+    // Not awaited, because it has to wait for the transactions of other connections.
     this.#forget().catch(() => {})
   }
 
@@ -115,7 +115,7 @@ export class Connection extends Duplex implements Listener {
     }
   }
 
-  /** The start-up message has no letter. Another one than for this protocol asks to cancel a statement: none is running. */
+  /** The start-up message has no type letter. Any other version number is a cancel request, and no statement is running. */
   #greet(): void {
     if (this.#unread.length < 8 || this.#unread.length < this.#unread.readUInt32BE(0)) return
     const protocol = this.#unread.readUInt32BE(4)
@@ -154,8 +154,8 @@ export class Connection extends Duplex implements Listener {
   }
 
   /**
-   * Ends the connection, as a server does: a client that sends ahead would have the statements behind a refused BEGIN
-   * commit by themselves.
+   * Ends the connection, as a server does. Otherwise the statements that a pipelining client sent after a refused BEGIN
+   * would commit by themselves.
    */
   #refuse(): void {
     const fields = [
@@ -199,7 +199,7 @@ export class Connection extends Duplex implements Listener {
     free?.()
   }
 
-  /** Keeps which channels are this connection's; the session listens to those of all. */
+  /** Tracks the channels of this connection; the session listens to the channels of all. */
   #listenTo({ type, bytes }: Frame): void {
     if (type !== 'Q' && type !== 'P') return
     const text = textAt(bytes, type === 'Q' ? 5 : textAt(bytes, 5).next).text

@@ -12,7 +12,7 @@ import type { PgliteInstance, PgliteModule } from './handle.ts'
 /** A PGlite that this package has opened. */
 export interface OpenDatabase {
   readonly db: PgliteInstance
-  /** Closes it when no other pool has it. */
+  /** Closes the database unless another pool still uses it. */
   close(): Promise<void>
 }
 
@@ -22,7 +22,7 @@ interface Shared {
   pools: number
 }
 
-/** Present while the files are made for the first time: what a process has left that was killed at it is no database. */
+/** Exists while the database is being created, so that files left by a crash are not taken for a database. */
 const UNFINISHED = 'effectively-once.unfinished'
 
 /** By folder. Global, because a bundler or a reload may load this module twice. */

@@ -2,9 +2,9 @@
  * Folder lock: one process at a time has the database of a folder. PGlite itself does not notice a second one, and both
  * would destroy the files.
  *
- * The lock is a folder that holds its owner's name. It is made aside and renamed, so it appears whole, on every file
- * system. The lock of a process that was killed stays; it is recognised by the process that is gone, or that started at
- * another time than the owner.
+ * The lock is a folder that holds its owner's name. It is created under another name and then renamed, so it appears
+ * complete on every file system. A killed process leaves its lock. That lock is stale if its process is gone, or has
+ * another start time than the owner.
  *
  * @module
  */
@@ -30,7 +30,7 @@ export class UnusableFolder extends Error {
 interface Owner {
   readonly pid: number
   readonly host: string
-  /** When the process started, as the system says it: a later process may get the same number. */
+  /** The start time of the process, because a later process may get the same id. */
   readonly started: string | undefined
 }
 
@@ -62,7 +62,7 @@ function self(): Owner {
   return { pid: process.pid, host: hostname(), started: startOf(process.pid) }
 }
 
-/** A folder is not renamed to one that has something in it. */
+/** Renaming fails if the target is a folder that is not empty. */
 function renamed(from: string, to: string): boolean {
   try {
     renameSync(from, to)
@@ -82,7 +82,7 @@ function ownerOf(lock: string): Owner | undefined {
   }
 }
 
-/** Moved away first: between look and removal another process may have put its own lock there, which goes back. */
+/** Moves the lock away first. If another process has replaced it since the check, that process's lock is put back. */
 function removeStale(lock: string, judged: Owner | undefined): void {
   const aside = `${lock}.stale.${process.pid}`
   if (!renamed(lock, aside)) return
@@ -102,10 +102,10 @@ function isThere({ pid, host, started }: Owner): boolean {
   return startOf(pid) === started
 }
 
-/** Undefined where the system does not tell. */
+/** Undefined on systems without /proc. */
 function startOf(pid: number): string | undefined {
   try {
-    // Behind the name, which may hold anything: the 20th field.
+    // The 20th field after the name, which may contain any character.
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
       .replace(/^.*\) /su, '')
       .split(' ')

@@ -75,7 +75,7 @@ export function pglite<P extends PglitePool = PglitePool>(
     idleTimeoutMillis: 0,
     allowExitOnIdle: true,
   })
-  // A connection that is refused or cut emits `error`, which would end the process where the application does not listen.
+  // A refused or cut connection emits `error`, which would crash an application without a listener.
   pool.on('error', () => {})
   pool.on('connect', (client: PglitePool) => client.on('error', () => {}))
   const end = pool.end.bind(pool)
@@ -97,7 +97,7 @@ function opener(where: string | PgliteInstance | undefined): () => OpenDatabase 
   return () => (where === undefined ? openInMemory(module) : openFolder(module, resolve(where)))
 }
 
-/** For people: where the data lies. */
+/** The location of the data, for messages. */
 function named(where: string | PgliteInstance | undefined): string {
   const folder = typeof where === 'object' ? where.dataDir : where
   if (folder === undefined) return 'an embedded database in memory, which ends with the process'

@@ -10,7 +10,7 @@
 
 import type { PgliteInstance } from './handle.ts'
 
-/** Hears notifications. */
+/** Receives notifications. */
 export interface Listener {
   notified(sender: number, channel: string, payload: string): void
 }
@@ -47,7 +47,7 @@ export class Session {
   /**
    * Waits for the session.
    *
-   * @returns A function that gives it back; undefined when the transactions of others took longer than `waitMs`.
+   * @returns A function that releases it; undefined if other transactions took longer than `waitMs`.
    */
   async turn(waitMs: number): Promise<(() => void) | undefined> {
     await this.#db.waitReady

@@ -41,7 +41,7 @@ export class StatementNames {
     }
   }
 
-  /** Messages that close all statements; undefined when there are none. */
+  /** Messages that close all prepared statements; undefined if there is no such statement. */
   closing(): Buffer | undefined {
     if (this.#aliases.size === 0) return undefined
     const closes = [...this.#aliases.values()].map((alias) => frame('C', Buffer.from('S'), alias))

@@ -1,6 +1,6 @@
 /**
- * Book of a fake provider: what was really applied, what was asked, and which keys are remembered. Its clock stands still
- * until it is advanced.
+ * Book of a fake provider: its effects, its requests and the keys that it remembers. Its clock stands still until it is
+ * advanced.
  *
  * @module
  */
@@ -47,7 +47,7 @@ export interface StoredAnswer {
   readonly body: Buffer
 }
 
-/** What a provider knows about one key. */
+/** The provider's record of one key. */
 export interface KeyRecord {
   readonly fingerprint: string
   readonly firstAt: number
@@ -76,7 +76,7 @@ export class Book {
     this.#now += ms
   }
 
-  /** Writes a request down as open. */
+  /** Records a request as open. */
   open(request: Omit<ProviderRequest, 'number' | 'answer' | 'replayed'>): number {
     this.#number += 1
     this.requests.push({ ...request, number: this.#number, answer: 'open', replayed: false })
@@ -111,7 +111,7 @@ export class Book {
     return this.#byReference.get(reference) ?? []
   }
 
-  /** The record of a key that has not lapsed; one that has is forgotten now. */
+  /** The record of a key. An expired record is deleted instead. */
   key(name: string, lifetimeMs: number | null): KeyRecord | undefined {
     const record = this.keys.get(name)
     if (record === undefined) return undefined

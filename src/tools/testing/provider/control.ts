@@ -12,7 +12,7 @@ import type { ProviderFault } from './fault.ts'
 import type { HeldFilter, HeldRequest, Provider, ProviderState } from './state.ts'
 import type { WaitOptions } from './watch.ts'
 
-/** What a control request asks for. */
+/** The command in a control request. */
 export type ControlCommand =
   | { readonly command: 'fault'; readonly fault: ProviderFault }
   | { readonly command: 'clearFaults' }
@@ -20,7 +20,7 @@ export type ControlCommand =
   | { readonly command: 'release'; readonly filter: HeldFilter }
   | { readonly command: 'forget'; readonly key?: string | undefined }
   | { readonly command: 'count'; readonly reference?: string | undefined }
-  /** Answers when the version has become another than `seen`, or after `waitMs`. */
+  /** Answers when the version differs from `seen`, or after `waitMs`. */
   | { readonly command: 'state'; readonly seen: number; readonly waitMs: number }
 
 /** Carries out a control request. */

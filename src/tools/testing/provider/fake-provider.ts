@@ -1,9 +1,9 @@
 /**
- * A provider of effects that can be made to fail: a real HTTP server, and a ledger of what it really did.
+ * A provider that can be made to fail: a real HTTP server with a ledger of its effects.
  *
  * `POST /anything` with `{ amount, currency?, reference?, decline? }` applies an effect and answers with its object.
- * `GET /anything/id`, `GET /anything?reference=` and `GET /anything?starting_after=&limit=` look effects up. How keys are
- * treated follows one of the profiles in `providers`, so what callers learn here holds for the real one.
+ * `GET /anything/id`, `GET /anything?reference=` and `GET /anything?starting_after=&limit=` look effects up. Keys are
+ * treated as in one of the profiles in `providers`, so test results carry over to the real provider.
  *
  * @module
  */
@@ -110,10 +110,10 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
       },
     )
   })
-  // A connection that is closed for being idle meets a request on its way: a fault that nobody has asked for.
+  // Closing an idle connection can race with a new request, which would be a fault that no test asked for.
   server.keepAliveTimeout = 0
   server.requestTimeout = 0
-  // Callers that are killed in the middle of a request are what this server is for.
+  // Callers are expected to be killed in the middle of a request.
   server.on('clientError', (_error, socket) => socket.destroy())
   server.on('connection', (socket) => {
     sockets.add(socket)
@@ -147,7 +147,7 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
       await provider.watch.until(
         () => reached(provider.state),
         timeoutMs,
-        () => told(provider),
+        () => stateSummary(provider),
         waiting.signal,
       )
       return provider.state
@@ -161,7 +161,7 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
   }
 }
 
-/** A request of a caller: written down, decided, and carried out. */
+/** Records, decides and executes one request. */
 async function effect(
   provider: Provider,
   mode: Mode,
@@ -239,8 +239,8 @@ function objectOf(bytes: Buffer): Readonly<Record<string, unknown>> | undefined 
   }
 }
 
-/** The state in short, for a wait that was in vain. */
-function told({ state }: Provider): string {
+/** A summary of the state, for the error of a wait that timed out. */
+function stateSummary({ state }: Provider): string {
   const last = state.requests
     .slice(-5)
     .map(({ method, path, answer, fault }) => `${method} ${path} ${answer} ${fault ?? ''}`)

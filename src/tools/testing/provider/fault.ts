@@ -1,5 +1,5 @@
 /**
- * Faults of a fake provider: what goes wrong with which request, by script or by seed.
+ * Faults of a fake provider: assigns them to requests, by script or by seed.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import { choiceOption, integerOption, refuseUnknownOptions } from '../../../shar
  * - `silentBefore`: there is no answer.
  * - `rateLimited`: 429 with `Retry-After`, before the key is checked.
  * - `unavailable`: 503, before the key is checked; nothing is stored.
- * - `failed`: the work starts and fails with a 500. What a repeat gets depends on `keys`.
+ * - `failed`: the work starts and fails with a 500. The answer to a repeat depends on `keys`.
  *
  * With these faults the effect happens:
  * - `answerLost`: the connection is destroyed before the answer.
@@ -103,7 +103,7 @@ export interface MetFault {
   readonly retryAfterSeconds: number
 }
 
-/** What a fault may be chosen by. */
+/** The members of a request that select a fault. */
 export interface FaultTarget {
   readonly on: 'write' | 'lookUp'
   readonly reference: string | undefined

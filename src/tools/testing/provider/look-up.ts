@@ -1,5 +1,5 @@
 /**
- * Look-ups at a fake provider: how callers ask what has happened.
+ * Look-ups at a fake provider: the requests by which callers find effects.
  *
  * @module
  */

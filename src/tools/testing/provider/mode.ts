@@ -1,5 +1,5 @@
 /**
- * Modes of a fake provider: which profile it follows, and how it says what the profile promises.
+ * Modes of a fake provider: the profile that each follows, and its responses.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export const PROVIDER_KEYS: readonly ProviderKeys[] = ['none', 'stripe-v1', 'str
 
 const DAY_MS = 86_400_000
 
-/** An answer in a mode's own words. */
+/** A refusal in the format of a mode. */
 export interface Refusal {
   readonly status: number
   readonly type: string

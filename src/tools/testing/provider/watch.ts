@@ -1,5 +1,5 @@
 /**
- * Watch: waits for something to become true, looking again whenever something has changed.
+ * Watch: waits for a condition, and checks it again after every change.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export class Watch {
     for (const look of this.#waiting) look()
   }
 
-  /** Resolves when `reached` is true, at once or after a change. Rejects after `timeoutMs`, with what `describe` says. */
+  /** Resolves when `reached` is true, at once or after a change. Rejects after `timeoutMs` with the text of `describe`. */
   until(reached: () => boolean, timeoutMs: number, describe: () => string, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (act: () => void) => {

@@ -1,6 +1,6 @@
 /**
- * Work of a fake provider: one request that wants an effect, from its bytes to what is sent. Nothing here waits but held
- * requests, so two requests never see each other half done.
+ * Work of a fake provider: handles one request for an effect. Only held requests wait, so two requests never see each
+ * other half done.
  *
  * @module
  */
@@ -109,7 +109,7 @@ async function carryOut(
   return finish(mode, record, kind === 'errorAfter' ? FAILED : undefined, effect, kind)
 }
 
-/** Stores what is stored with the key, and says how the request ends. */
+/** Updates the record of the key, and returns how the request ends. */
 function finish(
   mode: Mode,
   record: KeyRecord | undefined,
@@ -121,7 +121,7 @@ function finish(
     refusal === undefined && effect !== undefined ? answerWith(200, view(effect)) : problem(refusal ?? FAILED)
   if (record !== undefined) {
     record.running = false
-    // A repeat that fails leaves what an earlier attempt has done.
+    // A repeat that fails keeps the effect of an earlier attempt.
     record.effect = effect ?? record.effect
     const failed = answer.status >= 500
     if (failed ? mode.storesFailures : mode.replaysBytes || refusal !== undefined) record.answer = answer

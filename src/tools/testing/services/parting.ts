@@ -1,6 +1,6 @@
 /**
- * Parting clients: pg's pool calls itself ended while its sockets are still closing. A server that cuts them in that
- * moment answers with an error that nobody listens for any more, and it ends the process.
+ * Parting clients: pg's pool reports its end while its sockets are still closing. A server that cuts them at that
+ * moment sends an error that has no listener any more, and so crashes the process.
  *
  * @module
  */
@@ -10,7 +10,7 @@ export const PARTING_MS = 1_000
 const LOOK_MS = 10
 
 /**
- * SQL that waits in the server, at most {@link PARTING_MS}, until nobody else is connected to it, or to one database.
+ * SQL that waits, at most {@link PARTING_MS}, until the server or one database has no other connections.
  *
  * @param database - Letters, digits and `_` only.
  */

@@ -27,7 +27,7 @@ export interface InstalledPostgresOptions {
   readonly settings: Readonly<Record<string, string>>
 }
 
-/** Who runs the server: root may not. */
+/** The account that runs the server, which must not be root. */
 interface Account {
   readonly uid?: number
   readonly gid?: number
@@ -69,12 +69,12 @@ export class InstalledPostgres {
     const flags = Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`])
     const server = spawn(join(binaries, 'postgres'), ['-D', dataDir, '-p', String(port), ...flags], {
       ...this.#account,
-      // The line that says that it is up is looked for.
+      // The start is detected by an English line in the log.
       env: { ...process.env, LC_MESSAGES: 'C' },
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     this.#server = server
-    // A process that ends without stopping it takes it along.
+    // Ends the server if this process exits without stopping it.
     const leave = (): void => void server.kill('SIGQUIT')
     process.once('exit', leave)
     server.once('exit', () => process.removeListener('exit', leave))
@@ -99,7 +99,7 @@ export class InstalledPostgres {
     })
   }
 
-  /** Takes no new clients and ends when the last has left; comes back then, and after {@link PARTING_MS} in any case. */
+  /** Starts a smart shutdown. Resolves when the last client has left, or after {@link PARTING_MS}. */
   async parted(): Promise<void> {
     const server = this.#server
     if (server === undefined || server.exitCode !== null || server.signalCode !== null) return
@@ -107,7 +107,7 @@ export class InstalledPostgres {
     await once(server, 'exit', { signal: AbortSignal.timeout(PARTING_MS) }).catch(() => {})
   }
 
-  /** Ends it in good order, without waiting for its clients. */
+  /** Shuts the server down cleanly, without waiting for its clients. */
   async stop(): Promise<void> {
     const server = this.#server
     if (server === undefined || server.exitCode !== null || server.signalCode !== null) return

@@ -1,5 +1,5 @@
 /**
- * How a RabbitMQ can be had on this machine: named by AMQP_URL, or installed.
+ * Finds a RabbitMQ: the one in AMQP_URL, or an installed server.
  *
  * @module
  */
@@ -16,7 +16,7 @@ export interface RabbitSearch {
 
 export type RabbitFound =
   | { readonly kind: 'url'; readonly url: string }
-  /** `server` is the start script itself, beside its plugins; never a wrapper that changes user. */
+  /** `server` is the start script itself, never a wrapper that changes the user. */
   | { readonly kind: 'server'; readonly server: string; readonly how: string }
   | { readonly kind: 'none'; readonly reason: string }
 
@@ -29,7 +29,7 @@ export async function findRabbit(search: RabbitSearch = {}): Promise<RabbitFound
   return { kind: 'none', reason: 'AMQP_URL is not set and no rabbitmq-server is installed' }
 }
 
-/** The server's own start script: it lies in `sbin` beside `plugins`, which the user-changing wrappers do not. */
+/** The server's own start script. Unlike the wrappers that change the user, it is in an `sbin` next to `plugins`. */
 async function installedServer(): Promise<string | undefined> {
   const candidates = ['/usr/lib/rabbitmq/bin/rabbitmq-server']
   for (const base of ['/usr/lib/rabbitmq/lib', '/opt/rabbitmq', '/opt']) {

@@ -1,10 +1,10 @@
 /**
- * A private RabbitMQ node for tests, drills and the demo: own node name, data directory, ports and epmd, loopback
- * only. Never a node that happens to listen on a standard port: it may be somebody's real one.
+ * A private RabbitMQ node for tests, drills and the demo: own node name, data directory, ports and epmd, loopback only.
+ * A node on a standard port is never used, because it may hold real data.
  *
- * The node runs in a process group of its own together with its epmd, under a small shell that watches the pipe to
- * this process: when this process goes away, whatever the reason, the group is killed. It starts in about a third
- * of the usual time, because the Erlang code path holds only the applications that the broker itself depends on.
+ * The node runs with its epmd in a process group of its own, under a small shell that watches the pipe to this process
+ * and kills the group if this process ends for any reason. It starts in about a third of the usual time, because the
+ * Erlang code path holds only the applications that the broker itself depends on.
  *
  * @module
  */
@@ -137,14 +137,14 @@ export async function startRabbit(options: RabbitServiceOptions = {}): Promise<R
     ctl,
     async restart() {
       const pid = await readFile(join(folder, 'mnesia', `${NODE_NAME}.pid`), 'utf8')
-      // Erlang ends in good order, and the group behind it.
+      // Erlang shuts down cleanly, and then the shell ends the group.
       process.kill(Number(pid), 'SIGTERM')
       if (group !== undefined) await bounded(group.ended, STOP_MS)
       await kill()
       await start()
     },
     async addVhosts(names) {
-      // Each start of the control program takes a second of a processor.
+      // Each start of the control program costs a second of CPU time.
       const terms = names.map(
         (name) =>
           `rabbit_vhost:add(<<"${name}">>, <<"guest">>), ` +
@@ -191,7 +191,7 @@ async function installedServer(): Promise<string> {
   throw new Error(`no RabbitMQ server to start: ${found.kind === 'none' ? found.reason : 'a URL cannot be started'}`)
 }
 
-/** Who the node runs as: the package's own user when we are root, else ourselves. */
+/** The account of the node: the package's own user if we are root, otherwise the current user. */
 async function runAs(): Promise<{ uid: number; gid: number } | { uid?: undefined; gid?: undefined }> {
   if (process.getuid?.() !== 0) return {}
   const users = await readFile('/etc/passwd', 'utf8').catch(() => '')
@@ -203,9 +203,9 @@ async function runAs(): Promise<{ uid: number; gid: number } | { uid?: undefined
 }
 
 /**
- * A RABBITMQ_HOME whose plugins folder links only what `rabbit` and the wanted plugins depend on. The start spends
- * most of its time looking modules up in every folder of the code path and loading all of them. An installation of
- * another shape (zipped plugins) is used as it is.
+ * A RABBITMQ_HOME whose plugins folder links only the dependencies of `rabbit` and of the wanted plugins. The start
+ * spends most of its time searching every folder of the code path for modules and loading them. An installation of
+ * another shape (zipped plugins) is used unchanged.
  */
 async function trimmedHome(server: string, folder: string, plugins: readonly string[]): Promise<string> {
   const installed = dirname(dirname(server))

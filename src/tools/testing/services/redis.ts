@@ -1,9 +1,9 @@
 /**
- * A private Redis for tests and examples: its own port and folder, loopback only, nothing saved. Never a server that
- * happens to listen on the standard port: it may be somebody's real one.
+ * A private Redis for tests and examples: its own port and folder, loopback only, nothing saved. A server on the
+ * standard port is never used, because it may hold real data.
  *
- * The server runs under a small shell that watches the pipe to this process: when this process goes away, whatever the
- * reason, the server is killed.
+ * The server runs under a small shell that watches the pipe to this process, and kills the server if this process ends
+ * for any reason.
  *
  * @module
  */
@@ -25,7 +25,7 @@ export interface RedisService {
   stop(): Promise<void>
 }
 
-/** Where an installed server lies; undefined = there is none. */
+/** The path of an installed server, or undefined. */
 export async function findRedis(): Promise<string | undefined> {
   const folders = (process.env['PATH'] ?? '').split(delimiter).filter((entry) => entry !== '')
   for (const folder of [...folders, '/usr/bin', '/usr/local/bin', '/opt/homebrew/bin']) {
@@ -46,7 +46,7 @@ kill -KILL 0
 `
 const START_MS = 20_000
 
-/** Starts a server of its own. @throws {Error} when none is installed or it does not answer within 20 s. */
+/** Starts a private server. @throws {Error} Redis is not installed, or does not answer within 20 s. */
 export async function startRedis(): Promise<RedisService> {
   const server = await findRedis()
   if (server === undefined) throw new Error('no redis-server is installed')

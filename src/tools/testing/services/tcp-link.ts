@@ -1,5 +1,5 @@
 /**
- * One connection through the TCP proxy: a client, the way on to the server, and what is done to the bytes between.
+ * One connection through the TCP proxy: the client's socket, the server's socket, and the faults between them.
  *
  * @module
  */
@@ -9,19 +9,19 @@ import type { Socket } from 'node:net'
 export interface TcpLink {
   /** Resolves when both sides are gone. */
   readonly closed: Promise<void>
-  /** What the client sent lately, lower case, for patterns that lie across packets. */
+  /** The client's latest bytes in lower case, for patterns that span packets. */
   readonly tail: string
   /** Passes bytes on to the server; `sent` is called when they have left. */
   deliver(bytes: Buffer, sent?: () => void): void
   /** From now on the server's answers are dropped; `first` is called at the first one. */
   dropAnswers(first: () => void): void
-  /** Keeps these bytes and all later ones of the client back; the server does not hear of the client's end either. */
+  /** Holds back these bytes and all later ones of the client, including the end of its connection. */
   keepBack(bytes: Buffer): void
-  /** Delivers what was kept back, then goes on as before. */
+  /** Delivers the bytes that were held back, then continues as before. */
   letGo(): void
-  /** Nothing passes any more and neither side hears of the other's end. */
+  /** Stops all traffic; neither side notices if the other disconnects. */
   silence(): void
-  /** Resets the client's side only; the server's side ends in good order. */
+  /** Resets the client's side only; the server's side is closed cleanly. */
   resetClient(): void
   /** Resets both sides. */
   reset(): void

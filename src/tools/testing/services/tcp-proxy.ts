@@ -1,9 +1,8 @@
 /**
  * TCP proxy: sits between a client and its database or broker and makes the network fail at a chosen byte.
  *
- * Faults are armed with a pattern that is looked for in what the client sends, so that a test meets the window it
- * names (the COMMIT, a confirm's publish) instead of hoping for it, and each armed fault tells when it was met.
- * Nothing is decrypted: use it on connections without TLS.
+ * A fault is armed with a pattern in the client's bytes, so that a test reliably hits the window that it names, such as
+ * the COMMIT. Each armed fault reports when it was hit. Nothing is decrypted: use it on connections without TLS.
  *
  * @module
  */
@@ -158,7 +157,7 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
     cutAt(at, { deliver = false } = {}) {
       return arm(at, (link, packet, met) => {
         if (deliver) {
-          // A reset towards the server could overtake the packet; its side ends in good order instead.
+          // A reset towards the server could overtake the packet, so that side is closed cleanly.
           link.deliver(packet, () => {
             link.resetClient()
             met()
@@ -200,7 +199,7 @@ function matcher(bytes: ClientBytes): Rule['matches'] {
     throw new TypeError(`the text to wait for takes 1 to ${TAIL_CHARS} characters`)
   }
   const text = bytes.toLowerCase()
-  // At least one byte of the match lies in the new packet.
+  // At least one byte of the match must be in the new packet.
   const before = text.length - 1
   return (tail, packet) =>
     (tail.slice(Math.max(0, tail.length - before)) + packet.toString('latin1').toLowerCase()).includes(text)

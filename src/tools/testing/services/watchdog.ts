@@ -1,8 +1,8 @@
 /**
- * Watchdog: what a private server leaves behind goes when the process that started it goes, whatever ended it.
+ * Watchdog: cleans up a private server if the process that started it ends for any reason.
  *
- * A shell of its own process group waits on a pipe from this process. Its end means that nobody will stop the server any
- * more, or that it was stopped: a PostgreSQL that still runs is ended, and the folder is removed.
+ * A shell in its own process group waits on a pipe from this process. When the pipe closes, the shell ends a PostgreSQL
+ * that is still running and removes the folder.
  *
  * @module
  */
@@ -21,7 +21,7 @@ for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
 done
 `
 
-/** A word means that nothing is to be done any more. */
+/** A word on the pipe cancels the kill. */
 const KILL = 'read -r word; [ -n "$word" ] || kill -KILL "$1"'
 
 /** Watches over `folder` for as long as this process lives. */
@@ -30,9 +30,9 @@ export function watchFolder(folder: string): void {
 }
 
 /**
- * Ends a process that stands still (SIGSTOP) when this process goes: it would stand there for ever.
+ * Kills a stopped process (SIGSTOP) if this process ends, because it would stay stopped forever.
  *
- * @returns Gives up the watch. To be called before its id can belong to another process.
+ * @returns Cancels the watch. Call it before the id can belong to another process.
  */
 export function watchStopped(pid: number): () => void {
   const input = shell(KILL, String(pid))
@@ -40,12 +40,12 @@ export function watchStopped(pid: number): () => void {
 }
 
 function shell(script: string, argument: string): Writable {
-  // Not of the terminal's group: what interrupts this process must not end the shell as well.
+  // Outside the terminal's process group, so that Ctrl+C does not end the shell as well.
   const started = spawn('/bin/sh', ['-c', script, 'watchdog', argument], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   })
-  // Without a shell everything stays.
+  // Without a shell there is no clean-up.
   started.on('error', () => {})
   started.stdin.on('error', () => {})
   started.unref()
