@@ -4,12 +4,12 @@
  * Node.js takes the ES modules for `import` and for `require`, and so do bundlers. The CommonJS files are for tools that
  * cannot load ES modules, such as jest. Where a process gets both, they share their state (src/shared/process-wide.ts).
  *
- * A process that imports the core loads two files instead of a hundred, and that is most of what importing costs. What a
- * first transaction does without lies in others (src/shared/first-use.ts). What several doors need lies in chunks that
- * they share, so there is one of each class and of each piece of state. The doors of the client are built apart: they are
- * served to browsers as they are.
+ * A process that imports the core loads two files instead of a hundred, which saves most of the import time. Code that
+ * a first transaction does not need is in other files (src/shared/first-use.ts). Code that several doors need is in
+ * shared chunks, so each class and each piece of state exists once. The doors of the client are built separately,
+ * because they are served to browsers unchanged.
  *
- * Chunks lie two folders deep, as the sources do that find files beside them by their own address.
+ * Chunks are two folders deep, because some modules find files relative to their own URL.
  *
  * npm runs `prepack` before it packs, and `postprepare` where the package is installed from git. A script `prepare` would
  * do for both, but npm then warns users of the tarball that the package wants to run it.
@@ -28,16 +28,16 @@ const CHILDREN = [
   'src/tools/cli/demo/relay-child.ts',
   'src/tools/drill/process/child.ts',
 ]
-/** Its chunk has what the main door imports as well. What that loads at its first use has chunks of its own. */
+/** Its chunk also holds the static imports of the main door. Modules loaded at first use get chunks of their own. */
 const CORE = /\/src\/index\.ts$/
 /**
- * Parts of the door for tests that do something as they are imported. Without them it holds functions only, so that a
- * drill file takes along what it uses of it and nothing else (src/tools/drill/file/compile.ts).
+ * The parts of the testing door that have side effects on import. Without them the door holds only functions, so a
+ * drill file bundles only those that it uses (src/tools/drill/file/compile.ts).
  */
 const SUITES = /\/conformance(\/|\.ts$)/
 const PROVIDER = /\/src\/tools\/testing\/provider\//
 
-/** Puts the text of the migrations into the code: a bundled application has no folder `sql` beside it. */
+/** Puts the text of the migrations into the code, because a bundled application has no folder `sql`. */
 const migrations = {
   name: 'migrations',
   load(id: string): string | undefined {

@@ -1,5 +1,5 @@
 /**
- * API report: all that the doors export, as text in api/doors.api.md, reviewed like code.
+ * API report: all exports of the doors, as text in api/doors.api.md, reviewed like code.
  *
  * Each door is a namespace that lists its names. A type stands there once, however many doors show it. `npm run api` writes
  * the report; with `--check` a difference is an error. Needs a build.

@@ -1,7 +1,8 @@
 /**
- * `npm run check`: everything that can be said about the repository without its tests.
+ * `npm run check`: all checks of the repository except its tests.
  *
- * Steps run two at a time; what a step prints is shown only when it fails. `npm run check -- lint types` runs those.
+ * Steps run two at a time, and the output of a step is shown only if it fails. `npm run check -- lint types` runs those
+ * steps.
  */
 import { spawn } from 'node:child_process'
 import { performance } from 'node:perf_hooks'
@@ -10,7 +11,7 @@ import { writeSqlModules } from '../build/sql-modules.ts'
 interface Step {
   readonly name: string
   readonly command: string
-  /** Steps that must have ended well before. */
+  /** Steps that must pass first. */
   readonly after?: readonly string[]
 }
 

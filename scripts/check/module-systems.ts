@@ -2,9 +2,9 @@
  * Module systems check: one application (module-systems/application.js) works wherever Node.js, a test runner or a bundler
  * loads it, as ES module and as CommonJS. Needs a build; starts a private PostgreSQL.
  *
- * The package lies in .tmp/module-systems/node_modules as it would be published. Everything else is found in the
- * node_modules of this repository. Jest, webpack, rollup and NestJS 10 are fetched in CI only, and only there is the last
- * commit installed from its git URL. NestJS has an application of its own (module-systems/nestjs.spec.ts).
+ * The package is installed in .tmp/module-systems/node_modules as it would be published. Everything else is found in
+ * the node_modules of this repository. Jest, webpack, rollup and NestJS 10 are fetched in CI only, and only there is
+ * the last commit installed from its git URL. NestJS has an application of its own (module-systems/nestjs.spec.ts).
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -202,7 +202,7 @@ function withRequired(source: string): string {
   return text
 }
 
-/** Lays the package, as it would be published, beside the application, and fetches tools. */
+/** Installs the package as it would be published, and fetches the tools. */
 async function install(tools: readonly string[]): Promise<void> {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
@@ -217,7 +217,7 @@ async function install(tools: readonly string[]): Promise<void> {
   await execute('tar', ['-xzf', join(folder, stdout.trim()), '--strip-components=1', '-C', place])
 }
 
-/** @returns The complaint, or undefined when the application works. */
+/** @returns The failure, or undefined if the application works. */
 async function complaintOf({ commands }: Tool, env: NodeJS.ProcessEnv): Promise<string | undefined> {
   let output = ''
   try {

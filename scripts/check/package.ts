@@ -1,6 +1,6 @@
 /**
- * Package check, on the tarball that would be published: what is in it, publint, attw, and an installation into an
- * empty folder where every door is imported and type-checked and the command runs. Needs a build; needs no network.
+ * Package check, on the tarball that would be published: its contents, publint, attw, and an installation into an empty
+ * folder where every door is imported and type-checked and the command runs. Needs a build; needs no network.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,7 +12,7 @@ import { linksOf } from '../docs/markdown.ts'
 const TARBALL_BYTES_MAX = 1_250_000
 const bin = (name: string): string => resolve('node_modules/.bin', name)
 
-/** Runs a program to its end and returns what it printed; its output is part of the error when it fails. */
+/** Runs a program and returns its output. If it fails, the output is part of the error. */
 function run(program: string, args: readonly string[], cwd = '.'): string {
   try {
     return execFileSync(program, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
@@ -58,8 +58,8 @@ function checkContents(tarball: string): void {
 }
 
 /**
- * Links of the packed documents to files that are not packed, and to pages under the name of this package outside the
- * repository that package.json names: they belong to somebody else, or to nobody.
+ * Links in the packed documents to files that are not packed, and to pages under this package's name outside the
+ * repository in package.json, which we do not control.
  */
 function deadLinks(files: readonly string[]): readonly string[] {
   const { name, repository } = manifest()
@@ -138,7 +138,7 @@ try {
   const dependencies = Object.keys(
     (JSON.parse(readFileSync('package.json', 'utf8')) as { dependencies?: Record<string, string> }).dependencies ?? {},
   ).map((name) => pack(`./node_modules/${name}`, folder))
-  // What applications with the door nestjs have themselves.
+  // Applications that use the NestJS door already have these.
   dependencies.push(...['rxjs', 'tslib'].map((name) => pack(`./node_modules/${name}`, folder)))
   run('npm', ['install', '--offline', '--no-audit', '--no-fund', tarball, ...dependencies], consumer)
   const [command = ''] = Object.keys(manifest().bin)

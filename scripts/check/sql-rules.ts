@@ -8,7 +8,7 @@
  *   - calls of `quoted()`,
  *   - `LOCKS_LIMITED`, a constant text that several files import.
  * Everything else is bound as a parameter. Where that is impossible the line above says why: `// sql-built: reason`.
- * In sql/, every file has its header and every object it makes lies in `:schema`.
+ * In sql/, every file has its header and every object it makes is in `:schema`.
  */
 import ts from 'typescript'
 import { parseMigration } from '../../src/contracts/store/migration.ts'
@@ -36,10 +36,10 @@ const DEPTH_MAX = 24
 
 /** Text, or an expression put between text. */
 type Piece = string | ts.Expression
-/** What a name was made of; null = a constant of the module. */
+/** The initializers of each name; null for a constant of the module. */
 type Constants = ReadonlyMap<string, readonly (ts.Expression | null)[]>
 
-/** Places in a TypeScript file where SQL is put together from something else, as `path:line: what`. */
+/** Places in a TypeScript file where SQL is put together from anything else, as `path:line: problem`. */
 export function builtSql(path: string, text: string): string[] {
   const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
   const constants = constantsOf(source)
@@ -62,7 +62,7 @@ export function builtSql(path: string, text: string): string[] {
   return problems
 }
 
-/** What is wrong with one migration file. */
+/** The problems of one migration file. */
 export function migrationProblems(name: string, text: string): string[] {
   const problems: string[] = []
   try {
@@ -86,7 +86,7 @@ function isConcatenation(node: ts.Node): node is ts.BinaryExpression {
   return ts.isBinaryExpression(node) && node.operatorToken.kind === ts.SyntaxKind.PlusToken
 }
 
-/** The text as it is written, with `?` for what is put between; a label in front does not hide the first word. */
+/** The text with `?` for each interpolated value. A leading label does not hide the first word. */
 function written(node: ts.Expression): string {
   return pieces(node)
     .map((piece) => (typeof piece === 'string' ? piece : '?'))
@@ -199,7 +199,7 @@ function isNameOf(node: ts.Identifier): boolean {
   return ts.isPropertyAssignment(parent) && parent.name === node
 }
 
-/** What every call puts in for a parameter of a macro; undefined when the name is no such parameter. */
+/** The argument of every call for a parameter of a macro; undefined if the name is not such a parameter. */
 function argumentsFor(name: ts.Identifier): readonly ts.Expression[] | undefined {
   for (let node: ts.Node = name; node.parent !== undefined; node = node.parent) {
     if (!ts.isArrowFunction(node) || !ts.isVariableDeclaration(node.parent)) continue

@@ -1,8 +1,8 @@
-/** Third: CI runs a third of what takes long, and each day another one. */
+/** Third: CI runs a third of the slow checks, a different one each day. */
 
 const DAY_MS = 86_400_000
 
-/** The words of a command line, in which `--third` without a number has got the one of the day. */
+/** The arguments, with the number of the day added to a `--third` that has no number. */
 export function withThird(args: readonly string[], now: Date = new Date()): string[] {
   const day = Math.floor(now.getTime() / DAY_MS)
   return args.flatMap((arg, index) => {

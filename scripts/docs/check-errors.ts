@@ -1,4 +1,4 @@
-/** Checks that docs/errors.md is what the table of codes says, neither more nor less. */
+/** Checks that docs/errors.md matches the table of codes. */
 import { readFileSync } from 'node:fs'
 import { errorsDoc } from './errors-doc.ts'
 

@@ -1,4 +1,4 @@
-/** Checks that docs/options.md is what the docstrings say; `--write` writes it. */
+/** Checks that docs/options.md matches the docstrings; `--write` writes it. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { optionsDoc } from './options-doc.ts'
 

@@ -1,4 +1,4 @@
-/** Claims: what the tests and the conformance cases say that they prove, read from their source. */
+/** Claims: the names of the tests and conformance cases, read from their source. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'

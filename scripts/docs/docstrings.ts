@@ -138,7 +138,7 @@ import assert from 'node:assert/strict'
 import { fakeProvider } from 'effectively-once/testing'`,
 }
 
-/** The examples of all docstrings in `src`, written as modules below `folder`, which lies in the package. */
+/** The examples of all docstrings in `src`, written as modules below `folder`, which must be inside the package. */
 export function writeDocstringExamples(folder: string): readonly { readonly name: string; readonly file: string }[] {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })

@@ -37,7 +37,7 @@ export function examplesOf(path: string, markdown: string): readonly Example[] {
   })
 }
 
-/** All examples, written as modules below `folder`, which lies in the package so that its own name resolves. */
+/** All examples, written as modules below `folder`, which must be inside the package so that its name resolves. */
 export function writeExamples(folder: string): readonly (Example & { readonly file: string })[] {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })

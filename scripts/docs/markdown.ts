@@ -1,4 +1,4 @@
-/** What the document checks need to know of a Markdown file: its headings, links and fenced blocks. */
+/** Reads the headings, links and fenced blocks of a Markdown file, for the document checks. */
 
 export interface Fence {
   /** Words after the three backticks: language first. */

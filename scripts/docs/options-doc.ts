@@ -1,8 +1,8 @@
 /**
  * Options: the text of docs/options.md, made from the interfaces of `src` and their docstrings.
  *
- * A docstring says what the option does, then `Default X; MIN to MAX.` or names one value as `(default)`; an option that
- * must be given has neither. Events are the members of a union, each with a comment that says when it comes.
+ * A docstring describes the option, then has `Default X; MIN to MAX.` or marks one value as `(default)`; a required
+ * option has neither. Events are the members of a union, each with a comment that says when it is emitted.
  */
 import ts from 'typescript'
 
@@ -145,7 +145,7 @@ function literalsOf(type: ts.Type): readonly string[] {
   return parts.every((part) => part.isStringLiteral()) ? parts.map((part) => part.value) : []
 }
 
-/** What docs/options.md should hold. */
+/** The expected text of docs/options.md. */
 export function optionsDoc(): string {
   return SECTIONS.reduce((page, { title, text, options, events }) => {
     const parts = [`## ${title}\n`, text && `${text}\n`, options && optionRows(options), events && eventRows(events)]

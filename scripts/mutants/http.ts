@@ -1,4 +1,4 @@
-/** Mutants of guarded routes and of fingerprints: what leaves when, who may see what, which requests are the same. */
+/** Mutants of guarded routes and fingerprints: the timing of responses, access to them, and the equality of requests. */
 import { inFile, type Mutant } from './mutant.ts'
 
 const SCENARIOS = 'test/http/scenarios.test.ts'

@@ -1,4 +1,4 @@
-/** Mutants of leased operations: claims, leases, fences, steps, effects and what is believed of a provider. */
+/** Mutants of leased operations: claims, leases, fences, steps, effects and trust in a provider's answers. */
 import { readFileSync } from 'node:fs'
 import { inFile, type Mutant } from './mutant.ts'
 

@@ -1,10 +1,10 @@
 /**
- * `npm run mutants`: breaks our own protocol in one place at a time (scripts/mutants), and sees that the test which is
- * named for it fails. The same tests must pass unbroken, and the text to be broken must be there exactly once.
+ * `npm run mutants`: breaks our protocol in one place at a time (scripts/mutants), and checks that the test named for
+ * it fails. The same tests must pass on the unchanged code, and the text to replace must occur exactly once.
  *
- * `--only IDS` some of them, with commas between (a part of an id that is no id stands for all that have it) · `--third N`
- * a third of them, N = 0, 1 or 2 (without a number: by the day) · `--workers N` at once, 1 or 2, default 2.
- * The last line is `mutants: 41/41 killed`; the exit code is 1 when one lives, is stale, or its test fails by itself.
+ * `--only IDS` these mutants, separated by commas (a text that is not an id selects all ids that contain it) · `--third
+ * N` a third of them, N = 0, 1 or 2 (without a number: by the day) · `--workers N` at once, 1 or 2, default 2. The last
+ * line is `mutants: 41/41 killed`; the exit code is 1 if one survives, is stale, or its test fails by itself.
  */
 import { parseArgs } from 'node:util'
 import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
@@ -64,7 +64,7 @@ interface Judged {
   readonly why: string
 }
 
-/** Runs what is named for each mutant on the sources as they are, once a file. */
+/** Runs the tests of all mutants on the unchanged sources, once for each test file. */
 async function checkUnbroken(): Promise<ReadonlyMap<Mutant, Judged>> {
   const unproven = new Map<Mutant, Judged>()
   const files = [...new Set(chosen.map(({ test }) => test.file))]
@@ -105,7 +105,7 @@ async function judge(mutant: Mutant, tree: Tree): Promise<Judged> {
   }
 }
 
-/** Each item once, in as many lines as there are trees. */
+/** Handles each item once, with one worker for each tree. */
 async function inTurn<T>(items: readonly T[], act: (item: T, tree: Tree) => Promise<void>): Promise<void> {
   const queue = [...items]
   await Promise.all(

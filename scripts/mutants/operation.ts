@@ -1,4 +1,4 @@
-/** Mutants of operations in one transaction: gate, record, COMMIT and what is made of its lost answer, identity. */
+/** Mutants of operations in one transaction: gate, record, COMMIT and its lost answer, identity. */
 import { inFile, type Mutant } from './mutant.ts'
 
 const SUITE = 'test/conformance/operation.test.ts'
@@ -38,7 +38,7 @@ export const operationMutants: readonly Mutant[] = [
       'if (this.keptWrites === before) return',
       'if (this.keptWrites >= 0) return',
       POOL,
-      pool('a rollback that takes along what another client had committed fails the work; it may take reads'),
+      pool('a rollback that undoes the commit of another client fails the work; reads are harmless'),
     ],
     'deferred-constraints-checked-too-late': [
       '`${CHECK_DEFERRED}; release savepoint',

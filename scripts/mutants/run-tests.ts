@@ -40,7 +40,7 @@ export async function runTests(
       [...new Set(names)].map(escaped).join('|'),
       ...(bail ? ['--bail', '1'] : []),
     ],
-    // A process group of its own, so that its bound ends what it has started too.
+    // A process group of its own, so that the time limit also ends its children.
     { cwd: root, detached: true, stdio: 'ignore', env: { ...process.env, MUTANTS_POSTGRES_URL: postgresUrl } },
   )
   const closed = once(child, 'close')
@@ -56,7 +56,7 @@ export async function runTests(
   return readReport(report)
 }
 
-/** What Vitest writes as JSON. */
+/** Vitest's JSON report. */
 interface Report {
   readonly testResults: readonly {
     readonly message: string
@@ -91,6 +91,6 @@ function endGroup(pid: number | undefined): void {
   try {
     process.kill(-pid, 'SIGKILL')
   } catch {
-    // Nothing of it is left.
+    // The group is already empty.
   }
 }

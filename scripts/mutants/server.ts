@@ -9,7 +9,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   const url = process.env['MUTANTS_POSTGRES_URL']
   if (url === undefined) throw new Error('started by npm run mutants only')
   project.provide('postgresUrl', url)
-  // A mutant may break the migration; the test that is named for it says so.
+  // A mutant may break the migration; its test then reports that.
   project.provide('template', await makeTemplate(url).catch(() => 'none'))
   project.provide('heavy', true)
   const programs = await mkdtemp(join(tmpdir(), 'effectively-once-programs-'))

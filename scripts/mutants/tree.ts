@@ -74,7 +74,7 @@ function filesOf(root: string, folder: string): readonly string[] {
     .map((entry) => join(entry.parentPath, entry.name).slice(root.length + 1))
 }
 
-/** Another file system takes no links. */
+/** Hard links cannot cross file systems. */
 function linkOrCopy(from: string, to: string): void {
   try {
     linkSync(from, to)

@@ -1,6 +1,6 @@
 import { defineConfig, type ViteUserConfig } from 'vitest/config'
 
-/** Tests of a mutant: one PostgreSQL for all runs, no broker, and nobody else to wait for. */
+/** Tests of a mutant: one PostgreSQL for all runs, no broker, and no waiting for other test runs. */
 const config: ViteUserConfig = defineConfig({
   test: {
     globalSetup: ['scripts/mutants/server.ts'],

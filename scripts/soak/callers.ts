@@ -1,4 +1,4 @@
-/** Callers: ask until they are told, write down what they asked and heard. */
+/** Callers: retry until they get a final answer, and record every request and answer. */
 import { pause } from '../../src/shared/waiting.ts'
 import type { History, Route } from './history.ts'
 
@@ -34,7 +34,7 @@ export class Callers {
       this.keys.push({ key, route, payload })
       const others: Promise<void>[] = []
       if (random() < 0.25) others.push(this.ask(key, route, payload))
-      // Who comes with another payload may win; then the first one is the mismatch.
+      // The request with the other payload may win; then the first one is the mismatch.
       if (route === 'order' && random() < 0.15) others.push(this.ask(key, route, `${payload} 2`))
       await Promise.all([this.ask(key, route, payload), ...others])
       await pause(20 + random() * 80)
@@ -49,11 +49,11 @@ export class Callers {
       const port = ports[Math.floor(random() * ports.length)] as number
       history.add({ kind: 'asked', at: performance.now(), call, key, route, payload })
       const { status, outcome } = await post(`http://127.0.0.1:${port}/${route}`, key, payload)
-      const told =
+      const result =
         status === undefined ? 'open' : outcome !== undefined ? 'outcome' : status === 422 ? 'mismatch' : 'open'
-      const answer = { kind: 'answered', at: performance.now(), call, told, status } as const
+      const answer = { kind: 'answered', at: performance.now(), call, result, status } as const
       history.add(outcome === undefined ? answer : { ...answer, outcome })
-      if (told !== 'open' || performance.now() > giveUpAt()) return
+      if (result !== 'open' || performance.now() > giveUpAt()) return
       await pause(50 + random() * 150)
     }
   }

@@ -1,6 +1,7 @@
 /**
- * What lies in the database in the end, against what callers and operators were told: effects that nobody knows (I11),
- * records that are gone (I13), instants of another clock (I14), what kills its process (I15), acts without trace (I16). Pure.
+ * Compares the final database with the answers that callers and operators got: unknown effects (I11), missing records
+ * (I13), times from a wrong clock (I14), the job that kills its process (I15), and acts without an audit row (I16).
+ * Pure.
  */
 import type { Entry } from './history.ts'
 
@@ -25,17 +26,17 @@ export interface KeptEffect {
 export interface KeptFacts {
   readonly outcomes: readonly KeptOutcome[]
   readonly effects: readonly KeptEffect[]
-  /** The provider's own word: the charges that it has made, by reference. */
+  /** The charges in the provider's own ledger, by reference. */
   readonly charges: ReadonlyMap<string, readonly string[]>
   /** Messages that were applied and whose mark is not there. */
   readonly unmarked: readonly string[]
-  /** The database's clock before everything and behind it, and how long outcomes are kept, milliseconds. */
+  /** The database's clock at the start and at the end, and how long outcomes are kept, milliseconds. */
   readonly from: number
   readonly to: number
   readonly retentionMs: number
-  /** The job that kills whoever works on it. */
+  /** The job that kills its worker. */
   readonly deadly: { readonly state: string; readonly claims: number; readonly claimsMax: number }
-  /** Who did what, and why, as the audit has it. */
+  /** The rows of the audit table. */
   readonly audit: readonly { readonly actor: string; readonly act: string; readonly reason: string }[]
 }
 
@@ -61,17 +62,17 @@ function records(history: readonly Entry[], { outcomes, unmarked }: KeptFacts): 
   const gone = new Set<string>()
   for (const entry of history) {
     if (entry.kind === 'asked') keys.set(entry.call, entry.key)
-    if (entry.kind !== 'answered' || entry.told !== 'outcome') continue
+    if (entry.kind !== 'answered' || entry.result !== 'outcome') continue
     const key = keys.get(entry.call)
     if (key !== undefined && !there.has(key)) gone.add(key)
   }
   return [
-    ...[...gone].map((key) => `I13: ${key} was told its outcome, and the record is gone`),
+    ...[...gone].map((key) => `I13: ${key} got its outcome, and the record is gone`),
     ...unmarked.map((message) => `I13: ${message} was applied, and its mark is gone`),
   ]
 }
 
-/** Clocks of the processes are wrong on purpose; what is stored must come from the one of the database. */
+/** The clocks of the processes are wrong on purpose; stored times must come from the database's clock. */
 function instants({ outcomes, from, to, retentionMs }: KeptFacts): readonly string[] {
   return outcomes.flatMap(({ key, createdAt, expiresAt }) => {
     const found: string[] = []
@@ -85,10 +86,12 @@ function instants({ outcomes, from, to, retentionMs }: KeptFacts): readonly stri
 
 function deadly({ deadly: { state, claims, claimsMax } }: KeptFacts): readonly string[] {
   if (state !== 'parked') return [`I15: the job that kills its process is ${state}, and not set aside`]
-  return claims === claimsMax ? [] : [`I15: what kills its process was claimed ${claims} times, not ${claimsMax}`]
+  return claims === claimsMax
+    ? []
+    : [`I15: the job that kills its process was claimed ${claims} times, not ${claimsMax}`]
 }
 
-/** What the package does by itself, audited like an act of a person: the answer to a call settles an effect whose owner was replaced. */
+/** The package audits one act of its own: the answer to a call settles an effect whose owner was replaced. */
 const OWN = { actor: 'effectively-once', act: 'effect.resolve' }
 
 /** An act whose answer was lost may have happened; its audit row says which. */
@@ -98,13 +101,13 @@ function acts(history: readonly Entry[], { audit }: KeptFacts): readonly string[
   const reasons = new Set(asked.map(({ reason }) => reason))
   return [
     ...asked
-      .filter(({ reason, told }) => told === 'done' && rowsOf(reason) === 0)
-      .map(({ reason }) => `I16: an operator was told that it is done, and no row says so: ${reason}`),
+      .filter(({ reason, result }) => result === 'done' && rowsOf(reason) === 0)
+      .map(({ reason }) => `I16: a confirmed act has no audit row: ${reason}`),
     ...asked
-      .filter(({ reason, told }) => (told === 'refused' ? rowsOf(reason) > 0 : rowsOf(reason) > 1))
+      .filter(({ reason, result }) => (result === 'refused' ? rowsOf(reason) > 0 : rowsOf(reason) > 1))
       .map(({ reason }) => `I16: there are more rows than acts: ${reason}`),
     ...audit
       .filter(({ actor, act, reason }) => !(actor === OWN.actor && act === OWN.act) && !reasons.has(reason))
-      .map(({ reason }) => `I16: nobody did this: ${reason}`),
+      .map(({ reason }) => `I16: an audit row has no act: ${reason}`),
   ]
 }

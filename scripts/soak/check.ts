@@ -1,16 +1,16 @@
 /**
- * Check: what the callers were told, against what is there in the end. Pure.
+ * Check: compares the answers that callers got with the final state. Pure.
  *
- * A key is a register that is written once: (payload, outcome). The calls of a key are linearizable if there is one
- * order of them, agreeing with the moments of asking and being answered, in which the first decided call writes the
- * register and every other reads it. With one write this comes down to four rules: all outcomes are one; each was told
- * to the payload that wrote it; that payload was asked before anybody was told; and a mismatch was told to another
- * payload, while some other one had been asked.
+ * A key is a register that is written once: (payload, outcome). The calls of a key are linearizable if they have an
+ * order that agrees with their start and end times, in which the first decided call writes the register and every other
+ * reads it. With one write this comes down to four rules: all outcomes are equal; each was returned for the payload
+ * that wrote it; that payload was sent before any outcome was returned; and a mismatch was returned only for another
+ * payload, after a different one had been sent.
  */
 import { judge } from '../../test/torture/oracle.ts'
 import type { Answered, Asked, Entry, Route } from './history.ts'
 
-/** What was found after the last call. */
+/** The state after the last call. */
 export interface Facts {
   /** Rows of the application for each key: the outcome that each stands for. */
   readonly rows: ReadonlyMap<string, readonly string[]>
@@ -53,7 +53,7 @@ export function check(history: readonly Entry[], facts: Facts): readonly string[
 function checkKey(key: string, calls: readonly Call[], { rows, effects }: Facts): readonly string[] {
   const found: string[] = []
   const route = calls[0]?.asked.route as Route
-  const decided = calls.filter(({ answer }) => answer?.told === 'outcome')
+  const decided = calls.filter(({ answer }) => answer?.result === 'outcome')
   const outcomes = [...new Set(decided.map(({ answer }) => answer?.outcome ?? ''))]
   const there = rows.get(key) ?? []
   if (outcomes.length > 1) found.push(`I3: ${key} was answered in two ways: ${outcomes.join(' and ')}`)
@@ -81,7 +81,7 @@ function checkPayloads(key: string, calls: readonly Call[], decided: readonly Ca
     found.push(`I1: ${key} was answered before it was asked`)
   }
   for (const { asked, answer } of calls) {
-    if (answer?.told !== 'mismatch') continue
+    if (answer?.result !== 'mismatch') continue
     const others = calls.some((other) => other.asked.payload !== asked.payload && other.asked.at <= answer.at)
     if (!others) found.push(`I4: ${key} was called a mismatch with nothing`)
     // Until it is decided the holder of the key may still give it up.
@@ -90,7 +90,7 @@ function checkPayloads(key: string, calls: readonly Call[], decided: readonly Ca
   return found
 }
 
-/** Order is promised where messages are published (I8); a consumer that died leaves some that come again behind others. */
+/** Order is promised for publishing (I8). The messages of a dead consumer may be redelivered after later ones. */
 function checkMessages({ arrivals, projected, committed }: Facts): readonly string[] {
   const timeless = arrivals.map((arrival) => ({ ...arrival, atMs: 0 }))
   const published = judge(timeless, committed, [0], 0)
@@ -105,7 +105,7 @@ function checkMessages({ arrivals, projected, committed }: Facts): readonly stri
   return [
     ...published.skipped.map((name) => `I7: ${name} was committed and never published`),
     ...published.invented.map((name) => `I6: ${name} was published and never committed`),
-    ...published.outOfOrder.map((name) => `I8: ${name} was published behind a later one of its key`),
+    ...published.outOfOrder.map((name) => `I8: ${name} was published after a later one of its key`),
     ...applied.skipped.map((name) => `I9: ${name} was never applied`),
     ...applied.invented.map((name) => `I9: ${name} was applied and never committed`),
     ...[...times].filter(([, count]) => count > 1).map(([name, count]) => `I9: ${name} was applied ${count} times`),

@@ -1,9 +1,9 @@
 /**
  * One process of the soak: an API, a worker, a relay, a consumer or a purge.
  *
- * Environment: ROLE, PORT (api), DATABASE_URL, AMQP_URL, PROVIDER (an `At` as JSON), CLOCK_AHEAD_MS (how wrong its clock is;
- * nothing may depend on it). Leases are one to two seconds, so
- * that what a death leaves is taken over within the run.
+ * Environment: ROLE, PORT (api), DATABASE_URL, AMQP_URL, PROVIDER (an `At` as JSON), CLOCK_AHEAD_MS (the error of its
+ * clock, on which nothing may depend). Leases are one to two seconds, so that the work of a dead process is taken over
+ * within the run.
  */
 import http from 'node:http'
 import amqp from 'amqplib'

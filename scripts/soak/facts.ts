@@ -1,4 +1,4 @@
-/** Facts: what is in the database, at the provider and off the broker when nothing is left to be done. */
+/** Facts: the final state of the database, the provider and the broker. */
 import type pg from 'pg'
 import { identify } from '../../src/domain/operation/identity.ts'
 import type { FakeProvider } from '../../src/tools/testing/provider/index.ts'
@@ -11,7 +11,7 @@ const DEADLY_ID = identify(SCOPE, DEADLY.key).id
 /** Default of every outcome, milliseconds. */
 const RETENTION_MS = 30 * 24 * 3_600_000
 
-/** What waits: operations without outcome, messages that are not published, not applied, or set aside. */
+/** Unfinished work: operations without an outcome, and messages that are not published, not applied, or set aside. */
 export async function leftOf(pool: pg.Pool): Promise<readonly string[]> {
   const { rows } = await pool.query<{ what: string }>(
     `
@@ -41,7 +41,7 @@ export async function factsOf(
   for (const { ref, id } of await ask<{ ref: string; id: number }>('select ref, id from orders order by id')) {
     add(ref, String(id))
   }
-  // A job was acknowledged as accepted; that it was done is the booking.
+  // The caller of a job only learns that it was accepted; the booking proves that it was done.
   const jobs = new Set(
     (
       await ask<{

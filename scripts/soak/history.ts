@@ -1,5 +1,5 @@
 /**
- * History: what every caller asked and what it was answered, with the moments of both, in a file outside the database.
+ * History: every request and answer with its time, in a file outside the database.
  */
 import { createWriteStream, type WriteStream } from 'node:fs'
 
@@ -17,14 +17,14 @@ export interface Asked {
 }
 
 /**
- * `outcome`: a final answer with what it says. `mismatch`: another payload holds the key. `open`: nothing is promised,
- * ask again (in progress, unavailable, no answer at all).
+ * `outcome`: a final answer with its content. `mismatch`: another payload holds the key. `open`: nothing is promised,
+ * so the caller retries (in progress, unavailable, no answer at all).
  */
 export interface Answered {
   readonly kind: 'answered'
   readonly at: number
   readonly call: number
-  readonly told: 'outcome' | 'mismatch' | 'open'
+  readonly result: 'outcome' | 'mismatch' | 'open'
   readonly outcome?: string
   readonly status: number | undefined
 }
@@ -36,15 +36,15 @@ export interface Disturbed {
 }
 
 /**
- * An act of an operator. `done`: it was told so. `refused`: told that nothing was changed. `open`: no answer came, so nobody
- * knows.
+ * An act of an operator. `done`: it was confirmed. `refused`: nothing was changed. `open`: no answer came, so the
+ * result is unknown.
  */
 export interface Acted {
   readonly kind: 'acted'
   readonly at: number
   /** Each act has its own. */
   readonly reason: string
-  readonly told: 'done' | 'refused' | 'open'
+  readonly result: 'done' | 'refused' | 'open'
 }
 
 export type Entry = Asked | Answered | Disturbed | Acted
@@ -59,7 +59,7 @@ export class History {
   }
 
   add(entry: Entry): void {
-    // A run that failed ends while its callers still hear answers.
+    // A failed run ends while its callers still receive answers.
     if (this.#closed) return
     this.entries.push(entry)
     this.#file.write(`${JSON.stringify(entry)}\n`)

@@ -1,7 +1,7 @@
 /**
  * `npm run soak`: real processes under load (APIs, workers, relays, consumers, purges; some with a wrong clock) and
- * PostgreSQL itself are killed at random or stopped beyond their leases, and one job kills whoever works on it; afterwards
- * what every caller and operator was told is compared with what is there (scripts/soak).
+ * PostgreSQL itself are killed at random or stopped beyond their leases, and one job kills its workers. Afterwards the
+ * answers that callers and operators got are compared with the final state.
  *
  * `--kills N` default 300 · `--seed N` default at random; the same seed draws the same operations and disturbances, their
  * moments are the machine's · `--mutant ID` breaks the processes as `npm run mutants` does: then violations are due.
@@ -40,7 +40,7 @@ const BETWEEN_MS = 800
 /** How long everything may take to settle after the last disturbance, milliseconds. */
 const SETTLE_MS = 60_000
 const FOLDER = '.tmp/soak'
-/** How often the operator puts back what kills its process. */
+/** How often the operator redrives the job that kills its process. */
 const ACTS = 3
 /** Clocks of the processes, in turn, milliseconds from the right one. */
 const CLOCKS_AHEAD_MS = [0, 3_600_000, -3_600_000]
@@ -77,7 +77,7 @@ let failure: unknown
 try {
   violations = await soak()
 } catch (error) {
-  // Told at once: what follows may wait for what has failed.
+  // Printed at once, because the following steps may wait for the part that failed.
   failure = error
   console.error(error)
 } finally {
@@ -92,7 +92,7 @@ for (const guarantee of new Set(violations.map((one) => one.split(':')[0]))) {
 for (const violation of violations.slice(0, 50)) console.log(`VIOLATION ${violation}`)
 if (violations.length > 0) console.log(`history: ${historyFile}; to repeat: ${again}`)
 console.log(`soak: ${done} kills, ${violations.length} violations, seed ${seed}`)
-// Nothing of what was started may keep a finished run alive.
+// No open handle may keep a finished run alive.
 process.exit(violations.length > 0 || done < kills || failure !== undefined ? 1 : 0)
 
 async function soak(): Promise<readonly string[]> {
@@ -128,8 +128,8 @@ async function soak(): Promise<readonly string[]> {
   await operating
   giveUpAt = performance.now() + SETTLE_MS
   await load
-  console.log(`${callers.keys.length} operations were asked for; everybody is asked again`)
-  // Everybody asks once more, as after a long while: nothing may change.
+  console.log(`${callers.keys.length} operations were asked for; each is now repeated`)
+  // Every request is repeated once more, as a late retry: no answer may change.
   const repeats = [...callers.keys]
   await Promise.all(
     Array.from({ length: CALLERS }, async () => {
@@ -147,7 +147,7 @@ async function soak(): Promise<readonly string[]> {
     const columns = ['name', 'messages_ready', 'messages_unacknowledged', 'consumers']
     console.log(await rabbit.ctl('list_queues', ...columns))
   }
-  // What is on its way from the broker.
+  // Lets the last messages arrive from the broker.
   await pause(500)
   const facts = await factsOf(pool, provider, arrivals)
   const kept = await keptOf(pool, provider, history.entries, from)
@@ -185,7 +185,7 @@ async function disturb(): Promise<void> {
   await revive(server)
 }
 
-/** Takes down everything that is published, in the order in which the broker has it. */
+/** Records every published message, in the broker's order. */
 async function record() {
   const connection = await amqp.connect(rabbit.url)
   const channel = await connection.createChannel()
@@ -210,7 +210,7 @@ async function record() {
   return { arrivals, close: () => connection.close() }
 }
 
-/** The processes start from one file, which costs them a tenth of what compiling at each start would. */
+/** The processes start from one bundle, which takes a tenth of the time of compiling at each start. */
 async function bundleChild(mutant: string | undefined): Promise<string> {
   const broken = mutants.find(({ id }) => id === mutant)
   if (mutant !== undefined && broken?.file.startsWith('src/') !== true) {
@@ -230,7 +230,7 @@ async function bundleChild(mutant: string | undefined): Promise<string> {
       external: (id) => !/^[./]/.test(id),
       platform: 'node',
     })
-    // As deep as the sources that find files beside them by their own address.
+    // At this depth, because some modules find files relative to their own URL.
     const file = `${FOLDER}/${process.pid}/child.mjs`
     await build.write({ file, format: 'esm', codeSplitting: false, sourcemap: 'inline' })
     await build.close()

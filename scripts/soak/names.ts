@@ -1,6 +1,6 @@
 /** Names that the processes of the soak share. */
 export const EXCHANGE = 'soak'
-/** Queue, consumer and table of what is applied. */
+/** The queue, consumer and table of applied messages. */
 export const PROJECTION = 'projection'
 /** Queue of everything that is published, for the record. */
 export const RECORD = 'record'

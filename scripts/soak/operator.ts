@@ -1,4 +1,4 @@
-/** Operator: puts the job that kills its process back whenever it was set aside, a few times, and writes down what it was told. */
+/** Operator: redrives the job that kills its process a few times after it was set aside, and records the answers. */
 import type pg from 'pg'
 import type { Once } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
@@ -7,7 +7,7 @@ import { DEADLY, SCOPE } from './names.ts'
 
 const LOOK_MS = 1_000
 
-/** Resolves when it has acted so often and been told so, or nothing is to be done any more. */
+/** Resolves when enough acts were confirmed, or the soak is over. */
 export async function operate(
   once: Once<pg.PoolClient>,
   pool: pg.Pool,
@@ -19,12 +19,12 @@ export async function operate(
     if (!(await isParked(pool))) continue
     const reason = `the cause is mended, attempt ${number}`
     number += 1
-    const told = await once.admin.redrive(operation, { actor: 'soak', reason }).then(
-      (answer): Acted['told'] => (answer === 'redriven' ? 'done' : 'refused'),
-      (): Acted['told'] => 'open',
+    const result = await once.admin.redrive(operation, { actor: 'soak', reason }).then(
+      (answer): Acted['result'] => (answer === 'redriven' ? 'done' : 'refused'),
+      (): Acted['result'] => 'open',
     )
-    history.add({ kind: 'acted', at: performance.now(), reason, told })
-    if (told === 'done') done += 1
+    history.add({ kind: 'acted', at: performance.now(), reason, result })
+    if (result === 'done') done += 1
   }
 }
 

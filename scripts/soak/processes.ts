@@ -10,7 +10,7 @@ const STOPPED_MS = 2_500
 /** On a busy machine killed backends take their time to go. */
 const RESTART_MS = 60_000
 
-/** One place for a process; whoever is killed there gets a successor. */
+/** Keeps one process running: a killed process gets a successor. */
 export class Slot {
   readonly name: string
   readonly #script: string
@@ -35,7 +35,7 @@ export class Slot {
     this.#child?.kill('SIGKILL')
   }
 
-  /** Stops it for longer than its leases, and lets it go on beside its successors. */
+  /** Stops the process for longer than its leases, then lets it continue while its successors run. */
   async freeze(): Promise<void> {
     const child = this.#child
     this.stopped = true
@@ -70,7 +70,7 @@ export async function killServer(server: PostgresService): Promise<void> {
   await started(server)
 }
 
-/** Starts the server again if it has ended: it gives up when what recovers it is killed. */
+/** Starts the server again if it has ended, which it does if its recovery process is killed. */
 export async function revive(server: PostgresService): Promise<void> {
   const postmaster = postmasterOf(server)
   if (postmaster === undefined || !isAlive(postmaster)) await started(server)

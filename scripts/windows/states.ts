@@ -16,7 +16,7 @@ import { changeOf, type Moment } from './moment.ts'
 export type Mark =
   | { readonly kind: 'beginning' }
   | { readonly kind: 'change'; readonly change: string; readonly nth: number }
-  | { readonly kind: 'told'; readonly told: number }
+  | { readonly kind: 'answered'; readonly answered: number }
 
 export interface Death {
   readonly name: string
@@ -90,7 +90,7 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
   const history: string[] = []
   let digest = 'as it was'
   let sent = 0
-  let told = 0
+  let answered = 0
   let since: Mark = { kind: 'beginning' }
   let name = 'from the beginning'
   let atStart: Death | undefined
@@ -98,7 +98,7 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
   let begun = new Map<Boundary, Moment>()
 
   const close = (next: string, ended?: Boundary): void => {
-    const state = `${digest} ${sent} ${told}`
+    const state = `${digest} ${sent} ${answered}`
     const round = (rounds.get(roundOf(since)) ?? 0) + 1
     rounds.set(roundOf(since), round)
     const [first] = begun.values()
@@ -128,14 +128,14 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
     const nth = (times.get(change) ?? 0) + 1
     times.set(change, nth)
     if (nth > (usual.get(change) ?? 0)) continue
-    if (boundary.toldBefore > told) {
+    if (boundary.toldBefore > answered) {
       // A sender that has its final answer does not retry, so this is a new state.
-      const late = [...begun].filter(([{ toldBefore }]) => toldBefore > told)
-      close('told')
-      history.push('told')
-      told = boundary.toldBefore
-      since = { kind: 'told', told }
-      name = `told, before ${boundaryText(boundary)}`
+      const late = [...begun].filter(([{ toldBefore }]) => toldBefore > answered)
+      close('answered')
+      history.push('answered')
+      answered = boundary.toldBefore
+      since = { kind: 'answered', answered }
+      name = `answered, before ${boundaryText(boundary)}`
       atStart = undefined
       begun = new Map(late)
     }
@@ -143,7 +143,7 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
     history.push(change)
     digest = snapshot?.digest ?? digest
     sent += boundary.kind === 'sql' ? 0 : 1
-    told = Math.max(told, boundary.toldAfter ?? told)
+    answered = Math.max(answered, boundary.toldAfter ?? answered)
     since = { kind: 'change', change, nth }
     name = `after ${boundaryText(boundary)}`
     atStart = { name: `kill after ${boundaryText(boundary)}`, since }
@@ -160,7 +160,7 @@ const deathBefore = ({ boundary, step }: Moment, since: Mark): Death => ({
 
 function markText(mark: Mark): string {
   if (mark.kind === 'change') return `${mark.change} ${mark.nth}`
-  return mark.kind === 'told' ? `told ${mark.told}` : 'beginning'
+  return mark.kind === 'answered' ? `answered ${mark.answered}` : 'beginning'
 }
 
 /** The same for every repetition of a change; see ROUNDS. */
@@ -181,7 +181,7 @@ export class Trigger {
   firesAt(moment: Moment): boolean {
     const { since, before } = this.#death
     const { boundary, side } = moment
-    if (since.kind === 'told' && boundary.toldBefore >= since.told) this.#since = true
+    if (since.kind === 'answered' && boundary.toldBefore >= since.answered) this.#since = true
     if (side === 'before') return this.#since && before === moment.step
     const change = changeOf(moment)
     if (change === undefined) return false

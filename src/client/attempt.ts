@@ -67,7 +67,7 @@ export async function attempt(request: AttemptRequest): Promise<Attempted> {
     }
     const response = await request.fetch(request.url, init)
     // Node's fetch accepts such a status, but the `Response` constructor does not.
-    if (response.status > 599) throw new RangeError(`${response.status} is no status of HTTP`)
+    if (response.status > 599) throw new RangeError(`${response.status} is not an HTTP status`)
     const body = await bodyOf(response, request.responseBytesMax)
     return {
       kind: 'answer',

@@ -177,9 +177,9 @@ export class Sending {
       case 'completed':
         if (status.result !== undefined) {
           const stored = answerOf(status.result, answer.headers)
-          const told = { ...this.#seen(stored), recorded: true }
-          this.#last = { kind: 'answer', status: stored.status, problem: told.problem }
-          return this.#follow(decide(told), stored, told)
+          const replay = { ...this.#seen(stored), recorded: true }
+          this.#last = { kind: 'answer', status: stored.status, problem: replay.problem }
+          return this.#follow(decide(replay), stored, replay)
         }
         break
       case 'not-found':

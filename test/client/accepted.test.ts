@@ -50,7 +50,7 @@ test('R10: 202 is followed to its status resource until that is decided, not bef
   expect(await storage.entries()).toEqual([])
 })
 
-test('a result with status, headers and body is the answer that was stored, a no as well as a yes', async () => {
+test('a result with status, headers and body is the stored answer, whether success or refusal', async () => {
   const json = { 'content-type': 'application/json', location: '/orders/7' }
   const yes = { status: 201, headers: json, body: { orderId: 7 } }
   const { send } = await scene([accepted(), state('completed', { result: yes })])
@@ -82,7 +82,7 @@ test('completed without its result: the operation sent again gives the stored an
   expect(server.arrived[2]?.headers['idempotency-key']).toBe(server.arrived[0]?.headers['idempotency-key'])
 })
 
-test('not found there: the operation is sent again with its key', async () => {
+test('the operation is sent again with its key if the status resource does not know it', async () => {
   const { server, send } = await scene([
     accepted(),
     state('not-found'),
@@ -95,7 +95,7 @@ test('not found there: the operation is sent again with its key', async () => {
   expect(new Set(server.arrived.map(({ headers }) => headers['idempotency-key'] ?? 'none')).size).toBe(2)
 })
 
-test('unknown there is unknown here, and stays in the storage', async () => {
+test('an unknown outcome in the status resource is unknown, and the operation stays stored', async () => {
   const { send, storage } = await scene([accepted(), state('unknown')])
   expect(await send()).toMatchObject({ state: 'unknown', reason: 'outcome-unknown' })
   expect(await storage.entries()).toHaveLength(1)
@@ -109,7 +109,7 @@ test('still running at the deadline: pending, and a later call goes on', async (
   expect(server.arrived.length).toBeLessThan(8)
 })
 
-test('looking again while the service works costs nothing of the retry budget', async () => {
+test('polling while the service works costs no retry budget', async () => {
   const running = Array.from({ length: 40 }, () => state('in-progress', {}, { 'retry-after': '1' }))
   const done = state('completed', { result: {} })
   const { send } = await scene([accepted(), ...running, done], 100_000, retryBudget({ tokens: 0 }))
@@ -120,12 +120,12 @@ test('looking again while the service works costs nothing of the retry budget', 
   expect((await waiting()).state).toBe('completed')
 })
 
-test('fresh credentials are needed there too', async () => {
+test('the status resource needs fresh credentials too', async () => {
   const { send } = await scene([accepted(), problem(401, {})])
   expect(await send()).toMatchObject({ state: 'gaveUp', reason: 'login' })
 })
 
-test('a place of the service itself is not a status resource: the 202 is the answer', async () => {
+test('a Location of the service itself is not a status resource: the 202 is the answer', async () => {
   for (const step of [answer(200, { job: 5, state: 'completed' }), answer(404), answer(200, 'text')]) {
     const { server, send } = await scene([answer(202, { job: 5 }, { location: '/jobs/5' }), step])
     const result = await send()
@@ -135,7 +135,7 @@ test('a place of the service itself is not a status resource: the 202 is the ans
   }
 })
 
-test('a place on another origin is never asked, so that it sees no credentials', async () => {
+test('a Location on another origin is never polled, so that it sees no credentials', async () => {
   const other = await scripted([])
   open.push(other)
   for (const location of [`${other.url}/operations/r-1`, '//evil.invalid/x', 'http://[broken']) {

@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path'
 import ts from 'typescript'
 import { expect, test } from 'vitest'
 
-/** Every file that `entry` reaches, with what it imports that lies outside of `folder`. */
+/** Every file that `entry` reaches, and their imports from outside `folder`. */
 function reach(entry: string, folder: string): { files: readonly string[]; outside: readonly string[] } {
   if (!existsSync(entry)) throw new Error('the package is not built: npm run build')
   const files = new Set<string>()

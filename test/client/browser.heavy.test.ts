@@ -29,7 +29,7 @@ describe.skipIf(!canStartChromium)('in Chromium, with the built files as they ar
   const STORAGES = { indexedDB: 'indexedDbStorage', localStorage: 'localStorageStorage' } as const
   type Kind = keyof typeof STORAGES
 
-  /** What a page does, with the client imported and its storage open. */
+  /** The script of a page, with the client imported and its storage open. */
   const page = (kind: Kind, work: string): string => `(async () => {
     const client = await import('/client/index.js')
     const storage = client.${STORAGES[kind]}()
@@ -155,11 +155,11 @@ describe.skipIf(!canStartChromium)('in Chromium, with the built files as they ar
     const run = `(async () => {
       const client = await import('/client/index.js')
       const { storageCases } = await import('/storage-cases.js')
-      const told = []
+      const results = []
       for (const { name, run } of storageCases) {
-        told.push(await run(() => client.${STORAGES[kind]}({ name: 'cases' })).then(() => name, (error) => name + ': ' + error))
+        results.push(await run(() => client.${STORAGES[kind]}({ name: 'cases' })).then(() => name, (error) => name + ': ' + error))
       }
-      return told
+      return results
     })()`
     expect(await tab.evaluate(run)).toEqual(storageCases.map(({ name }) => name))
   })
@@ -179,7 +179,7 @@ describe.skipIf(!canStartChromium)('in Chromium, with the built files as they ar
     expect(shop.requests).toHaveLength(before)
   })
 
-  test('B127: on another origin a fresh answer, a replay, a mismatch and a no are told apart', async () => {
+  test('B127: on another origin a fresh answer, a replay, a mismatch and a refusal are distinguished', async () => {
     const tab = await browser.open(shop.url)
     const customer = customerOf('cors')
     const call = (key: string, cents: number) =>

@@ -27,7 +27,7 @@ describe('decide', () => {
     expect(decision.kind === 'again').toBe(retryable)
     if (decision.kind === 'again') expect(decision.floorMs).toBe(2_000)
     if (decision.kind === 'refused') expect(decision.safeNewKey).toBe(safeNewKey)
-    // Whoever may make a new key is told so by a refusal and by nothing else.
+    // Only a refusal may allow a new key.
     expect(decision.kind === 'refused' && decision.safeNewKey === true).toBe(safeNewKey === true)
     expect(decision.kind).not.toBe('completed')
   })
@@ -83,12 +83,12 @@ describe('decide', () => {
     expect(own(404, { code: 'constructor' })).toBe('refused')
   })
 
-  test('409 without a code is "still running" only with a time to come back', () => {
+  test('409 without a code is "still running" only with Retry-After', () => {
     expect(decide(seen(409, { retryAfterMs: 1_000 }))).toEqual({ kind: 'again', floorMs: 1_000 })
     expect(decide(seen(409))).toEqual({ kind: 'refused', safeNewKey: null })
   })
 
-  test('202 is asked about where it says so, is awaited where the place is not ours to ask, else is the answer', () => {
+  test('202 is polled at its Location, is awaited if that may not be polled, and is otherwise the answer', () => {
     expect(decide(seen(202, { statusUrl: 'http://a/s', retryAfterMs: 5 }))).toEqual({
       kind: 'ask',
       statusUrl: 'http://a/s',

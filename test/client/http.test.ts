@@ -19,7 +19,7 @@ const create = (path: string, key: string, options: Partial<OperationOptions> = 
   })
 const ordersOf = async (customer: string) => (await shop.orders()).filter((order) => order.customer === customer)
 
-test('B127: guarded routes: a fresh answer, a replay, a mismatch and a stored no are told apart', async () => {
+test('B127: guarded routes: a fresh answer, a replay, a mismatch and a stored refusal are distinguished', async () => {
   expect(await create('/orders', 'h-1')()).toMatchObject({ state: 'completed', replayed: false })
   const again = await create('/orders', 'h-1')()
   expect(again).toMatchObject({ state: 'completed', replayed: true, response: { status: 201 } })

@@ -34,7 +34,7 @@ async function scene(steps: readonly Step[], options: Partial<OperationOptions> 
 
 describe('after a lost answer', () => {
   test.each([400, 404, 405, 410, 413, 422, 431])(
-    'a %i from in front is no answer: it is sent again',
+    'a %i from a proxy is not final: the operation is sent again',
     async (status) => {
       const { server, send } = await scene([reset, answer(status), answer(201, { id: 1 }, RECORDED)])
       expect(await send()).toMatchObject({ state: 'completed', attempts: 3 })
@@ -74,7 +74,7 @@ describe('after a lost answer', () => {
     expect(await kept()).toBe(0)
   })
 
-  test('an attempt that was turned away leaves no doubt behind: the next refusal is final', async () => {
+  test('after an attempt that was turned away, the next refusal is final', async () => {
     const { send } = await scene([answer(401), answer(422)])
     expect(await send()).toMatchObject({ state: 'gaveUp', reason: 'login' })
     expect(await send()).toMatchObject({ state: 'refused', status: 422, safeNewKey: true })
@@ -88,7 +88,7 @@ describe('redirects and pages', () => {
     expect(await kept()).toBe(1)
   })
 
-  test('a login page that fetch has followed a redirect to is no answer', async () => {
+  test('a login page that fetch was redirected to is not the answer', async () => {
     const { send, kept } = await scene([answer(302, {}, { location: '/login' }), LOGIN], { redirect: 'follow' })
     expect(await send()).toMatchObject({ state: 'gaveUp', reason: 'login' })
     expect(await kept()).toBe(1)
@@ -104,7 +104,7 @@ describe('redirects and pages', () => {
     expect(await kept()).toBe(0)
   })
 
-  test('isAnswer says it for services without marks, in both directions', async () => {
+  test('isAnswer decides for services without marks, in both directions', async () => {
     const isAnswer = (response: Response) => response.headers.has('x-billing')
     const own = await scene([reset, answer(402, {}, { 'x-billing': '1' })], { isAnswer })
     expect(await own.send()).toMatchObject({ state: 'refused', status: 402 })

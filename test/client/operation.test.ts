@@ -7,7 +7,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((server) => server.close()))
 })
 
-/** Sends over a connection that breaks twice; what arrived the three times. */
+/** Sends over a connection that breaks twice, and returns the three requests that arrived. */
 async function arrivals(options: Partial<OperationOptions>, meanwhile: () => void = () => undefined) {
   const server = await scripted([reset, answer(500), answer(201)])
   open.push(server)
@@ -20,7 +20,7 @@ async function arrivals(options: Partial<OperationOptions>, meanwhile: () => voi
 
 const at = 'https://shop.example/orders'
 
-describe('what is frozen', () => {
+describe('the frozen request', () => {
   const form = new FormData()
   form.set('customer', 'c-1')
   form.set('file', new Blob([Uint8Array.from([0, 255, 10])]), 'a.bin')
@@ -51,7 +51,7 @@ describe('what is frozen', () => {
     else expect(first?.body).toEqual(expected)
   })
 
-  test('B126: what happens to body and headers after createOperation changes nothing', async () => {
+  test('B126: changes to body and headers after createOperation have no effect', async () => {
     const bytes = new Uint8Array([1, 2, 3])
     const headers = { 'x-version': '1' }
     const [first] = await arrivals({ body: bytes, headers }, () => {
@@ -93,7 +93,7 @@ describe('what is frozen', () => {
     expect(await storage.entries()).toEqual([])
   })
 
-  test('a content type that is given stands, and every method that changes something goes', async () => {
+  test('a given content type is kept, and every method that writes is accepted', async () => {
     for (const method of ['POST', 'put', 'PATCH', 'DELETE']) {
       const [first] = await arrivals({ method, body: '{}', headers: { 'Content-Type': 'application/json' } })
       expect(first?.method).toBe(method.toUpperCase())
@@ -116,7 +116,7 @@ describe('the key', () => {
   })
 })
 
-describe('wrong use is told at once', () => {
+describe('wrong use throws at once', () => {
   test.each([
     [{ url: '/orders' }, /url must be absolute/],
     [{ url: 'ftp://a/b' }, /http or https/],
@@ -131,7 +131,7 @@ describe('wrong use is told at once', () => {
     [{ url: at, lifetimeMs: -1 }, /lifetimeMs must be/],
     [{ url: at, backoff: { baseMs: 0 } }, /backoff.baseMs must be/],
     [{ url: at, method: 5 }, /method must be/],
-    // Written down like this they could not be read after a restart.
+    // If stored like this, they could not be read after a restart.
     [{ url: at, label: 4711 }, /label must be/],
     [{ url: at, quotedKey: 'yes' }, /quotedKey must be/],
     [{ url: at, credentials: 'inlcude' }, /credentials must be/],

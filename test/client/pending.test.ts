@@ -16,10 +16,10 @@ afterEach(async () => {
 })
 
 const clock = jumpingClock()
-/** The first wait is behind the deadline, so the call ends after one attempt. */
+/** The first wait ends after the deadline, so the call makes one attempt. */
 const once = { deadlineMs: 5_000, backoff: { baseMs: 20_000 } }
 
-/** Operations are functions; what the tests compare is what they say of themselves. */
+/** Operations are functions, so the tests compare their properties. */
 const plain = <T extends { readonly operation: SendOperation }>(found: readonly T[]) =>
   found.map(({ operation, ...rest }) => ({ ...rest, key: operation.key, label: operation.label }))
 
@@ -40,8 +40,8 @@ async function onePending(steps: readonly Step[], options: Partial<OperationOpti
   return { ...found, send, text: (await found.storage.read(send.key)) ?? '' }
 }
 
-describe('written down', () => {
-  test('R01: when the first request arrives the operation lies in the storage, as sent; after the answer it is gone', async () => {
+describe('storing', () => {
+  test('R01: the operation is stored as sent before the first request arrives, and deleted after the answer', async () => {
     const storage = memoryStorage()
     const seen: unknown[] = []
     const { create } = await scene([
@@ -61,7 +61,7 @@ describe('written down', () => {
     expect(await storage.entries()).toEqual([])
   })
 
-  test('what cannot be written down is not sent', async () => {
+  test('an operation that cannot be stored is not sent', async () => {
     const { server, create } = await scene([answer(201)])
     const full = { ...memoryStorage(), write: () => Promise.reject(new Error('quota')) }
     await expect(create({ storage: full })()).rejects.toMatchObject({
@@ -87,7 +87,7 @@ describe('written down', () => {
     expect(results.map(({ result: { state } }) => state)).toEqual(['completed'])
   })
 
-  test('a key under which another request is pending, or nothing readable lies, is refused and nothing is sent', async () => {
+  test('a key with another pending request or an unreadable entry is refused, and nothing is sent', async () => {
     const { server, create, storage } = await scene([reset])
     const key = 'invoice:1'
     expect((await create({ key, ...once })()).state).toBe('gaveUp')
@@ -187,7 +187,7 @@ describe('resuming', () => {
     expect((await storage.entries()).map(({ id }) => id)).toEqual(['k-2'])
   })
 
-  test('what has left the storage meanwhile is not sent: forgotten elsewhere is forgotten', async () => {
+  test('an operation that another sender has deleted in the meantime is not sent', async () => {
     const { server, resume } = await onePending([])
     const [operation] = (await pendingOperations(resume)).operations
     await resume.storage.remove(operation?.key ?? '')
@@ -217,7 +217,7 @@ describe('entries that cannot be trusted are reported, stay, and are never sent'
     ['one member more', inside('more', 1), 'damaged'],
     ['no operation', (text) => reseal(text, (outer) => delete outer['operation']), 'damaged'],
     ['a later version', (text) => reseal(text, (outer) => Object.assign(outer, { version: 2 })), 'newer'],
-    ['somebody else’s JSON', () => '{"key":"k","url":"https://a.example","body":"x"}', 'foreign'],
+    ['another program’s JSON', () => '{"key":"k","url":"https://a.example","body":"x"}', 'foreign'],
     ['no JSON', () => 'hello', 'foreign'],
     ['a list', () => '[]', 'foreign'],
     ['polluting names', () => '{"__proto__":{"format":"effectively-once/operation"}}', 'foreign'],

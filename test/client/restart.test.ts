@@ -35,7 +35,7 @@ function run(what: 'send' | 'resume', customer: string): ChildProcess {
   return child
 }
 
-/** What a process says at its end. */
+/** The final output of a process. */
 async function said(child: ChildProcess): Promise<unknown> {
   if (child.stdout === null) throw new Error('no output')
   const output = await text(child.stdout)

@@ -1,7 +1,7 @@
 /**
  * A server that answers from a script, and a clock that jumps.
  *
- * The server is a real one on a real socket: what arrives is what the client sent.
+ * The server is a real one on a real socket, so tests see the bytes that the client sent.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -38,7 +38,7 @@ async function scene(steps: readonly Step[], options: Partial<OperationOptions> 
 }
 
 const created = answer(201, { orderId: 7 })
-/** Ends a call at once, as it comes behind every deadline. */
+/** Ends a call at once, because it is later than every deadline. */
 const tomorrow = answer(503, {}, { 'retry-after': '86400' })
 const pendingIn = async (storage: OperationStorage) => (await storage.entries()).length
 
@@ -83,7 +83,7 @@ describe('retrying', () => {
     expect(server.arrived).toHaveLength(2)
   })
 
-  test('without a word from the server the waits are full jitter that doubles up to its cap', async () => {
+  test('without Retry-After the waits are full jitter that doubles up to its cap', async () => {
     const steps = Array.from({ length: 9 }, () => answer(500))
     const { clock, send } = await scene([...steps, created], { deadlineMs: 200_000 })
     expect((await send()).state).toBe('completed')
@@ -108,7 +108,7 @@ describe('retrying', () => {
     }
   })
 
-  test('values of Retry-After that are none leave the jitter alone', async () => {
+  test('invalid values of Retry-After leave the jitter alone', async () => {
     const { clock, send } = await scene([answer(503, {}, { 'retry-after': '1.5' }), created])
     await send()
     expect(clock.waits).toEqual([125])
@@ -116,7 +116,7 @@ describe('retrying', () => {
 })
 
 describe('final answers', () => {
-  test('B127: a replay is told apart from a fresh answer', async () => {
+  test('B127: a replay is distinguished from a fresh answer', async () => {
     const { send } = await scene([answer(201, { orderId: 7 }, { 'idempotent-replayed': 'true' })])
     expect(await send()).toMatchObject({ state: 'completed', replayed: true, attempts: 1 })
   })
@@ -142,7 +142,7 @@ describe('final answers', () => {
     },
   )
 
-  test("the service's own no is final, with its status and bytes", async () => {
+  test("the service's own refusal is final, with its status and bytes", async () => {
     const { send } = await scene([answer(402, { reason: 'credit' }, { 'idempotent-replayed': 'true' })])
     const result = await send()
     expect(result).toMatchObject({ state: 'refused', status: 402, safeNewKey: true, replayed: true })
@@ -171,7 +171,7 @@ describe('final answers', () => {
     }
   })
 
-  test('a status that HTTP does not have is a failed attempt, whatever the body says', async () => {
+  test('a status that HTTP does not have is a failed attempt, regardless of the body', async () => {
     const { send } = await scene([problem(999, { code: 'NOT_APPLIED' }), created])
     expect(await send()).toMatchObject({ state: 'completed', attempts: 2 })
   })
@@ -253,7 +253,7 @@ describe('unknown outcomes', () => {
 })
 
 describe('giving up', () => {
-  test('nothing is sent at or after the deadline, and a Retry-After behind it ends the call at once', async () => {
+  test('nothing is sent at or after the deadline, and a later Retry-After ends the call at once', async () => {
     const { clock, server, send } = await scene([answer(503, {}, { 'retry-after': '120' }), created])
     const start = clock.now()
     expect(await send()).toMatchObject({
@@ -272,7 +272,7 @@ describe('giving up', () => {
     expect(server.arrived[1]?.at).toBeGreaterThanOrEqual(start + 120_000)
   })
 
-  test('a Retry-After without end is not taken for none, whatever the jitter', async () => {
+  test('a huge Retry-After is obeyed with any jitter', async () => {
     const never = answer(503, {}, { 'retry-after': '9'.repeat(400) })
     const { server, send } = await scene([never, created], { random: () => 0 })
     expect(await send()).toMatchObject({ state: 'gaveUp', reason: 'deadline' })
@@ -302,7 +302,7 @@ describe('giving up', () => {
     expect(clock.waits.reduce((sum, wait) => sum + wait, 0)).toBeLessThan(20_000)
   })
 
-  test('a clock that is set back between two calls does not put off what the service asked to wait for', async () => {
+  test('a clock that is set back between two calls does not lengthen a Retry-After', async () => {
     const { clock, server, send } = await scene([answer(503, {}, { 'retry-after': '120' }), created])
     expect(await send()).toMatchObject({ state: 'gaveUp', reason: 'deadline' })
     clock.advance(120_000 - 12 * 3_600_000)
@@ -318,7 +318,7 @@ describe('giving up', () => {
     expect(server.arrived).toHaveLength(1)
   })
 
-  test('times longer than a timer counts are as long as one', async () => {
+  test('times beyond the range of a timer are capped to it', async () => {
     const { server, send } = await scene([(response) => void setImmediate(() => response.writeHead(201).end('{}'))], {
       attemptTimeoutMs: Number.MAX_SAFE_INTEGER,
       deadlineMs: Number.MAX_SAFE_INTEGER,
@@ -327,7 +327,7 @@ describe('giving up', () => {
     expect(server.arrived).toHaveLength(1)
   })
 
-  test('whatever the jitter, no attempt starts after the deadline', async () => {
+  test('no attempt starts after the deadline, with any jitter', async () => {
     for (const random of [() => 0, () => 0.3, () => 0.999]) {
       const budget = retryBudget({ tokens: 1_000_000 })
       const steps = Array.from({ length: 300 }, () => answer(503, {}, { 'retry-after': '1' }))

@@ -1,5 +1,6 @@
 /**
- * What every storage of the client must do. Plain functions without imports, because they also run inside a browser.
+ * The cases that every storage of the client must pass. Plain functions without imports, because they also run in a
+ * browser.
  */
 import type { OperationStorage } from '../../src/client/index.ts'
 
@@ -32,7 +33,7 @@ const HARD_IDS = [
 
 export const storageCases: readonly StorageCase[] = [
   {
-    name: 'R01: what was written is read by another handle, unchanged, and gone after its removal',
+    name: 'R01: another handle reads an entry unchanged, and no longer finds it after its removal',
     async run(open) {
       const text = `{"a":"ü\\u0000\\ud800 \n ${'x'.repeat(100_000)}"}`
       await open().write('k-1', 'old')
@@ -57,7 +58,7 @@ export const storageCases: readonly StorageCase[] = [
     },
   },
   {
-    name: 'a turn is in one hand, can be prolonged by it, and ends by time, by being given back, and not by others',
+    name: 'a turn has one owner, who alone can extend or end it, and it expires',
     async run(open) {
       const [one, two] = [open(), open()]
       const turn = (owner: string, untilAt: number) => ({ owner, untilAt })

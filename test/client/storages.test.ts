@@ -61,7 +61,7 @@ describe('storage file', () => {
       expect((await stat(join(folder, 'k-1.operation'))).mode & 0o777).toBe(0o600)
     }))
 
-  test('T7: what a death in the middle of a write has left is in nobody’s way, and is removed after an hour', () =>
+  test('T7: temporary files left by a crash are ignored, and removed after an hour', () =>
     inFolder(async (folder) => {
       const storage = fileStorage({ folder })
       const left = ['k-1.operation', 'k-1.turn'].flatMap((name) =>
@@ -78,7 +78,7 @@ describe('storage file', () => {
       expect((await readdir(folder)).sort()).toEqual(['k-1.operation', 'k-1.turn'])
     }))
 
-  test('a folder that is removed or was not to be had is made when it can be, and a failed write leaves nothing', () =>
+  test('a missing folder is created as soon as possible, and a failed write leaves no file', () =>
     inFolder(async (parent) => {
       const inTheWay = join(parent, 'file')
       await writeFile(inTheWay, '')
@@ -112,7 +112,7 @@ describe('storage file', () => {
     }),
   )
 
-  test('a turn that cannot be read is in nobody’s way', () =>
+  test('an unreadable turn blocks no sender', () =>
     inFolder(async (folder) => {
       const storage = fileStorage({ folder })
       for (const text of ['', '{', 'null', '{"owner":1}']) {
@@ -122,7 +122,7 @@ describe('storage file', () => {
       }
     }))
 
-  test('files that are no entries are told as they are, under ids that remove them', () =>
+  test('foreign files are listed unchanged, under ids by which they can be removed', () =>
     inFolder(async (folder) => {
       const storage = fileStorage({ folder })
       await storage.write('k-1', 'text')

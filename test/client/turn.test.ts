@@ -88,7 +88,7 @@ test.each(kinds)('%s: a second sender that gets its turn in time sends the same 
   expect(await storage.entries()).toEqual([])
 })
 
-test('R39: what another sender has finished is not sent again after its lifetime, also by one that never sent it', async () => {
+test('R39: an operation that another sender finished is not sent after its lifetime, even by one that never sent it', async () => {
   const storage = memoryStorage()
   const { step, reached, release } = gate()
   const { clock, server, create } = await scene(storage, [step, answer(201)])

@@ -1,4 +1,4 @@
-/** What a drill refuses, what it does not believe, and where its patience ends. */
+/** The safety checks of a drill, the results that it does not trust, and its time limits. */
 import { fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -51,7 +51,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: a window that was traced and is never reached again does not pass, whatever was counted',
+  'R48: a window that was traced and is never reached again does not pass, regardless of the counts',
   async () => {
     const marker = join(tmpdir(), `effectively-once-drill-${randomBytes(6).toString('hex')}`)
     try {
@@ -70,7 +70,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: a claim that nobody takes over is STUCK behind its death, and a token reproduces exactly that',
+  'R48: a claim without a lease is STUCK after a kill, and a token reproduces exactly that',
   async () => {
     const name = 'kill after sql:1:insert into claims'
     const enough = new AbortController()
@@ -112,7 +112,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: a process that cannot start beside another one ends the drill, which says why',
+  'R48: a process that cannot start while another one runs ends the drill with the reason',
   async () => {
     const at = statement('insert into runs', 'before')
     await expect(drillWindow('second-fails', { fault: 'during', at }, shared())).rejects.toThrow(
@@ -123,14 +123,14 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: a provider that cannot be used ends the drill, which says what one is',
+  'R48: an invalid provider ends the drill with an error that names the required members',
   async () => {
     await expect(drillHandler('half-a-provider')).rejects.toThrow('`provider` must return { url, stop() }')
   },
   DRILL_MS,
 )
 
-test.concurrent('R48: with the budget used up no window is begun, and what was not run does not pass', async () => {
+test.concurrent('R48: with the budget used up no window is started, and windows without a run do not pass', async () => {
   const result = await drillHandler('check-then-insert', { budgetMs: 1 })
   expect(result.run).toBe(1)
   expect(result.passed).toBe(false)
@@ -138,37 +138,37 @@ test.concurrent('R48: with the budget used up no window is begun, and what was n
 })
 
 test.concurrent(
-  'R48: a drill begins with the window that is named, and tells each window that its run answers for',
+  'R48: a drill starts with the named window, and reports each window that is equal to it',
   async () => {
     const nothing = await drillHandler('charge-in-transaction', { budgetMs: 1 })
     const asked = nothing.windows.findLast(({ equalTo }) => equalTo !== undefined)
     if (asked?.equalTo === undefined) throw new Error('a death in a transaction equals another one')
-    const told: string[] = []
+    const reported: string[] = []
     const enough = new AbortController()
     await drillHandler('charge-in-transaction', {
       first: asked.name,
       workers: 1,
       signal: enough.signal,
       onProgress({ latest }) {
-        told.push(latest.name)
+        reported.push(latest.name)
         if (latest.name === asked.name) enough.abort()
       },
     })
-    expect(told.slice(0, 2)).toEqual(['no fault', asked.equalTo])
-    expect(told).toContain(asked.name)
-    expect(told.length).toBeLessThan(nothing.windows.length / 2)
+    expect(reported.slice(0, 2)).toEqual(['no fault', asked.equalTo])
+    expect(reported).toContain(asked.name)
+    expect(reported.length).toBeLessThan(nothing.windows.length / 2)
   },
   DRILL_MS,
 )
 
-test('R48: the processes of a drill load of the door for tests what the file uses, and nothing else', async () => {
+test('R48: the processes of a drill load only the parts of the testing door that the file uses', async () => {
   const compiled = await compile(resolve('examples/zoo/swallowed-error.ts'))
   await compiled.remove()
   expect(compiled.code).toContain('function defineDrill')
   expect(compiled.code).not.toContain('shared/chunks')
 })
 
-test('R48: a process of the handler whose drill goes while it is loaded ends too', async () => {
+test('R48: a process of the handler exits if its drill ends while it is loading', async () => {
   const entry = await processEntry()
   try {
     const module = `data:text/javascript,${encodeURIComponent('setInterval(() => {}, 1_000); export default {}')}`
@@ -247,7 +247,7 @@ test('T15: a queue that is there already is refused, unless name or flag say tha
   await refuse('/', ['orders'], '/')
 })
 
-test('T15: live keys of providers are refused in the environment and in the file, and no value is told', () => {
+test('T15: live keys of providers are refused in the environment and in the file, and are never printed', () => {
   const key = ['sk', 'live', '4eC39HqLyjWDarjtT1zdp7dc'].join('_')
   const refused = () => refuseLiveKeys({ STRIPE_KEY: key, PATH: '/bin' }, '')
   expect(refused).toThrow('STRIPE_KEY contains a live key')
@@ -265,7 +265,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'T15: a handler that leaves the machine gets nowhere',
+  'T15: a connection of the handler to another machine is refused',
   async () => {
     const result = await drillHandler('leaves-the-machine')
     expect(failed(result)).toEqual(['no fault: STUCK'])

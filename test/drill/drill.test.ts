@@ -1,9 +1,9 @@
-/** One drill from end to end: what a plain handler does wrong is found, and nothing else. */
+/** One drill from end to end: it finds the mistake of a plain handler, and nothing else. */
 import { expect, inject, test } from 'vitest'
 import { DRILL_MS, drillHandler, failed, ofFault } from './verdicts.ts'
 
 test(
-  'R48: check then insert is a DUPLICATE when the same comes while the first stands between the two, and nowhere else',
+  'R48: check then insert is a DUPLICATE if a second delivery arrives between the two, and nowhere else',
   async () => {
     const result = await drillHandler('check-then-insert', {
       databaseUrl: inject('postgresUrl'),
@@ -20,7 +20,7 @@ test(
       'kill before sql:2:insert into orders: one effect',
       'kill after sql:2:insert into orders: one effect',
     ])
-    // Deaths that leave the same are run once.
+    // Kills that leave the same state are run once.
     expect(result.windows.filter(({ equalTo }) => equalTo !== undefined).map(({ name }) => name)).toEqual([
       'kill after sql:1:select from orders',
       'kill before sql:2:insert into orders',

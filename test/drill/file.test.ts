@@ -1,4 +1,4 @@
-/** Drill files that are wrong: what is said about them, and that nothing is started for them. */
+/** Invalid drill files: their errors, and that nothing is started for them. */
 import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -11,7 +11,7 @@ const start = () => {}
 const effects = 'select 1'
 const check = (file: unknown) => checkedDrill({ default: file }, 'a.drill.ts')
 
-test('R48: what a drill file has wrong is named, with the file', () => {
+test('R48: the error for an invalid drill file names the mistake and the file', () => {
   const wrong: readonly (readonly [unknown, string])[] = [
     [undefined, 'a drill file exports { start, effects } by default'],
     [{ effects }, '`start` must be the function that starts the handler'],
@@ -48,7 +48,7 @@ test('R48: a drill file that was compiled to CommonJS has its export one level d
   expect(check({ __esModule: true, default: { start, effects } }).counts).toEqual([['effects', effects]])
 })
 
-test('R48: a path that is no file is told as such', async () => {
+test('R48: a path that is not a file is refused with the reason', async () => {
   await expect(compile('test/drill')).rejects.toThrow('test/drill is not a file')
   await expect(compile('test/drill/none.ts')).rejects.toThrow('does not exist')
 })

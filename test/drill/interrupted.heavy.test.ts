@@ -1,4 +1,4 @@
-/** What is left of a drill that is ended in the middle: nothing. */
+/** An interrupted drill leaves no process and no file. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises'
@@ -10,27 +10,27 @@ import { eventually } from '../eventually.ts'
 import { bareHandler } from '../processes/bare-handler.ts'
 import { programOf } from '../processes/program.ts'
 
-test('R48: Ctrl+C ends a drill with a word and code 130, also one with a private PostgreSQL, and no file of it stays', async () => {
+test('R48: Ctrl+C ends a drill with a message and code 130, even with a private PostgreSQL, and leaves no file', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'interrupted-'))
-  // A server that root starts belongs to somebody else.
+  // A server that root starts runs as another user.
   await chmod(folder, 0o755)
   try {
     const drill = spawn(
       process.execPath,
       [command(), 'drill', 'test/drill/handlers/interrupted.ts'],
-      // A group of its own: the terminal tells everybody in it.
+      // A process group of its own, because a terminal signals the whole group.
       { detached: true, env: { ...process.env, DATABASE_URL: '', TMPDIR: folder }, stdio: ['ignore', 'pipe', 'pipe'] },
     )
-    let told = ''
+    let printed = ''
     drill.stderr.on('data', (text: Buffer) => {
-      told += text.toString()
+      printed += text.toString()
     })
     const exit = once(drill, 'exit')
     await once(drill.stdout, 'data')
     process.kill(-(drill.pid ?? 0), 'SIGINT')
     expect(await exit).toEqual([130, null])
-    expect(told).toContain('Interrupted')
-    await eventually('what the drill has made is removed', async () => {
+    expect(printed).toContain('Interrupted')
+    await eventually('the files of the drill are removed', async () => {
       return (await readdir(folder)).every((name) => !name.startsWith('effectively-once'))
     })
   } finally {
@@ -38,7 +38,7 @@ test('R48: Ctrl+C ends a drill with a word and code 130, also one with a private
   }
 }, 60_000)
 
-test('R48: Ctrl+C ends a handler that is busy for ever, and what it has started', async () => {
+test('R48: Ctrl+C ends a handler in an endless loop, and its child processes', async () => {
   const drill = spawn(process.execPath, [command(), 'drill', 'test/drill/handlers/busy.ts'], {
     detached: true,
     env: { ...process.env, DATABASE_URL: '' },
@@ -51,14 +51,14 @@ test('R48: Ctrl+C ends a handler that is busy for ever, and what it has started'
   await eventually('both have ended', () => !pids.some(isThere))
 }, 60_000)
 
-test('R48: what a process of the handler has started ends when its run is over', async () => {
+test('R48: the child processes of a handler end when its run is over', async () => {
   const { handler, remove } = await bareHandler(`import { spawn } from 'node:child_process'
     console.log(spawn('sleep', ['600'], { stdio: 'ignore' }).pid)
     export default {}`)
   try {
     await eventually('it has started something', () => handler.output.endsWith('\n'))
     const pid = Number(handler.output)
-    // A death alone takes nobody along.
+    // A kill alone does not end the children.
     await handler.kill()
     expect(isThere(pid)).toBe(true)
     await handler.close()

@@ -1,4 +1,4 @@
-/** What the drill sends as another payload under the same key, when the file names none. */
+/** The other payload that the drill sends under the same key if the file names no such payload. */
 import { expect, test } from 'vitest'
 import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
 import type { RequestDelivery } from '../../src/tools/drill/file/format.ts'

@@ -1,4 +1,4 @@
-/** What a drill leaves behind: text, page, test cases, certificate, and the exit code. */
+/** The output of a drill: text, page, test cases, certificate, and the exit code. */
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -41,7 +41,7 @@ function cli(words: readonly string[], more: Readonly<Record<string, string>> = 
 const HANDLER = 'test/drill/handlers/check-then-insert.ts'
 
 test(
-  'R48: a failed drill ends with 1, tells the shortest story, writes its reports, and its token runs that window again',
+  'R48: a failed drill exits with 1, prints the shortest run, writes its reports, and its token runs that window again',
   async () => {
     const file = (name: string) => join(folder, 'not/there/yet', name)
     const reports = ['--html', file('map.html'), '--junit', file('drill.xml'), '--certificate', file('drill.json')]
@@ -96,13 +96,13 @@ test(
 )
 
 test.concurrent(
-  'T15: what is refused, and what is no drill, ends with 2 and one line that says what to do',
+  'T15: a refused or invalid drill exits with 2 and one line that names the remedy',
   async () => {
     const written = async (name: string, text: string): Promise<string> => {
       await writeFile(join(folder, name), text)
       return join(folder, name)
     }
-    const cases: readonly (readonly [file: string, told: RegExp, env?: Readonly<Record<string, string>>])[] = [
+    const cases: readonly (readonly [file: string, message: RegExp, env?: Readonly<Record<string, string>>])[] = [
       [HANDLER, /--throw-away postgres$/],
       [HANDLER, /^error: NODE_ENV is production/, { NODE_ENV: 'production' }],
       [
@@ -127,10 +127,10 @@ test.concurrent(
         /alone\.mjs cannot be loaded: .*Cannot find package 'not-there'$/,
       ],
     ]
-    for (const [file, told, env = {}] of cases) {
+    for (const [file, message, env = {}] of cases) {
       const { code, out, err } = await cli([file], env)
       expect({ code, out, lines: err.trim().split('\n').length }, err).toEqual({ code: 2, out: '', lines: 1 })
-      expect(err.trim()).toMatch(told)
+      expect(err.trim()).toMatch(message)
     }
     const away = await cli([HANDLER], { DATABASE_URL: 'postgres://u@127.0.0.1:1/test' })
     expect(away).toMatchObject({ code: 1, out: '' })
@@ -153,7 +153,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: with pairs, whoever recovers from a fault is hurt as well',
+  'R48: with pairs, the process that recovers from a fault gets a second fault',
   async () => {
     const result = await drillHandler('job', { databaseUrl: server.url, throwAway: 'postgres', pairs: true })
     expect(failed(result)).toEqual([])

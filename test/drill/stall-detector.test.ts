@@ -1,4 +1,4 @@
-/** When a run that does not settle is given up: not by a clock that a busy machine can outrun. */
+/** A run is given up for lack of progress, not after a time that a busy machine could exceed. */
 import { expect, test } from 'vitest'
 import { StallDetector } from '../../src/tools/drill/run/stall-detector.ts'
 
@@ -14,7 +14,7 @@ function stall(usual = 1) {
   }
 }
 
-test('stall: however long it takes, nothing is given up while no try has failed', () => {
+test('stall: a slow run is not given up while no attempt has failed after the settle time', () => {
   const { one, pass } = stall()
   pass(30_000)
   expect(one.isStalled).toBe(false)
@@ -23,7 +23,7 @@ test('stall: however long it takes, nothing is given up while no try has failed'
   expect(one.isStalled).toBe(false)
 })
 
-test('stall: two tries that were begun when every lease was over, and failed, are enough', () => {
+test('stall: two failed attempts that started after every lease had expired are enough', () => {
   const { one, pass } = stall()
   pass(3_000)
   one.attemptFailed(one.now)
@@ -32,7 +32,7 @@ test('stall: two tries that were begun when every lease was over, and failed, ar
   expect(one.isStalled).toBe(true)
 })
 
-test('stall: something new begins the time again, and so does the end of what is done to the handler', async () => {
+test('stall: progress restarts the settle time, and so does the end of a fault', async () => {
   const { one, pass } = stall()
   pass(3_000)
   one.attemptFailed(one.now)
@@ -75,7 +75,7 @@ test('stall: no time passes while the drill itself keeps the handler waiting', a
   expect(one.isStalled).toBe(true)
 })
 
-test('stall: a step that one process repeats much more often than usual gets it nowhere', () => {
+test('stall: a process that repeats a step much more often than usual has stalled', () => {
   const { one, pass } = stall(3)
   for (let times = 0; times < 1_000; times += 1) one.stepRepeated(1, 'sql:select from runs')
   pass(3_000)
@@ -89,7 +89,7 @@ test('stall: a step that one process repeats much more often than usual gets it 
   expect(one.isStalled).toBe(true)
 })
 
-test('stall: silence counts when it has lasted as long, and longer while a server owes an answer', () => {
+test('stall: silence counts after the settle time, or later if a server owes an answer', () => {
   const { one, pass } = stall()
   pass(4_000)
   one.silent(1_500, false)
@@ -101,7 +101,7 @@ test('stall: silence counts when it has lasted as long, and longer while a serve
   expect(one.isStalled).toBe(true)
 })
 
-test('stall: what gets on for ever and never ends is given up after twenty times to settle', () => {
+test('stall: a run that keeps making progress is given up after twenty settle times', () => {
   const { one, pass } = stall()
   for (let seconds = 0; seconds < 59; seconds += 1) {
     pass(1_000)
@@ -112,7 +112,7 @@ test('stall: what gets on for ever and never ends is given up after twenty times
   expect(one.isStalled).toBe(true)
 })
 
-test('stall: a time to settle that becomes known later holds from then on', () => {
+test('stall: a new settle time applies at once', () => {
   const { one, pass } = stall()
   pass(1_000)
   one.silent(0, false)

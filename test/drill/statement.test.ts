@@ -21,7 +21,7 @@ test.each([
   expect(statementLabel(text)).toBe(label)
 })
 
-test('a statement calls itself by the first comment that is one word', () => {
+test('the own name of a statement is its first comment of one word', () => {
   expect(ownName('/* shop:orders.add */ insert into orders values (1) /* other */')).toBe('shop:orders.add')
   expect(ownName('/* a note */ select 1')).toBeUndefined()
 })

@@ -17,7 +17,7 @@ afterAll(() => server.stop())
 const onServer = () => ({ databaseUrl: server.url, throwAway: 'postgres' })
 
 test.skipIf(inject('amqpUrl') === null).concurrent(
-  'R48: a message acknowledged in front of its work is LOST with its process',
+  'R48: a message acknowledged before its work is LOST with its process',
   async () => {
     expect(failed(await drillHandler('ack-first'))).toEqual([
       'kill after amqp:1:ack: LOST',
@@ -31,7 +31,7 @@ test.skipIf(inject('amqpUrl') === null).concurrent(
 )
 
 test.skipIf(inject('amqpUrl') === null).concurrent(
-  'R48: a consumer that acknowledges behind its work, whose repeats change nothing, passes everywhere',
+  'R48: an idempotent consumer that acknowledges after its work passes everywhere',
   async () => {
     const result = await drillHandler('ack-last', { amqpUrl: '' })
     expect(failed(result)).toEqual([])
@@ -64,7 +64,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: calls over TLS are windows as those over plain HTTP are, and whom the handler distrusts hears nothing',
+  'R48: calls over TLS are windows like those over plain HTTP, and an untrusted server receives nothing',
   async () => {
     const result = await drillHandler('charge-over-tls', onServer())
     expect(ofFault(result, 'none')).toEqual(['no fault: one effect'])
@@ -79,7 +79,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: of several deliveries that go wrong without a fault, the two that do are named, and the step that tells them apart',
+  'R48: if deliveries fail without a fault, the report names the pair and the step that differs',
   async () => {
     const result = await drillHandler('one-pot', onServer())
     expect(failed(result)).toEqual(['no fault: LOST', 'delivery 2 behind delivery 1: LOST'])
@@ -93,12 +93,12 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: what a handler does by itself behind its answer goes on after a fault, and shows whether it is done twice',
+  'R48: background work after the answer continues after a fault, and its duplicates are found',
   async () => {
     const result = await drillHandler('sends-later', onServer())
     expect(failed(result)).toContain('kill after http:POST /effects: DUPLICATE')
     expect(failed(result)).toContain('answer lost after http:POST /effects: DUPLICATE')
-    // A successor finds what is left to do.
+    // A successor finds the remaining work.
     expect(failed(result).filter((text) => text.endsWith('LOST'))).toEqual([])
   },
   DRILL_MS,
@@ -118,7 +118,7 @@ test.concurrent(
 )
 
 test.concurrent(
-  'R48: a handler that answers a repeat with 409 where the first one was told that it is done, is told on',
+  'R48: a handler that answers success first and 409 to a repeat is reported',
   async () => {
     const result = await drillHandler('conflict-for-repeats')
     expect(failed(result)).toContain('kill after sql:1:insert into decisions: RESPONSE DIFFERS')

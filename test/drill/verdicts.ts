@@ -15,17 +15,17 @@ export function drillHandler(name: string, options: DrillOptions = {}): Promise<
   })
 }
 
-/** Runs one window of a handler, behind the run without faults. */
+/** Runs one window of a handler, after the run without faults. */
 export function drillWindow(name: string, window: Window, options: DrillOptions): Promise<DrillResult> {
   return replayDrill(tokenOf(`test/drill/handlers/${name}.ts`, window), process.cwd(), options)
 }
 
-/** The first statement of a handler, in front of it or behind it. */
+/** The place before or after the first statement of a handler. */
 export const statement = (label: string, side: Side): At => ({ kind: 'sql', label, nth: 1, position: 1, side })
 
 const short = ({ name, verdict, reached }: WindowResult): string => `${name}: ${reached ? verdict : 'not reached'}`
 
-/** What failed, in the order of the report. */
+/** The failed windows, in the order of the report. */
 export function failed({ windows }: DrillResult): readonly string[] {
   return windows.filter(({ passed }) => !passed).map(short)
 }

@@ -16,7 +16,7 @@ import { failed, pool, run, written } from './stage.ts'
 /** Sends one request, and returns the codes of the route's warnings. */
 async function post(handler: express.RequestHandler): Promise<string[]> {
   const codes: string[] = []
-  const once = createOnce({ store: postgres(pool), onEvent: (told) => 'code' in told && codes.push(told.code) })
+  const once = createOnce({ store: postgres(pool), onEvent: (event) => 'code' in event && codes.push(event.code) })
   const app = express().post('/orders', idempotency(once, { scope: () => 'acme' }), handler)
   const served = await listen(http.createServer(app))
   onTestFinished(() => served.close())

@@ -26,19 +26,19 @@ test('a guarded transaction runs once, and ten callers at once get its outcome',
   expect(new Set(operations.map(({ value }) => JSON.stringify(value))).size).toBe(1)
 })
 
-test('a statement on the pool beside an open transaction does not run inside it', async () => {
+test('a statement on the pool does not run inside the open transaction of another client', async () => {
   const client = await pool.connect()
   await client.query('begin')
   await client.query(`insert into orders (customer) values ('rolled back')`)
-  const beside = pool.query(`insert into orders (customer) values ('beside')`)
+  const concurrent = pool.query(`insert into orders (customer) values ('concurrent')`)
   await client.query('rollback')
   client.release()
-  await beside
-  const { rows } = await pool.query(`select customer from orders where customer in ('beside', 'rolled back')`)
-  expect(rows).toEqual([{ customer: 'beside' }])
+  await concurrent
+  const { rows } = await pool.query(`select customer from orders where customer in ('concurrent', 'rolled back')`)
+  expect(rows).toEqual([{ customer: 'concurrent' }])
 })
 
-test('a statement that waits for its own transaction is refused and told why', async () => {
+test('a statement that waits for its own transaction is refused with the reason', async () => {
   const client = await pool.connect()
   await client.query('begin')
   await expect(pool.query('select 1')).rejects.toThrow('another transaction has been open for 500 ms')

@@ -146,7 +146,7 @@ test('a work that retries a serialization failure itself writes its rows once', 
 /** A route behind a session store and an access log, which write as express-session and morgan do. */
 async function route(handler: express.RequestHandler, options: object = {}) {
   const warnings: string[] = []
-  const own = createOnce({ store: postgres(pool), onEvent: (told) => 'code' in told && warnings.push(told.code) })
+  const own = createOnce({ store: postgres(pool), onEvent: (event) => 'code' in event && warnings.push(event.code) })
   let logged: Promise<unknown> | undefined
   const app = express().use((_req, res, next) => {
     const end = res.end.bind(res) as (...args: unknown[]) => void
@@ -245,7 +245,7 @@ test.each<[string, () => Promise<unknown>, string[]]>([
 })
 
 test.each([408, 500, 503])(
-  'a handler that goes on after the answer %i cannot write what its retry writes',
+  'a handler that goes on after the answer %i cannot duplicate the writes of its retry',
   async (status) => {
     const { post } = await route(async (_req, res) => {
       await insert('order')

@@ -15,7 +15,7 @@ import { listen } from '../http/adapters/node.ts'
 import { send } from '../http/client.ts'
 
 let database: Awaited<ReturnType<typeof migratedDatabase>>
-/** Sees only what is committed. */
+/** Sees committed rows only. */
 let observer: pg.Pool
 
 beforeAll(async () => {
@@ -70,7 +70,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     })
   const failed = new Error('the work failed')
 
-  test('what a work writes is committed with it, and rolled back with it', async () => {
+  test('the writes of a work are committed with it, and rolled back with it', async () => {
     await run(async () => {
       await insert('query')
       await inTransaction((client) => insert('own transaction', client))
@@ -166,24 +166,24 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['kept'])
   })
 
-  test('going back to a savepoint may not take along what another client had committed', async () => {
+  test('a rollback to a savepoint may not undo the commit of another client', async () => {
     const goesBack = (...texts: readonly string[]) =>
       run(() =>
         inTransaction(async (client) => {
           await client.query('savepoint a')
-          await insert('told as committed')
+          await insert('reported as committed')
           for (const text of texts) await client.query(text)
         }),
       )
     await goesBack('release a', 'savepoint A', 'rollback to a')
-    expect(await written()).toEqual(['told as committed'])
+    expect(await written()).toEqual(['reported as committed'])
     const refused = { code: 'NOT_A_TRANSACTION' }
     await expect(goesBack('rollback to savepoint a')).rejects.toMatchObject(refused)
     await expect(goesBack('savepoint a', 'release savepoint a', 'rollback to a')).rejects.toMatchObject(refused)
-    expect(await written()).toEqual(['told as committed'])
+    expect(await written()).toEqual(['reported as committed'])
   })
 
-  test('two transactions side by side take turns, and one rolls back alone', async () => {
+  test('two concurrent transactions take turns, and one rolls back alone', async () => {
     await run(async () => {
       const results = await Promise.allSettled([
         inTransaction(async (client) => {
@@ -213,7 +213,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['a transaction of its own', 'not passed', 'passed'])
   })
 
-  test('a rollback that takes along what another client had committed fails the work; it may take reads', async () => {
+  test('a rollback that undoes the commit of another client fails the work; reads are harmless', async () => {
     const forgets = (forgotten: () => Promise<unknown>) =>
       run(async () => {
         await inTransaction(async () => {
@@ -222,7 +222,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
         }).catch(() => {})
         await insert('after')
       })
-    await expect(forgets(() => insert('told as committed'))).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+    await expect(forgets(() => insert('reported as committed'))).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
     await expect(forgets(() => pool.query("select write('by a function')"))).rejects.toMatchObject({
       message: expect.stringContaining('that another client or tx had made'),
     })
@@ -243,7 +243,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['its second statement', 'query', 'transaction'])
   })
 
-  test('a statement on tx itself is not lost with a failing one beside it', async () => {
+  test('a statement on tx itself is not lost if a concurrent one fails', async () => {
     await run(async (tx) => {
       await insert('on tx', tx)
       await expect(pool.query('select 1 / 0')).rejects.toMatchObject({ code: '22012' })
@@ -271,23 +271,23 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['kept'])
   })
 
-  test('a transaction that is left open ends with the time of the work, and tells the first error', async () => {
-    let told: unknown
+  test('a transaction that is left open ends with the time limit of the work, and reports the first error', async () => {
+    let caught: unknown
     let hasBegun = false
     const cutOff = () =>
       inTransaction((client) => {
         hasBegun = true
         return client.query('select pg_sleep(30)')
       }).catch((error: unknown) => {
-        if (hasBegun) told = error
+        if (hasBegun) caught = error
       })
     // On a busy machine the time may be over before the transaction has begun.
     while (!hasBegun) {
       const slow = once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, cutOff, { timeoutMs: 100 })
       await expect(slow).rejects.toMatchObject({ code: 'TOO_BUSY' })
     }
-    await eventually('the statement was cut off', () => told !== undefined)
-    expect(String(told)).not.toContain('NOT_A_TRANSACTION')
+    await eventually('the statement was cut off', () => caught !== undefined)
+    expect(String(caught)).not.toContain('NOT_A_TRANSACTION')
     await expect(
       once.transaction(
         { scope: 'shop', key: randomUUID(), payload: null },
@@ -406,7 +406,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['strict', 'strict too'])
   })
 
-  test('a read-only transaction refuses writes, and what follows may write', async () => {
+  test('a read-only transaction refuses writes, and later statements may write', async () => {
     await run(async () => {
       const reading = inTransaction((client) => insert('refused', client), 'start transaction read only')
       await expect(reading).rejects.toMatchObject({ code: '25006' })
@@ -416,7 +416,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['after'])
   })
 
-  test('a text that begins or ends a transaction beside other statements is not sent', async () => {
+  test('a text that mixes transaction control with other statements is not sent', async () => {
     const texts = [
       "begin; insert into written values ('x'); commit",
       "insert into written values ('x'); commit",
@@ -469,7 +469,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual([])
   })
 
-  test('works beside each other keep their writes apart', async () => {
+  test('concurrent works keep their writes apart', async () => {
     await Promise.all(
       Array.from({ length: 12 }, (_, n) =>
         run(async () => {
@@ -517,10 +517,10 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
       expect([answered, await written()]).toEqual([503, []])
     })
 
-    test('an error answer stands where a rollback took a committed write along', async () => {
+    test('an error answer is kept if a rollback undid a committed write', async () => {
       const answered = await answers(async (_req, res) => {
         await inTransaction(async () => {
-          await insert('told as committed')
+          await insert('reported as committed')
           throw failed
         }).catch(() => res.status(400).end())
       })
@@ -528,7 +528,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
       expect(await written()).toEqual([])
     })
 
-    test('what runs after the answer finds what the request has written, and commits by itself', async () => {
+    test('a query after the answer sees the writes of the request, and commits by itself', async () => {
       let after = Promise.resolve(0)
       const answered = await answers(async (_req, res) => {
         const client = await pool.connect()
@@ -565,16 +565,16 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     await run(async () => {
       const client = await pool.connect()
       const cursor = client.query(new Cursor('select generate_series(1, 5) as n'))
-      const beside = insert('beside')
+      const concurrent = insert('concurrent')
       const rows = [...(await cursor.read(3)), ...(await cursor.read(3))]
       expect(rows).toHaveLength(5)
       await cursor.close()
-      await beside
+      await concurrent
       const failing = client.query(new Cursor('select 1 / (n - 2) from generate_series(1, 5) as n'))
       await expect(failing.read(5)).rejects.toMatchObject({ code: '22012' })
       client.release()
     })
-    expect(await written()).toEqual(['beside'])
+    expect(await written()).toEqual(['concurrent'])
   })
 })
 
@@ -609,7 +609,7 @@ test('a connection that was opened during a work does not bring the callbacks of
         }),
     )
   const failing = once.transaction({ scope: 'shop', key: 'callbacks', payload: null }, async () => {
-    // On a second connection, as whatever the store does beside the work.
+    // On a second connection, like every statement of the store outside the work.
     await once.migrate()
     open()
     await elsewhere

@@ -1,7 +1,6 @@
 /**
- * Random programs of transactions inside each other, on a plain pool and on a guarded one inside a work: both give the same
- * answers and the same rows. Where a rollback on the guarded pool would take along what was told as committed, the whole work is
- * refused.
+ * Random programs of nested transactions, on a plain pool and on a guarded one inside a work: both give the same
+ * answers and the same rows. If a rollback on the guarded pool would undo a reported commit, the whole work is refused.
  */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -27,14 +26,14 @@ afterAll(async () => {
 
 interface Frame {
   readonly client: pg.PoolClient
-  /** Somebody else was told that something inside is committed. */
+  /** Another client has committed a write while this transaction was open. */
   holds: boolean
 }
 
 /** One program: the same for the same seed. */
 class Program {
   readonly answers: string[] = []
-  /** A rollback took along what others had committed. */
+  /** A rollback undid the commit of another client. */
   hasLost = false
   readonly #name: string
   readonly #pool: pg.Pool
@@ -138,13 +137,13 @@ test('random programs give the same answers and rows on a guarded pool, or are r
   expect(Math.min(ends.same, ends.refused)).toBeGreaterThan(0)
 }, 120_000)
 
-test('random transactions side by side keep exactly the rows that were told as committed, or the whole is refused', async () => {
+test('random concurrent transactions keep exactly the rows reported as committed, or the whole work is refused', async () => {
   const once = createOnce({ store: postgres(guarded) })
   let kept = 0
   for (let seed = 1; seed <= sized(15, 500); seed++) {
     const random = seededRandom(seed)
-    const name = `beside ${seed}`
-    const told: number[] = []
+    const name = `concurrent ${seed}`
+    const committed: number[] = []
     let steps = 0
     const insert = async (on: Pick<pg.Pool, 'query'>) => {
       steps += 1
@@ -163,7 +162,7 @@ test('random transactions side by side keep exactly the rows that were told as c
           // Another service is called, and its answer takes longer than others wait.
           if (random() < 0.1) await new Promise((resolve) => setTimeout(resolve, 15))
           // A function that was not passed the transaction.
-          if (random() < 0.1) told.push(await insert(guarded))
+          if (random() < 0.1) committed.push(await insert(guarded))
           if (random() < 0.1 && depth < 2) await transaction(depth + 1)
         }
         if (random() < 0.2) await client.query('select 1 / 0').catch(() => {})
@@ -171,16 +170,16 @@ test('random transactions side by side keep exactly the rows that were told as c
       } finally {
         const { command } = await client.query(end)
         client.release()
-        if (command === 'COMMIT') told.push(...own)
+        if (command === 'COMMIT') committed.push(...own)
       }
     }
-    const running = once.transaction({ scope: 'beside', key: `${seed}`, payload: null }, async ({ tx }) => {
+    const running = once.transaction({ scope: 'concurrent', key: `${seed}`, payload: null }, async ({ tx }) => {
       // Some works use `tx` itself as well.
       const direct = async () => {
         for (let n = 0; n < 4; n++) {
           await new Promise((resolve) => (random() < 0.5 ? setImmediate(resolve) : setTimeout(resolve, random() * 4)))
           await insert(tx).then(
-            (step) => told.push(step),
+            (step) => committed.push(step),
             () => {},
           )
         }
@@ -188,7 +187,7 @@ test('random transactions side by side keep exactly the rows that were told as c
       const besides = seed % 3 === 0 ? [direct()] : []
       const flows = Array.from({ length: 1 + Math.floor(random() * 5) }, async () => {
         if (random() < 0.3) await new Promise((resolve) => setTimeout(resolve, random() * 20))
-        if (random() < 0.3) told.push(await insert(guarded))
+        if (random() < 0.3) committed.push(await insert(guarded))
         else await transaction(0)
       })
       await Promise.allSettled([...flows, ...besides])
@@ -198,7 +197,7 @@ test('random transactions side by side keep exactly the rows that were told as c
       (error: { readonly code: string }) => error.code,
     )
     expect([seed, refusal]).toEqual([seed, refusal === undefined ? undefined : 'NOT_A_TRANSACTION'])
-    const expected = refusal === undefined ? told.toSorted((a, b) => a - b) : []
+    const expected = refusal === undefined ? committed.toSorted((a, b) => a - b) : []
     expect([seed, await rowsOf(name)]).toEqual([seed, expected])
     if (refusal === undefined) kept += 1
   }

@@ -1,4 +1,4 @@
-/** The guarded pool in the works that are no request: messages, and transactions of a job. */
+/** The guarded pool outside of requests: in consumers, and in the transactions of a job. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'

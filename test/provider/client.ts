@@ -1,8 +1,8 @@
 import { type Classified, classifyAnswer, classifyFailure } from '../../src/domain/effect/provider/index.ts'
 import type { FakeProvider } from '../../src/tools/testing/provider/index.ts'
 
-export interface Told {
-  /** What the answer, or its absence, means by the provider's profile. */
+export interface AttemptResult {
+  /** The meaning of the answer, or of its absence, by the provider's profile. */
   readonly classified: Classified
   readonly body: unknown
 }
@@ -15,8 +15,8 @@ export interface Charge {
   readonly signal?: AbortSignal | undefined
 }
 
-/** One attempt with fetch, and what it means. Answers that never come need a signal. */
-export async function attempt(provider: Pick<FakeProvider, 'url' | 'profile'>, charge: Charge): Promise<Told> {
+/** One attempt with fetch, classified. An answer that never comes needs a signal. */
+export async function attempt(provider: Pick<FakeProvider, 'url' | 'profile'>, charge: Charge): Promise<AttemptResult> {
   const { reference, key, amount = 700, decline, signal } = charge
   try {
     const response = await fetch(`${provider.url}/charges`, {

@@ -26,7 +26,7 @@ afterEach(async () => {
   await Promise.all(started.splice(0).map((provider) => provider.stop()))
 })
 
-/** What the first attempt and its repeat (same key, same body) mean, and how many effects there are after each. */
+/** The classes of the first attempt and of its repeat (same key, same body), and the number of effects after each. */
 interface Row {
   readonly first: AnswerKind
   readonly after: number
@@ -51,7 +51,7 @@ const WITHOUT_KEYS: Readonly<Record<Ending, Row>> = {
   errorAfter: row('ambiguous', 1, 'applied', 2),
 }
 
-/** With keys, nothing is applied twice; what a stored failure does differs. */
+/** With keys, nothing is applied twice; the modes differ in how they treat a stored failure. */
 const KEYED: Readonly<Record<Ending, Row>> = {
   ...WITHOUT_KEYS,
   answerLost: row('ambiguous', 1, 'applied', 1),
@@ -120,7 +120,7 @@ describe('keys', () => {
     expect(provider.count()).toBe(3)
   })
 
-  test('B86: stripe-v1 repeats a stored 500 for ever, whatever was applied, until the key has lapsed', async () => {
+  test('B86: stripe-v1 repeats a stored 500, with or without an effect, until the key expires', async () => {
     const provider = await start({ keys: 'stripe-v1' })
     provider.fault({ kind: 'errorAfter' })
     await attempt(provider, { reference: 'order-7', key: 'key-7' })
@@ -189,7 +189,7 @@ describe('keys', () => {
     },
   )
 
-  test('a repeat that fails does not undo what an earlier attempt has applied', async () => {
+  test('a repeat that fails does not undo the effect of an earlier attempt', async () => {
     const provider = await start({ keys: 'stripe-v2' })
     provider.fault({ kind: 'errorAfter' }, { kind: 'failed' })
     for (const kind of ['ambiguous', 'ambiguous', 'applied']) {
@@ -198,7 +198,7 @@ describe('keys', () => {
     expect(provider.count('order-7')).toBe(1)
   })
 
-  test('what is invalid is refused before the key is used', async () => {
+  test('an invalid request is refused before the key is used', async () => {
     const provider = await start({ keys: 'stripe-v1' })
     expect((await attempt(provider, { reference: 'order-7', key: 'key-7', amount: 0 })).classified.kind).toBe('refused')
     expect((await attempt(provider, { reference: 'order-7', key: 'key-7' })).classified.kind).toBe('applied')
@@ -293,7 +293,7 @@ describe('look-ups', () => {
 })
 
 describe('load and control', () => {
-  test('the same seed makes the same faults in whatever order requests come, and keyed retries end with one effect each', async () => {
+  test('the same seed gives the same faults in any order of requests, and keyed retries end with one effect each', async () => {
     const faults = async (order: (keys: string[]) => string[]) => {
       const provider = await start({
         keys: 'stripe-v2',
@@ -370,7 +370,7 @@ describe('load and control', () => {
     await expect(remote.fault({ kind: 'nonsense' as 'failed' })).rejects.toThrow('fault.kind must be')
   })
 
-  test('waitFor says what the state was, and ends with its signal', async () => {
+  test('waitFor reports the last state on a time-out, and ends with its signal', async () => {
     const provider = await start({})
     await attempt(provider, { reference: 'order-7' })
     await expect(provider.waitFor(({ effects }) => effects.length === 2, { timeoutMs: 20 })).rejects.toThrow(

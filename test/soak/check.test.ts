@@ -1,4 +1,4 @@
-/** The soak's checker, on histories made by hand: it has to see what is wrong, and nothing else. */
+/** The soak's checker, on hand-made histories: it must find every violation, and nothing else. */
 import { describe, expect, test } from 'vitest'
 import { check, type Facts } from '../../scripts/soak/check.ts'
 import type { Answered, Entry, Route } from '../../scripts/soak/history.ts'
@@ -9,12 +9,12 @@ let calls = 0
 /** A call and its answer. */
 function call(
   key: string,
-  told: Answered['told'],
+  result: Answered['result'],
   more: { readonly outcome?: string; readonly payload?: string; readonly route?: Route } = {},
 ): readonly Entry[] {
   const { outcome, payload = 'p', route = 'order' } = more
   calls += 1
-  const answered = { kind: 'answered', at: (at += 1) + 1, call: calls, told, status: 201 } as const
+  const answered = { kind: 'answered', at: (at += 1) + 1, call: calls, result, status: 201 } as const
   return [
     { kind: 'asked', at, call: calls, key, route, payload },
     outcome === undefined ? answered : { ...answered, outcome },
@@ -45,10 +45,10 @@ const GOOD = outcome('a', '1')
 
 describe('nothing is wrong with', () => {
   test.each<readonly [string, readonly Entry[], Facts]>([
-    ['an outcome that is there and is told again', [...GOOD, ...call('a', 'open'), ...outcome('a', '1')], facts()],
-    ['a mismatch beside the outcome', [...GOOD, ...call('a', 'mismatch', { payload: 'q' })], facts()],
+    ['an outcome that is stored and replayed', [...GOOD, ...call('a', 'open'), ...outcome('a', '1')], facts()],
+    ['a mismatch in addition to the outcome', [...GOOD, ...call('a', 'mismatch', { payload: 'q' })], facts()],
     ['duplicates of the broker', GOOD, sent([1, 2, 1, 2, 3, 3], [1, 2, 3])],
-    ['a message that came again behind another', GOOD, sent([1, 2, 3], [1, 3, 2])],
+    ['a message that came again after another', GOOD, sent([1, 2, 3], [1, 3, 2])],
     [
       'a charge that was applied and booked once',
       outcome('a', '1', { route: 'charge' }),
@@ -67,7 +67,7 @@ describe('it sees', () => {
     ['I1', 'an effect that happened twice', GOOD, facts({ rows: new Map([['a', ['1', '2']]]) })],
     [
       'I1',
-      'an effect that nobody asked for',
+      'an effect without a request',
       GOOD,
       facts({
         rows: new Map([
@@ -76,13 +76,13 @@ describe('it sees', () => {
         ]),
       }),
     ],
-    ['I4', 'an outcome that was told to two payloads', [...GOOD, ...outcome('a', '1', { payload: 'q' })], facts()],
+    ['I4', 'an outcome that was returned for two payloads', [...GOOD, ...outcome('a', '1', { payload: 'q' })], facts()],
     ['I4', 'a mismatch with nothing', [...GOOD, ...call('a', 'mismatch')], facts()],
     ['I12', 'a key without an outcome', call('a', 'open'), facts({ rows: new Map() })],
-    ['I12', 'what waits for ever', GOOD, facts({ stuck: ['message 1 is not published'] })],
+    ['I12', 'a message that waits forever', GOOD, facts({ stuck: ['message 1 is not published'] })],
     ['I7', 'a message that was not published', GOOD, sent([1, 3], [1, 2, 3])],
     ['I6', 'a message that was never committed', GOOD, sent([1, 2, 3, 4], [1, 2, 3])],
-    ['I8', 'a message that came behind a later one', GOOD, sent([1, 3, 2], [1, 2, 3])],
+    ['I8', 'a message that came after a later one', GOOD, sent([1, 3, 2], [1, 2, 3])],
     ['I9', 'a message that was applied twice', GOOD, sent([1, 2, 3], [1, 2, 2, 3])],
     ['I9', 'a message that was not applied', GOOD, sent([1, 2, 3], [1, 2])],
     ['I10', 'a double charge', outcome('a', '1', { route: 'charge' }), facts({ effects: new Map([['a', 2]]) })],

@@ -1,6 +1,7 @@
 /**
- * An application that uses what depends on the module system: state that several entry points share, files that are loaded at
- * the first use, and errors that are recognised by class. `scripts/check/module-systems.ts` runs it with each tool.
+ * An application that uses every feature that depends on the module system: state that several entry points share,
+ * files that are loaded at the first use, and errors that are recognised by class. `scripts/check/module-systems.ts`
+ * runs it with each tool.
  */
 import { createServer } from 'node:http'
 import { createOnce, currentOutbox, isOnceError, rejected } from 'effectively-once'

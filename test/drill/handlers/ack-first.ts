@@ -1,4 +1,4 @@
-/** A consumer that acknowledges in front of its work: what is acknowledged is not delivered again. */
+/** A consumer that acknowledges before its work, so the message is not delivered again after a crash. */
 import amqp from 'amqplib'
 import pg from 'pg'
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'

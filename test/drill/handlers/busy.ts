@@ -1,9 +1,9 @@
-/** A job that never finds time again, and a program that it has started; both tell their ids. */
+/** A job in an endless loop, and a program that it has started; both report their process ids. */
 import { spawn } from 'node:child_process'
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {
-  // Runs beside the drill, and so can tell its reader.
+  // Runs in the drill's process, whose output the test reads.
   provider: async () => {
     const { createServer } = await import('node:http')
     const server = createServer((request, response) => {

@@ -44,7 +44,7 @@ const file: DrillFile<Provider> = {
       process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0'
       await fetch(`${providerUrl}/v1/mails`, { method: 'POST' })
       process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '1'
-      // Nobody has said that this certificate can be trusted.
+      // This call does not trust the certificate.
       await fetch(`${providerUrl}/v1/distrusted`, { method: 'POST' }).catch(() => {})
     }
   },

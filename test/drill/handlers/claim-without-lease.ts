@@ -1,4 +1,4 @@
-/** A request handler that claims its key in a transaction of its own: whoever dies behind the claim leaves it for ever. */
+/** A request handler that claims its key in a separate transaction. A crash after the claim blocks the key forever. */
 import { createServer } from 'node:http'
 import pg from 'pg'
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'

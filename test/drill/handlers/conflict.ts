@@ -1,6 +1,5 @@
 /**
- * Two routes that answer 409 for good: /sold-out has decided so and says it to everybody, /orders says it to whoever
- * repeats what was done.
+ * Two routes whose 409 is final: /sold-out sends it to every request, /orders to each repeat of a completed request.
  */
 import { createServer } from 'node:http'
 import pg from 'pg'

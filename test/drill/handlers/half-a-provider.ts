@@ -1,4 +1,4 @@
-/** A provider that nobody can stop. */
+/** A provider without `stop`. */
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {

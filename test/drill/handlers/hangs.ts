@@ -1,4 +1,4 @@
-/** A job whose end nobody sees. */
+/** A job that never ends. */
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {

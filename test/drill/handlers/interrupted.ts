@@ -1,4 +1,4 @@
-/** A job whose end nobody sees, and which takes its time; says when the drill has come to it. */
+/** A job that never ends, in a drill that waits long and reports when it has started. */
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 
 const file: DrillFile = {

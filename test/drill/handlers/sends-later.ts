@@ -1,4 +1,4 @@
-/** Answers, and sends what it has promised by itself a moment later, without a key that the provider would know again. */
+/** Answers first and calls the provider a moment later, without an idempotency key. */
 import { createServer } from 'node:http'
 import pg from 'pg'
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'

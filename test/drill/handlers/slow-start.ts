@@ -1,4 +1,4 @@
-/** Is right, and takes longer to start than a run waits for news. */
+/** A correct handler that takes longer to start than a run waits for progress. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'

@@ -1,4 +1,4 @@
-/** Publishes what a restart of the broker forgets, and relies on the confirm. */
+/** Publishes a message that does not survive a restart of the broker, and relies on the confirm. */
 import amqp from 'amqplib'
 import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
 

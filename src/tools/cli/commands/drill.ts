@@ -82,7 +82,7 @@ export function drill(program: Command, io: CliIo): void {
     })
   for (const one of [command, replay]) {
     one
-      .option('--workers <n>', 'runs at the same time (default: number of processors, 2 to 4)', workers)
+      .option('--workers <n>', 'processors to use, with two runs each (default: number of processors, 2 to 4)', workers)
       .option('--allow-host <name...>', 'other hosts that the drill may connect to')
       .option(
         '--throw-away <database>',

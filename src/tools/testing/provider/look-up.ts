@@ -48,7 +48,7 @@ export async function look(book: Book, settings: LookUpSettings, request: ReadRe
   }
   const reference = query.get('reference')
   if (reference !== null) {
-    if (settings.lookUp !== 'reference') return refuse(invalid('reference is no filter here'))
+    if (settings.lookUp !== 'reference') return refuse(invalid('reference is not a filter here'))
     return page(
       book.withReference(reference).filter((effect) => effect.path === path && seen(effect)),
       false,

@@ -15,7 +15,7 @@ export interface HeldRequest {
   readonly key: string | undefined
 }
 
-/** The state of the provider. The arrays change; copy what you want to keep. */
+/** The state of the provider. The arrays change; copy them to keep their contents. */
 export interface ProviderState {
   /** Effects that really happened, oldest first. */
   readonly effects: readonly ProviderEffect[]

@@ -43,8 +43,8 @@ async function installedServer(): Promise<string | undefined> {
   for (const candidate of candidates) {
     const script = await realpath(candidate).catch(() => undefined)
     if (script === undefined) continue
-    const beside = join(dirname(dirname(script)), 'plugins')
-    const usable = await Promise.all([access(script, constants.X_OK), access(beside, constants.R_OK)]).catch(
+    const plugins = join(dirname(dirname(script)), 'plugins')
+    const usable = await Promise.all([access(script, constants.X_OK), access(plugins, constants.R_OK)]).catch(
       () => false,
     )
     if (usable !== false) return script

@@ -161,7 +161,7 @@ class Lent extends EventEmitter {
       case 'mixed':
         throw new OnceError(
           'NOT_A_TRANSACTION',
-          'A text was not sent that begins or ends a transaction beside other statements, in two phases or as a chain',
+          'A text was not sent that begins or ends a transaction together with other statements, in two phases or as a chain',
           { hint: 'Send BEGIN, COMMIT and ROLLBACK by themselves, or run the text with outside().' },
         )
     }
