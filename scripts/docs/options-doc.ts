@@ -4,59 +4,83 @@
  * A docstring describes the option, then has `Default X; MIN to MAX.` or marks one value as `(default)`; a required
  * option has neither. Events are the members of a union, each with a comment that says when it is emitted.
  */
+
 import ts from 'typescript'
+import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
+import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
+import { ONCE_OPTIONS } from '../../src/create-once.ts'
+import { EFFECT_OPTIONS } from '../../src/domain/effect/options.ts'
+import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
+import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
+import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/settings.ts'
+import { WORKER_OPTIONS } from '../../src/domain/job/worker-options.ts'
+import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
+import { STATEMENT_OPTIONS, TRANSACTION_OPTIONS } from '../../src/domain/operation/options.ts'
+import { OUTBOX_OPTIONS } from '../../src/domain/outbox/options.ts'
+import { RELAY_OPTIONS } from '../../src/domain/outbox/relay-options.ts'
+import { PURGE_OPTIONS } from '../../src/domain/retention/options.ts'
+import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
+import { ROUTE_OPTIONS } from '../../src/http/option-table.ts'
+import { missingFacts, type Table } from './option-facts.ts'
 
 interface Section {
   readonly title: string
-  /** File and name of the interface. */
-  readonly options?: readonly [file: string, name: string]
+  /** File and name of the interface, and the table that its docstrings must agree with. */
+  readonly options?: readonly [file: string, name: string, table?: Table]
   readonly events?: readonly [file: string, name: string]
   readonly text?: string
 }
 
 const SECTIONS: readonly Section[] = [
-  { title: 'createOnce', options: ['src/create-once.ts', 'OnceOptions'] },
-  { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/options.ts', 'OutboxOptions'] },
-  { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions'] },
+  { title: 'createOnce', options: ['src/create-once.ts', 'OnceOptions', ONCE_OPTIONS] },
+  { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/options.ts', 'OutboxOptions', OUTBOX_OPTIONS] },
+  { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions', postgresOptions({})] },
   {
     title: 'Routes',
     text: 'Options of `idempotency` in every framework module. `run` takes options of [`once.run`](#oncerun).',
-    options: ['src/http/options.ts', 'RouteOptions'],
+    options: ['src/http/options.ts', 'RouteOptions', ROUTE_OPTIONS],
   },
   { title: 'encryption', options: ['src/encryption/key-ring.ts', 'EncryptionKeys'] },
-  { title: 'once.transaction', options: ['src/domain/operation/options.ts', 'TransactionOptions'] },
-  { title: 'once.statement', options: ['src/domain/operation/options.ts', 'StatementOptions'] },
-  { title: 'once.run', options: ['src/domain/job/settings.ts', 'RunOptions'] },
-  { title: 'op.transaction', options: ['src/domain/job/settings.ts', 'StepTransactionOptions'] },
-  { title: 'op.effect', options: ['src/domain/effect/options.ts', 'EffectOptions'] },
-  { title: 'once.define', options: ['src/domain/job/kind.ts', 'KindOptions'] },
-  { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions'] },
+  {
+    title: 'once.transaction',
+    options: ['src/domain/operation/options.ts', 'TransactionOptions', TRANSACTION_OPTIONS],
+  },
+  { title: 'once.statement', options: ['src/domain/operation/options.ts', 'StatementOptions', STATEMENT_OPTIONS] },
+  { title: 'once.run', options: ['src/domain/job/settings.ts', 'RunOptions', RUN_OPTIONS] },
+  { title: 'op.transaction', options: ['src/domain/job/settings.ts', 'StepTransactionOptions', STEP_OPTIONS] },
+  { title: 'op.effect', options: ['src/domain/effect/options.ts', 'EffectOptions', EFFECT_OPTIONS] },
+  { title: 'once.stop', options: ['src/domain/job/settings.ts', 'StopOptions', STOP_OPTIONS] },
+  { title: 'once.define', options: ['src/domain/job/kind.ts', 'KindOptions', KIND_OPTIONS] },
+  { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions', START_OPTIONS] },
   {
     title: 'once.worker',
-    options: ['src/domain/job/worker-options.ts', 'WorkerOptions'],
+    options: ['src/domain/job/worker-options.ts', 'WorkerOptions', WORKER_OPTIONS],
     events: ['src/domain/job/events.ts', 'WorkerReport'],
   },
   {
     title: 'once.schedule',
-    options: ['src/domain/schedule/options.ts', 'SchedulerOptions'],
+    options: ['src/domain/schedule/options.ts', 'SchedulerOptions', SCHEDULER_OPTIONS],
     events: ['src/domain/schedule/events.ts', 'SchedulerReport'],
   },
   {
     title: 'once.relay',
-    options: ['src/domain/outbox/relay-options.ts', 'RelayOptions'],
+    options: ['src/domain/outbox/relay-options.ts', 'RelayOptions', RELAY_OPTIONS],
     events: ['src/domain/outbox/events.ts', 'RelayReport'],
   },
   {
     title: 'once.consumer',
-    options: ['src/domain/inbox/options.ts', 'ConsumerOptions'],
+    options: ['src/domain/inbox/options.ts', 'ConsumerOptions', CONSUMER_OPTIONS],
     events: ['src/domain/inbox/events.ts', 'ConsumerReport'],
   },
-  { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions'] },
+  { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions', LISTEN_OPTIONS] },
   { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },
-  { title: 'rabbitmq', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitBrokerOptions'] },
-  { title: 'rabbitmqQueue', options: ['src/adapters/brokers/rabbitmq/index.ts', 'RabbitQueueOptions'] },
+  { title: 'rabbitmq', options: ['src/adapters/brokers/rabbitmq/options.ts', 'RabbitBrokerOptions', BROKER_OPTIONS] },
+  {
+    title: 'rabbitmqQueue',
+    options: ['src/adapters/brokers/rabbitmq/options.ts', 'RabbitQueueOptions', QUEUE_OPTIONS],
+  },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
-  { title: 'once.admin.purge', options: ['src/domain/retention/options.ts', 'PurgeOptions'] },
+  { title: 'once.admin.purge', options: ['src/domain/retention/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
 ]
 
 const INTRODUCTION = `# Options and events
@@ -64,8 +88,8 @@ const INTRODUCTION = `# Options and events
 <!-- Generated from the docstrings in src by \`npm run docs:options\`; do not edit. -->
 
 An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
-\`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the member that
-heads the table.
+\`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the member
+\`event\`. Names of earlier versions still work: see [Deprecated names](deprecated.md).
 `
 
 const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0], events?.[0]]))].filter(
@@ -104,10 +128,16 @@ function lineOf(docstring: string): string {
 const DEFAULT = /(?:^|(?<=\. ))Default:? (?<value>.+?(?:\. [\d,]+ to .+?)?)\.(?= |$)/
 const NAMED = /(`[^`]+`) \(default\)/
 
-function optionRows([file, name]: readonly [string, string]): string {
+function optionRows([file, name, table]: NonNullable<Section['options']>): string {
   const type = checker.getTypeAtLocation(declarationOf(file, name))
-  const rows = checker.getPropertiesOfType(type).map((option) => {
-    const text = lineOf(ts.displayPartsToString(option.getDocumentationComment(checker)))
+  const current = checker
+    .getPropertiesOfType(type)
+    .filter((option) => !option.getJsDocTags().some((tag) => tag.name === 'deprecated'))
+  const rows = current.map((option) => {
+    const docstring = ts.displayPartsToString(option.getDocumentationComment(checker))
+    const missing = table === undefined ? '' : missingFacts(table, option.name, docstring).join('; ')
+    if (missing !== '') throw new Error(`${file}: the docstring of ${name}.${option.name} needs: ${missing}`)
+    const text = lineOf(docstring)
     if (text === '') throw new Error(`${file}: ${name}.${option.name} has no docstring`)
     const isOptional = (option.flags & ts.SymbolFlags.Optional) !== 0
     const value = DEFAULT.exec(text)?.groups?.['value'] ?? NAMED.exec(text)?.[1] ?? (isOptional ? '' : 'required')
@@ -121,7 +151,6 @@ function eventRows([file, name]: readonly [string, string]): string {
   if (!ts.isTypeAliasDeclaration(declaration) || !ts.isUnionTypeNode(declaration.type))
     throw new Error(`${name} is not a union`)
   const source = declaration.getSourceFile()
-  let heading = ''
   let before = declaration.type.getFullStart()
   const rows = declaration.type.types.flatMap((member) => {
     const comment = /\/\*\*([\s\S]*?)\*\//.exec(source.text.slice(before, member.getStart(source)))?.[1]
@@ -132,11 +161,10 @@ function eventRows([file, name]: readonly [string, string]): string {
       named.find(({ property: { name: one }, names: all }) => one === 'event' && all.length > 0) ?? {}
     if (property === undefined || names === undefined) throw new Error(`${file}: a member of ${name} has no name`)
     if (comment === undefined) throw new Error(`${file}: the event ${names.join(', ')} of ${name} has no comment`)
-    heading = `event.${property.name}`
     const others = properties.filter((one) => one !== property).map((one) => `\`${one.name}\``)
     return `| ${names.map((one) => `\`${one}\``).join(', ')} | ${lineOf(comment.replaceAll(/^\s*\*/gm, ''))} | ${others.join(', ')} |`
   })
-  return `| \`${heading}\` | When | Also has |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+  return `| \`event\` | When | Also has |\n| --- | --- | --- |\n${rows.join('\n')}\n`
 }
 
 /** Names of a string literal type or a union of them; none for any other type. */

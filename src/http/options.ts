@@ -1,5 +1,5 @@
 /**
- * Options of a guarded route, as a user writes them. What they become is in ./policy.ts.
+ * Options of a guarded route, as a user writes them. ./option-table.ts and ./policy.ts check them.
  *
  * @module
  */
@@ -54,6 +54,7 @@ export interface RouteRefusal extends Error {
   readonly headers: Readonly<Record<string, string>>
 }
 
+/** A first route only needs `scope`. Add `mode: 'run'` if its handler calls other services. */
 export interface RouteOptions<Req> {
   /** The tenant or user that the key belongs to. */
   readonly scope: RequestScope<Req>
@@ -127,7 +128,9 @@ export interface RouteOptions<Req> {
   readonly fingerprint?: ((request: Req, body: FingerprintBody) => { readonly fields: unknown }) | undefined
   /** Request headers that change the meaning of the request, for example `api-version`. Default none. */
   readonly fingerprintHeaders?: readonly string[] | undefined
-  /** Additional response headers to store. Cookies, credentials and connection headers are never stored. */
+  /**
+   * Additional response headers to store. Cookies, credentials and connection headers are never stored. Default none.
+   */
   readonly keepHeaders?: readonly string[] | undefined
   /** Largest request body, bytes; larger requests get 413. Default 1_048_576; 0 to 67_108_864. */
   readonly bodyBytesMax?: number | undefined
@@ -141,9 +144,9 @@ export interface RouteOptions<Req> {
   readonly unstorable?: 'refuse' | 'pass' | undefined
   /** Whether to store responses. With `false` only their status and reference are stored. Default true. */
   readonly keepResponse?: boolean | undefined
-  /** How long a response is stored, milliseconds. Default 24 hours; at most `retentionMs`. */
+  /** How long a response is stored, milliseconds. Default 24 hours; 1 to `retentionMs`. */
   readonly responseRetentionMs?: number | undefined
-  /** How long the key stays in use, milliseconds. Default 30 days; 1_000 to ten years. */
+  /** How long the key stays in use, milliseconds. Default 30 days; 1_000 to 10 years. */
   readonly retentionMs?: number | undefined
   /**
    * Returns a short text that identifies the result, at most 2_048 characters. Retries get it when the response is not
@@ -167,7 +170,10 @@ export interface RouteOptions<Req> {
    * `ignore`.
    */
   readonly timeOrderedKeys?: 'ignore' | 'check' | undefined
-  /** The only choice: without the database the handler does not run, and the caller gets 503 with Retry-After. */
+  /**
+   * `refuse` (default) is the only choice: without the database the handler does not run, and the caller gets 503 with
+   * Retry-After.
+   */
   readonly onStoreDown?: 'refuse' | undefined
   /** Beginning of the `type` of problem responses. Default `urn:effectively-once:problem:`. */
   readonly problemTypeBase?: string | undefined
@@ -180,7 +186,7 @@ export interface RouteOptions<Req> {
   readonly replayHeader?: string | undefined
   /**
    * Time limit of a handler until its response is complete, milliseconds. After that everything is rolled back and the
-   * caller gets 503. Default 30_000; 60_000 with `mode: 'run'`.
+   * caller gets 503. Default 30_000, or 60_000 with `mode: 'run'`; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
   /**

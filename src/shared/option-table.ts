@@ -31,7 +31,9 @@ export interface Rule<Value> {
 
 /** Checked options with their defaults. `Unset` names the options that have no default. */
 export type Settings<Options, Unset = never> = {
-  readonly [Name in keyof Required<Options>]: Name extends Unset ? Options[Name] : Exclude<Options[Name], undefined>
+  readonly [Name in Extract<keyof Options, Unset>]: Options[Name]
+} & {
+  readonly [Name in Exclude<keyof Options, Unset>]: Name extends 'backoff' ? Backoff : Exclude<Options[Name], undefined>
 }
 
 /** A row is a function if its default or bounds depend on other options. Such rows are read last, from top to bottom. */
@@ -42,12 +44,14 @@ export type Rows<Checked> = {
 /** The same as `NoInfer`, which would make the published declarations need TypeScript 5.4. */
 type NotInferred<T> = [T][T extends unknown ? 0 : never]
 
+type Readers<Checked> = { readonly [Name in keyof Checked]: (value: Checked[Name] | undefined) => Checked[Name] }
 type Values = Record<string, unknown>
 
 interface Layout {
   readonly names: string[]
   readonly deprecated: string[]
   readonly defaults: Values
+  readonly readers: Values
   readonly fixed: { readonly name: string; readonly rule: Rule<unknown> }[]
   readonly dependent: { readonly name: string; readonly ruleFor: (others: Values) => Rule<unknown> }[]
 }
@@ -62,7 +66,7 @@ export class OptionTable<Options, Unset extends keyof Options = never> {
   }
 
   /**
-   * Checks `options` and fills in the defaults.
+   * Checks `options` and fills in the defaults. On Node.js 20, adding a member to the result takes a microsecond.
    *
    * @param where - Names the call in the error for an unknown option.
    * @param prefix - Goes before the name of the option in the error for a wrong value.
@@ -89,16 +93,29 @@ export class OptionTable<Options, Unset extends keyof Options = never> {
     }
     return settings as Settings<Given, Unset>
   }
+
+  /**
+   * Refuses unknown options and returns a reader for each row that does not depend on others. For the hottest call:
+   * `read` looks options up by computed names, which takes three times as long.
+   */
+  readers(where: string, options: Options & object): Readers<Settings<Options, Unset>> {
+    this.#layout ??= layoutOf(this.rows() as Rows<Values>)
+    refuseUnknownOptions(where, options, this.#layout.names, this.#layout.deprecated)
+    return this.#layout.readers as Readers<Settings<Options, Unset>>
+  }
 }
 
 function layoutOf(rows: Rows<Values>): Layout {
-  const layout: Layout = { names: [], deprecated: [], defaults: { ...rows }, fixed: [], dependent: [] }
+  const layout: Layout = { names: [], deprecated: [], defaults: { ...rows }, readers: {}, fixed: [], dependent: [] }
   for (const [name, row] of Object.entries(rows)) {
     const isFixed = typeof row !== 'function'
     layout[isFixed && row.deprecated ? 'deprecated' : 'names'].push(name)
     layout.defaults[name] = isFixed ? row.default : undefined
     if (isFixed) layout.fixed.push({ name, rule: row })
     else layout.dependent.push({ name, ruleFor: row })
+  }
+  for (const { name, rule } of layout.fixed) {
+    layout.readers[name] = (value: never) => (value === undefined ? rule.default : rule.check(name, value))
   }
   return layout
 }

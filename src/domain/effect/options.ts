@@ -1,12 +1,13 @@
 /**
- * Effect: what a user says about one call that leaves the database, and what comes back from asking about it.
+ * Effect: the options of one call to another service, and the answers of `reconcile`.
  *
  * @module
  */
 
 import { canonicalJson } from '../../fingerprint/canonical-value.ts'
 import { hash } from '../../shared/crypto.ts'
-import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { AS_GIVEN, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
+import { describe } from '../../shared/options.ts'
 import type { AnswerKind } from './provider/index.ts'
 import { checkProfile, keyLifetimeOf, type ProviderName, type ProviderProfile, providers } from './provider/index.ts'
 
@@ -77,11 +78,11 @@ export interface EffectOptions<Request, Result> {
    * How the provider treats keys and errors: the name of a built-in profile, or your own profile. Default `generic`.
    */
   readonly provider?: ProviderName | ProviderProfile | undefined
-  /** How long the provider remembers a key, milliseconds; null: for ever. Default: the profile's. */
+  /** How long the provider remembers a key, milliseconds; null: for ever. Default: the profile's; 1_000 to 10 years. */
   readonly keyLifetimeMs?: number | null | undefined
   /**
    * How long after its start a call can still take effect, milliseconds. Default 120_000, or `timeoutMs` if that is
-   * longer.
+   * longer; 0 to 30 days.
    */
   readonly settleAfterMs?: number | undefined
   /**
@@ -89,11 +90,11 @@ export interface EffectOptions<Request, Result> {
    * 5.
    */
   readonly looks?: number | undefined
-  /** Time limit of one call, milliseconds. Default 30_000. */
+  /** Time limit of one call, milliseconds. Default 30_000; 1 to 3_600_000. */
   readonly timeoutMs?: number | undefined
   /**
    * How long the handler waits between attempts in total, milliseconds. After that the operation is released and
-   * continues later. Default 10_000.
+   * continues later. Default 10_000; 0 to 600_000.
    */
   readonly patienceMs?: number | undefined
   /** Classifies an error that `call` threw. Return undefined to use the rules of the profile. */
@@ -102,28 +103,45 @@ export interface EffectOptions<Request, Result> {
   readonly keep?: ((result: Result) => unknown) | undefined
 }
 
-/** Options that were checked. */
-export interface EffectSettings<Request, Result> {
+type Unset = 'reconcile' | 'provider' | 'keyLifetimeMs' | 'classify' | 'keep'
+
+const KEY_LIFETIME = /* @__PURE__ */ integer(1_000, 3_650 * 86_400_000, undefined)
+
+export const EFFECT_OPTIONS: OptionTable<EffectOptions<unknown, unknown>, Unset> = /* @__PURE__ */ new OptionTable(
+  () => ({
+    request: AS_GIVEN,
+    call: AS_GIVEN,
+    delivery: AS_GIVEN,
+    reconcile: AS_GIVEN,
+    provider: AS_GIVEN,
+    keyLifetimeMs: {
+      ...KEY_LIFETIME,
+      check: (name, value) => (value === null ? null : KEY_LIFETIME.check(name, value)),
+    },
+    // A long time limit means that the provider is expected to be slow.
+    settleAfterMs: ({ timeoutMs }) => integer(0, 30 * 86_400_000, Math.max(120_000, timeoutMs)),
+    looks: integer(1, 5, 1),
+    timeoutMs: integer(1, 3_600_000, 30_000),
+    patienceMs: integer(0, 600_000, 10_000),
+    classify: AS_GIVEN,
+    keep: AS_GIVEN,
+  }),
+)
+
+export interface EffectSettings<Request, Result>
+  extends Settings<Omit<EffectOptions<Request, Result>, 'request' | 'provider' | 'keyLifetimeMs' | 'keep'>, Unset> {
+  /** Canonical JSON. */
   readonly request: string
   readonly requestHash: string
-  readonly call: EffectOptions<Request, Result>['call']
-  readonly delivery: Delivery
-  readonly reconcile: EffectOptions<Request, Result>['reconcile']
   readonly profile: ProviderProfile
-  /** null = for ever. */
+  /** null if the provider never forgets a key. */
   readonly keyAgeMaxMs: number | null
-  readonly settleAfterMs: number
-  readonly looks: number
-  readonly timeoutMs: number
-  readonly patienceMs: number
-  readonly classify: EffectOptions<Request, Result>['classify']
   readonly keep: (result: Result) => unknown
 }
 
 const DELIVERIES: readonly Delivery[] = ['keyed', 'reconciled', 'at-most-once', 'at-least-once']
 /** A key is not sent again in the last tenth of its life, and at least this long before its end. */
 const KEY_MARGIN_MIN_MS = 60_000
-const MS_MAX = 30 * 86_400_000
 
 /** @throws {TypeError} naming the option. */
 export function effectSettings<Request, Result>(
@@ -131,23 +149,10 @@ export function effectSettings<Request, Result>(
   options: EffectOptions<Request, Result>,
 ): EffectSettings<Request, Result> {
   const where = `op.effect("${name}")`
-  refuseUnknownOptions(where, options, [
-    'request',
-    'call',
-    'delivery',
-    'reconcile',
-    'provider',
-    'keyLifetimeMs',
-    'settleAfterMs',
-    'looks',
-    'timeoutMs',
-    'patienceMs',
-    'classify',
-    'keep',
-  ])
+  const checked = EFFECT_OPTIONS.read<typeof options>(where, options, `${where} `)
   if (typeof options.call !== 'function') throw new TypeError(`${where} needs call, a function`)
-  const delivery: unknown = options.delivery
-  if (!DELIVERIES.includes(delivery as Delivery)) {
+  const { delivery } = options
+  if (!DELIVERIES.includes(delivery)) {
     throw new TypeError(`${where} needs delivery: ${DELIVERIES.join(' | ')}, got ${describe(delivery)}`)
   }
   if (options.delivery === 'reconciled' && typeof options.reconcile !== 'function') {
@@ -157,26 +162,21 @@ export function effectSettings<Request, Result>(
   if (options.delivery === 'keyed' && profile.key.in === 'none') {
     throw new TypeError(`${where}: delivery "keyed" needs a provider that takes keys, and ${profile.name} takes none`)
   }
-  const timeoutMs = integerOption(`${where} timeoutMs`, options.timeoutMs, { min: 1, max: 3_600_000, default: 30_000 })
   const request = canonicalJson(options.request === undefined ? null : options.request)
+  const { call, reconcile, settleAfterMs, looks, timeoutMs, patienceMs, classify } = checked
   return {
+    call,
+    delivery,
+    reconcile,
+    settleAfterMs,
+    looks,
+    timeoutMs,
+    patienceMs,
+    classify,
     request,
     requestHash: hash('sha256', request, 'hex'),
-    call: options.call,
-    delivery: options.delivery,
-    reconcile: options.reconcile,
     profile,
-    keyAgeMaxMs: keyAgeMax(where, options.keyLifetimeMs, profile),
-    settleAfterMs: integerOption(`${where} settleAfterMs`, options.settleAfterMs, {
-      min: 0,
-      max: MS_MAX,
-      // Whoever lets a call take long expects that its provider does.
-      default: Math.max(120_000, timeoutMs),
-    }),
-    looks: integerOption(`${where} looks`, options.looks, { min: 1, max: 5, default: 1 }),
-    timeoutMs,
-    patienceMs: integerOption(`${where} patienceMs`, options.patienceMs, { min: 0, max: 600_000, default: 10_000 }),
-    classify: options.classify,
+    keyAgeMaxMs: keyAgeMax(checked.keyLifetimeMs === undefined ? keyLifetimeOf(profile) : checked.keyLifetimeMs),
     keep: options.keep ?? ((result) => result),
   }
 }
@@ -190,14 +190,8 @@ function profileOf(where: string, given: ProviderName | ProviderProfile | undefi
   return checkProfile(profile)
 }
 
-/** Until when a repeat with the same key is safe; the margin covers the way and the clocks. */
-function keyAgeMax(where: string, given: number | null | undefined, profile: ProviderProfile): number | null {
-  const lifetimeMs =
-    given === null || given === undefined
-      ? given === null
-        ? null
-        : keyLifetimeOf(profile)
-      : integerOption(`${where} keyLifetimeMs`, given, { min: 1_000, max: 3_650 * 86_400_000, default: 1_000 })
+/** How long a repeat with the same key is safe. The margin covers network delay and clock differences. */
+function keyAgeMax(lifetimeMs: number | null): number | null {
   if (lifetimeMs === null) return null
   return Math.max(0, lifetimeMs - Math.min(lifetimeMs / 2, Math.max(KEY_MARGIN_MIN_MS, lifetimeMs / 10)))
 }

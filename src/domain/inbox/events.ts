@@ -6,7 +6,8 @@
 
 import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
 import { type FormerName, formerName } from '../../shared/former-name.ts'
-import type { ConsumerHealth } from './options.ts'
+
+export type ConsumerState = 'idle' | 'starting' | 'running' | 'paused' | 'disconnected' | 'stopping' | 'stopped'
 
 /** The message of an event. */
 interface About {
@@ -66,7 +67,7 @@ export type ConsumerReport =
   | {
       readonly event: 'state'
       readonly consumer: string
-      readonly state: ConsumerHealth['state']
+      readonly state: ConsumerState
       readonly reason: string | undefined
     }
 

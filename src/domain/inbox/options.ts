@@ -11,7 +11,7 @@ import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import type { Backoff } from '../../shared/waiting.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
-import type { ConsumerEvent } from './events.ts'
+import type { ConsumerEvent, ConsumerState } from './events.ts'
 import type { Identify } from './identity.ts'
 import type { ReceivedMessage } from './message.ts'
 
@@ -92,7 +92,8 @@ export interface ConsumerOptions<Tx> {
   /** Largest number of messages in a batch. Default 250; 1 to 10_000. */
   readonly batchMax?: number | undefined
   /**
-   * Unacknowledged messages that the broker may send. Default: twice what is processed at the same time. 1 to 65_535.
+   * Unacknowledged messages that the broker may send. Default 20 (twice the messages that are processed at the same
+   * time); 1 to 65_535.
    */
   readonly prefetch?: number | undefined
 
@@ -123,13 +124,13 @@ export interface ConsumerOptions<Tx> {
   /** Pause between two looks for waiting messages, milliseconds, with jitter. Default 1_000; 10 to 60_000. */
   readonly pollMs?: number | undefined
   /**
-   * How long the consumer remembers a message id, milliseconds. Default 14 days; at least `horizonMs` plus the longest
-   * time of retries. Stored with each message, so a change only applies to new ones.
+   * How long the consumer remembers a message id, milliseconds. Default 14 days; 1 to 10 years, and at least
+   * `horizonMs` plus the longest time of retries. Stored with each message, so a change only applies to new ones.
    */
   readonly retentionMs?: number | undefined
   /**
    * How long after its first delivery a message can be delivered again, milliseconds (broker retention, manual
-   * resends). Default 7 days.
+   * resends). Default 7 days; 0 to 10 years.
    */
   readonly horizonMs?: number | undefined
   /** How long `stop` waits for running handlers, milliseconds. Default 30_000; 0 to 3_600_000. */
@@ -153,7 +154,7 @@ export interface ConsumerHealth {
    * - `paused`: the database is not available; no message is acknowledged until it is.
    * - `disconnected`: the broker is not available; the consumer connects again automatically.
    */
-  readonly state: 'idle' | 'starting' | 'running' | 'paused' | 'disconnected' | 'stopping' | 'stopped'
+  readonly state: ConsumerState
   /** Why no messages are processed, in one line. */
   readonly reason: string | undefined
   /** A configuration that works now but can lose messages later. */

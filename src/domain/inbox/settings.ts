@@ -6,17 +6,11 @@
 
 import type { Source } from '../../contracts/broker/contract.ts'
 import type { InboxMark } from '../../contracts/store/inbox.ts'
-import type { Isolation } from '../../contracts/store/operation.ts'
 import { OnceError } from '../../shared/errors.ts'
-import {
-  backoffOption,
-  choiceOption,
-  describe,
-  functionOption,
-  integerOption,
-  refuseUnknownOptions,
-} from '../../shared/options.ts'
+import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../../shared/option-table.ts'
+import { describe, functionOption } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
+import { ISOLATION } from '../operation/options.ts'
 import type { Work } from './attempt.ts'
 import type { DueSettings } from './due-claimer.ts'
 import type { EnvelopeSettings } from './envelope.ts'
@@ -43,110 +37,86 @@ export interface ConsumerSettings<Tx> {
   readonly probe: InboxMark
 }
 
-const KNOWN: readonly (keyof ConsumerOptions<unknown>)[] = [
-  'name',
-  'source',
-  'handle',
-  'handlers',
-  'handleBatch',
-  'identify',
-  'typeOf',
-  'contentOf',
-  'decode',
-  'eager',
-  'concurrency',
-  'batchMax',
-  'prefetch',
-  'orderBy',
-  'stopKeyOnWaiting',
-  'attemptsMax',
-  'backoff',
-  'isolation',
-  'handlerTimeoutMs',
-  'leaseMs',
-  'pollMs',
-  'retentionMs',
-  'horizonMs',
-  'stopTimeoutMs',
-  'onEvent',
-]
 const NAME = /^[!-~]{1,100}$/
 const DAY_MS = 86_400_000
 const YEARS_TEN_MS = 3_650 * DAY_MS
-const RETENTION_DEFAULT_MS = 14 * DAY_MS
-const HORIZON_DEFAULT_MS = 7 * DAY_MS
-const CONCURRENCY_DEFAULT = 10
-const BATCHES_DEFAULT = 2
 const PREFETCH_MAX = 65_535
 /** A handler that is silent for its whole time must not be ended by the database first. */
 const IDLE_MARGIN_MS = 10_000
 const PURGE = { graceMs: DAY_MS, purgeEveryMs: 600_000, purgeMax: 4_000 }
+
+type Unset =
+  | 'handle'
+  | 'handlers'
+  | 'handleBatch'
+  | 'identify'
+  | 'typeOf'
+  | 'contentOf'
+  | 'orderBy'
+  | 'isolation'
+  | 'onEvent'
+
+export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /* @__PURE__ */ new OptionTable(() => ({
+  name: AS_GIVEN,
+  source: AS_GIVEN,
+  handle: AS_GIVEN,
+  handlers: AS_GIVEN,
+  handleBatch: AS_GIVEN,
+  identify: CALLBACK,
+  typeOf: CALLBACK,
+  contentOf: CALLBACK,
+  decode: choice(['json', 'text', 'bytes'], 'json'),
+  eager: { default: false, check: checkFlag },
+  concurrency: ({ handleBatch }) => integer(1, 1_000, handleBatch === undefined ? 10 : 2),
+  batchMax: integer(1, 10_000, 250),
+  prefetch: ({ concurrency, handleBatch, batchMax }) =>
+    integer(1, PREFETCH_MAX, Math.min(PREFETCH_MAX, 2 * concurrency * (handleBatch === undefined ? 1 : batchMax))),
+  orderBy: { default: undefined, check: (name, value) => value === true || functionOption(name, value) },
+  stopKeyOnWaiting: { default: true, check: checkFlag },
+  attemptsMax: integer(1, 1_000, 10),
+  backoff: backoff(BACKOFF_DEFAULT),
+  isolation: ISOLATION,
+  handlerTimeoutMs: integer(10, 3_600_000, 300_000),
+  leaseMs: integer(1_000, 3_600_000, 30_000),
+  pollMs: integer(10, 60_000, 1_000),
+  retentionMs: integer(1, YEARS_TEN_MS, 14 * DAY_MS),
+  horizonMs: integer(0, YEARS_TEN_MS, 7 * DAY_MS),
+  stopTimeoutMs: integer(0, 3_600_000, 30_000),
+  onEvent: CALLBACK,
+}))
 
 /** @throws {TypeError} naming the option. @throws {OnceError} HORIZON_TOO_SHORT. */
 export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSettings<Tx> {
   if (typeof options !== 'object' || options === null) {
     throw new TypeError(`a consumer takes options, got ${describe(options)}`)
   }
-  refuseUnknownOptions('consumer', options, KNOWN)
-  const { name, source } = options
+  const checked = CONSUMER_OPTIONS.read<typeof options>('consumer', options)
+  const { name, source, orderBy, handleBatch, batchMax, concurrency, pollMs, onEvent } = checked
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw new TypeError(`name takes 1 to 100 visible ASCII characters, got ${describe(name)}`)
   }
   if (typeof source?.subscribe !== 'function')
     throw new TypeError('source takes a broker source, such as rabbitmqQueue()')
-  for (const option of ['identify', 'typeOf', 'contentOf', 'onEvent'] as const) functionOption(option, options[option])
-  const { orderBy } = options
-  if (orderBy !== undefined && orderBy !== true) functionOption('orderBy', orderBy)
   if (options.stopKeyOnWaiting !== undefined && orderBy === undefined) {
     throw new TypeError('stopKeyOnWaiting needs orderBy')
   }
-  const stopKeyOnWaiting = flagOption('stopKeyOnWaiting', options.stopKeyOnWaiting, orderBy !== undefined)
+  const stopKeyOnWaiting = orderBy !== undefined && checked.stopKeyOnWaiting
   const handlers = checkedHandlers(options)
-  const batches = options.handleBatch !== undefined
-  if (options.batchMax !== undefined && !batches) throw new TypeError('batchMax needs handleBatch')
+  if (options.batchMax !== undefined && handleBatch === undefined) throw new TypeError('batchMax needs handleBatch')
 
-  const concurrency = integerOption('concurrency', options.concurrency, {
-    min: 1,
-    max: 1_000,
-    default: batches ? BATCHES_DEFAULT : CONCURRENCY_DEFAULT,
-  })
-  const batchMax = integerOption('batchMax', options.batchMax, { min: 1, max: 10_000, default: 250 })
-  const handlerTimeoutMs = integerOption('handlerTimeoutMs', options.handlerTimeoutMs, {
-    min: 10,
-    max: 3_600_000,
-    default: 300_000,
-  })
-  const leaseMs = integerOption('leaseMs', options.leaseMs, { min: 1_000, max: 3_600_000, default: 30_000 })
-  const pollMs = integerOption('pollMs', options.pollMs, { min: 10, max: 60_000, default: 1_000 })
-  const attemptsMax = integerOption('attemptsMax', options.attemptsMax, { min: 1, max: 1_000, default: 10 })
-  const backoff = backoffOption('backoff', options.backoff, BACKOFF_DEFAULT)
-  const retentionMs = integerOption('retentionMs', options.retentionMs, {
-    min: 1,
-    max: YEARS_TEN_MS,
-    default: RETENTION_DEFAULT_MS,
-  })
-  const horizonMs = integerOption('horizonMs', options.horizonMs, {
-    min: 0,
-    max: YEARS_TEN_MS,
-    default: HORIZON_DEFAULT_MS,
-  })
-  refuseShortRetention(retentionMs, horizonMs, attemptsMax * (backoff.maxMs + handlerTimeoutMs) + leaseMs)
+  const { retentionMs, horizonMs, attemptsMax, handlerTimeoutMs, leaseMs } = checked
+  refuseShortRetention(retentionMs, horizonMs, attemptsMax * (checked.backoff.maxMs + handlerTimeoutMs) + leaseMs)
 
-  const { handleBatch, onEvent } = options
   return {
     name,
     source,
-    prefetch: integerOption('prefetch', options.prefetch, {
-      min: 1,
-      max: PREFETCH_MAX,
-      default: Math.min(PREFETCH_MAX, 2 * concurrency * (batches ? batchMax : 1)),
-    }),
+    prefetch: checked.prefetch,
     concurrency,
-    stopTimeoutMs: integerOption('stopTimeoutMs', options.stopTimeoutMs, { min: 0, max: 3_600_000, default: 30_000 }),
+    stopTimeoutMs: checked.stopTimeoutMs,
     onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
     item: {
       consumer: name,
-      decode: choiceOption('decode', options.decode, ['json', 'text', 'bytes'], 'json'),
+      decode: checked.decode,
       identify: options.identify,
       typeOf: options.typeOf,
       contentOf: options.contentOf,
@@ -157,13 +127,13 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
       open: {
         retentionMs,
         idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
-        isolation: isolationOption(options.isolation),
+        isolation: checked.isolation,
       },
       handlerTimeoutMs,
       stopKeyOnWaiting,
-      eager: flagOption('eager', options.eager, false),
+      eager: checked.eager,
       attemptsMax,
-      backoff,
+      backoff: checked.backoff,
       pollMs,
     },
     due: {
@@ -174,13 +144,7 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
       headsOnly: stopKeyOnWaiting,
       ...PURGE,
     },
-    batch:
-      handleBatch === undefined
-        ? undefined
-        : {
-            max: batchMax,
-            work: batchWorkOf(handleBatch),
-          },
+    batch: handleBatch && { max: batchMax, work: batchWorkOf(handleBatch) },
     workFor: handlers,
     probe: {
       id: '00000000-0000-0000-0000-000000000000',
@@ -192,16 +156,9 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
   }
 }
 
-function flagOption(option: string, given: boolean | undefined, byDefault: boolean): boolean {
-  if (given !== undefined && typeof given !== 'boolean') {
-    throw new TypeError(`${option} takes true or false, got ${describe(given)}`)
-  }
-  return given ?? byDefault
-}
-
-function isolationOption(given: Isolation | undefined): Isolation | undefined {
-  if (given === undefined) return undefined
-  return choiceOption<Isolation>('isolation', given, ['read committed', 'repeatable read', 'serializable'], given)
+function checkFlag(name: string, value: unknown): boolean {
+  if (typeof value !== 'boolean') throw new TypeError(`${name} takes true or false, got ${describe(value)}`)
+  return value
 }
 
 /** Exactly one way to handle messages. */
@@ -230,7 +187,7 @@ function checkedHandlers<Tx>(options: ConsumerOptions<Tx>): (type: string) => Wo
   return () => work
 }
 
-/** A repeat that comes after its mark is gone is applied twice: refused at the start. (R39, B81) */
+/** A message that is delivered again after its mark has expired would be applied twice. (R39, B81) */
 function refuseShortRetention(retentionMs: number, horizonMs: number, retriesMs: number): void {
   if (retentionMs >= horizonMs + retriesMs) return
   throw new OnceError(

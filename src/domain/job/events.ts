@@ -46,5 +46,5 @@ export type WorkerEvent = WithDeprecated<WorkerReport>
 
 /** Adds the deprecated members. */
 export function workerEvent(report: WorkerReport): WorkerEvent {
-  return { ...report, type: formerName(report.event, RENAMED) } as WorkerEvent
+  return { type: formerName(report.event, RENAMED), ...report } as WorkerEvent
 }

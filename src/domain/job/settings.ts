@@ -17,7 +17,7 @@ export interface LeaseOptions {
   readonly leaseMs?: number | undefined
   /** Time limit of one attempt, milliseconds. Default 3_600_000; 100 to 86_400_000. */
   readonly timeoutMs?: number | undefined
-  /** Version of the handler's code. Each operation stores the version that started it. Default 1. */
+  /** Version of the handler's code. Each operation stores the version that started it. Default 1; 1 to 1_000_000. */
   readonly version?: number | undefined
   /**
    * Park the operation after this many attempts that ended without a result, for example because the process crashed.
@@ -31,7 +31,7 @@ export interface LeaseOptions {
    * false.
    */
   readonly unordered?: boolean | undefined
-  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
+  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */
   readonly retentionMs?: number | undefined
 }
 
@@ -87,7 +87,7 @@ export function runSettings(options: RunOptions | undefined): RunSettings {
 }
 
 export interface StepTransactionOptions {
-  /** Time limit of one attempt, milliseconds. Default 30_000. */
+  /** Time limit of one attempt, milliseconds. Default 30_000; 100 to 3_600_000. */
   readonly timeoutMs?: number | undefined
   /** Attempts after deadlocks, serialization failures and connection errors. Default 3; 1 to 10. */
   readonly attemptsMax?: number | undefined
@@ -99,7 +99,7 @@ export const STEP_OPTIONS: OptionTable<StepTransactionOptions> = /* @__PURE__ */
 }))
 
 export interface StartOptions {
-  /** Milliseconds before a worker may start the job. Default 0; at most 10 years. */
+  /** Milliseconds before a worker may start the job. Default 0; 0 to 10 years. */
   readonly delayMs?: number | undefined
   /**
    * If a job with this key exists: `refuse` (default) returns `exists` for the same payload and throws

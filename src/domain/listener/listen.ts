@@ -7,14 +7,7 @@
  * @module
  */
 
-import {
-  functionOption,
-  integerOption,
-  refuseBound,
-  refuseUnknownOptions,
-  shown,
-  waitOptions,
-} from '../../shared/options.ts'
+import { integerOption, refuseBound, shown, waitOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { DrainOptions } from '../job/worker-options.ts'
@@ -25,11 +18,11 @@ import type { FanOutHost } from './fan-out.ts'
 import { createListener, type ListenerHost, type ListenerParts } from './listener.ts'
 import { NO_BROKER } from './no-broker.ts'
 import type { Listener, Listeners, ListenersHealth, ListenOptions } from './options.ts'
+import { LISTEN_OPTIONS } from './options.ts'
 import { listenerRouting } from './routing.ts'
 import { consumerOf, readSubscriptions, subscribe } from './subscriptions.ts'
 import { ABSENT_MS, reportAbsent, reportRelay } from './trouble.ts'
 
-const STOP_TIMEOUT = { min: 0, max: 600_000, default: 10_000 }
 const DRAIN_TIMEOUT = { min: 0, max: 86_400_000, default: 60_000 }
 
 export async function listen<Tx>(
@@ -42,7 +35,6 @@ export async function listen<Tx>(
   if (!isRecord || Object.keys(listeners).length === 0) {
     throw new TypeError('once.listen takes at least one listener by name, such as { mail: { topics, handle } }')
   }
-  refuseUnknownOptions('once.listen', options, ['broker', 'relay', 'stopTimeoutMs', 'onError'])
   const running = new RunningListeners(engine, wakes, listeners, options)
   await running.start(options.broker === undefined ? undefined : options.broker !== null)
   return {
@@ -67,11 +59,12 @@ class RunningListeners<Tx> implements Listeners {
     listeners: Readonly<Record<string, Listener<Tx>>>,
     options: ListenOptions,
   ) {
+    const { stopTimeoutMs, onError } = LISTEN_OPTIONS.read('once.listen', options, 'once.listen: ')
     const host: ListenerHost<Tx> = {
       engine,
       wakes,
-      stopTimeoutMs: integerOption('once.listen: stopTimeoutMs', options.stopTimeoutMs, STOP_TIMEOUT),
-      onError: functionOption('once.listen: onError', options.onError),
+      stopTimeoutMs,
+      onError,
       worked: () => {
         this.#worked += 1
       },

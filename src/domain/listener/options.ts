@@ -5,6 +5,7 @@
  */
 
 import type { Broker } from '../../contracts/broker/contract.ts'
+import { AS_GIVEN, CALLBACK, integer, OptionTable } from '../../shared/option-table.ts'
 import type { ConsumerHealth, ConsumerOptions, Handler } from '../inbox/options.ts'
 import type { Job } from '../job/kind.ts'
 import type { WorkerHealth } from '../job/worker.ts'
@@ -58,6 +59,14 @@ export interface ListenOptions {
   /** Called with each error that a handler or a job throws. Default: a warning, once for each cause. */
   readonly onError?: ((error: unknown, about: { readonly listener: string }) => unknown) | undefined
 }
+
+export const LISTEN_OPTIONS: OptionTable<ListenOptions, 'broker' | 'relay' | 'onError'> =
+  /* @__PURE__ */ new OptionTable(() => ({
+    broker: AS_GIVEN,
+    relay: AS_GIVEN,
+    stopTimeoutMs: integer(0, 600_000, 10_000),
+    onError: CALLBACK,
+  }))
 
 export interface ListenersHealth {
   readonly relay: RelayHealth

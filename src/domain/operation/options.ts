@@ -25,12 +25,12 @@ export interface TransactionOptions {
   readonly isolation?: Isolation | undefined
   /**
    * Time limit of one attempt, milliseconds. If a process crashes, its key also becomes free after this time. Default
-   * 30_000.
+   * 30_000; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
   /** Attempts after deadlocks, serialization failures and lost connections. Default 3; 1 to 10. */
   readonly attemptsMax?: number | undefined
-  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
+  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */
   readonly retentionMs?: number | undefined
   /** Aborts the waiting for another process. It does not abort running work. */
   readonly signal?: AbortSignal | undefined
@@ -49,7 +49,7 @@ export const TRANSACTION_OPTIONS: OptionTable<TransactionOptions, 'isolation' | 
   }))
 
 export interface StatementOptions {
-  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
+  /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */
   readonly retentionMs?: number | undefined
   /** Attempts after deadlocks and lost connections. Default 3; 1 to 10. */
   readonly attemptsMax?: number | undefined

@@ -63,5 +63,5 @@ export type RelayEvent = WithDeprecated<RelayReport>
 
 /** Adds the deprecated members. */
 export function relayEvent(report: RelayReport): RelayEvent {
-  return { ...report, kind: formerName(report.event, RENAMED) } as RelayEvent
+  return { kind: formerName(report.event, RENAMED), ...report } as RelayEvent
 }

@@ -14,11 +14,11 @@ export interface OutboxOptions {
    * messages of one key may be published in the wrong order. Default 1; 1 to 256.
    */
   readonly lanes?: number | undefined
-  /** Largest payload of a message, bytes. Default 8 MiB; up to 128 MiB. Brokers have their own limits. */
+  /** Largest payload of a message, bytes. Default 8 MiB; 1 to 128 MiB. Brokers have their own limits. */
   readonly payloadBytesMax?: number | undefined
-  /** Largest number of messages in one transaction. Default 10_000; up to 1_000_000. */
+  /** Largest number of messages in one transaction. Default 10_000; 1 to 1_000_000. */
   readonly messagesMax?: number | undefined
-  /** Largest total size of the messages in one transaction, bytes. Default 64 MiB; up to 512 MiB. */
+  /** Largest total size of the messages in one transaction, bytes. Default 64 MiB; 1 to 512 MiB. */
   readonly bytesMax?: number | undefined
 }
 

@@ -7,14 +7,8 @@
 import type { Broker } from '../../contracts/broker/contract.ts'
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
 import { tell } from '../../shared/listener.ts'
-import {
-  backoffOption,
-  booleanOption,
-  describe,
-  functionOption,
-  integerOption,
-  refuseUnknownOptions,
-} from '../../shared/options.ts'
+import { AS_GIVEN, backoff, boolean, CALLBACK, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
+import { describe } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import { type RelayEvent, type RelayReport, relayEvent } from './events.ts'
 
@@ -25,14 +19,14 @@ export interface RelayOptions {
   readonly leaseMs?: number | undefined
   /**
    * How long to wait for the broker to confirm a message, milliseconds. Default 10_000, and never more than a third of
-   * the lease.
+   * the lease: 50 to 10_000 with the default `leaseMs`.
    */
   readonly publishTimeoutMs?: number | undefined
   /** Messages to read at once. Default 1_000; 1 to 10_000. The relay reads more at once if reading is slow. */
   readonly batchMax?: number | undefined
-  /** Unconfirmed messages in one lane. Default: three times `batchMax`; 1 to 100_000. */
+  /** Unconfirmed messages in one lane. Default 3_000 (three times `batchMax`); 1 to 100_000. */
   readonly windowMax?: number | undefined
-  /** Payload bytes to read ahead. Default 32 MiB. */
+  /** Payload bytes to read ahead. Default 32 MiB; 1 to 1_024 MiB. */
   readonly bytesMax?: number | undefined
   /**
    * Pause between two looks for new messages in an idle lane, milliseconds. Grows to five times this value, with
@@ -53,86 +47,51 @@ export interface RelayOptions {
   readonly stopKeyOnQuarantine?: boolean | readonly string[] | undefined
   /** Pauses between attempts to publish a message, and between attempts to connect. Default 1 s to 5 min. */
   readonly backoff?: Backoff | undefined
-  /** How long `stop` waits for confirmations, milliseconds. Default: `publishTimeoutMs`. */
+  /** How long `stop` waits for confirmations, milliseconds. Default: `publishTimeoutMs`; 0 to 600_000. */
   readonly stopTimeoutMs?: number | undefined
   /** Called with each event. Errors that it throws are ignored. */
   readonly onEvent?: ((event: RelayEvent) => void) | undefined
 }
 
-export interface RelaySettings {
-  readonly store: OutboxStore
-  readonly broker: Broker
-  readonly leaseMs: number
-  readonly publishTimeoutMs: number
-  readonly batchMax: number
-  readonly windowMax: number
-  readonly bytesMax: number
-  readonly pollMs: number
-  readonly strictOrder: boolean
-  readonly history: boolean
-  readonly stopsKey: (topic: string) => boolean
-  readonly backoff: Backoff
-  readonly stopTimeoutMs: number
-  readonly emit: (event: RelayReport) => void
-}
+type WithStore = RelayOptions & { readonly store: OutboxStore }
 
 const MIB = 1_048_576
 
-/** Checks the options. @throws {TypeError} naming the option. */
-export function relaySettings(options: RelayOptions & { readonly store: OutboxStore }): RelaySettings {
-  refuseUnknownOptions('relay', options, [
-    'store',
-    'broker',
-    'leaseMs',
-    'publishTimeoutMs',
-    'batchMax',
-    'windowMax',
-    'bytesMax',
-    'pollMs',
-    'strictOrder',
-    'history',
-    'stopKeyOnQuarantine',
-    'backoff',
-    'stopTimeoutMs',
-    'onEvent',
-  ])
-  const { store, broker } = options
-  const onEvent = functionOption('relay onEvent', options.onEvent)
-  if (typeof broker?.openPublisher !== 'function') throw new TypeError('relay: broker is required')
-  const leaseMs = integerOption('relay leaseMs', options.leaseMs, { min: 500, max: 600_000, default: 30_000 })
-  const longest = Math.floor(leaseMs / 3)
-  const publishTimeoutMs = integerOption('relay publishTimeoutMs', options.publishTimeoutMs, {
-    min: 50,
-    max: longest,
-    default: Math.min(10_000, longest),
-  })
-  const batchMax = integerOption('relay batchMax', options.batchMax, { min: 1, max: 10_000, default: 1_000 })
+export const RELAY_OPTIONS: OptionTable<WithStore, 'onEvent'> = /* @__PURE__ */ new OptionTable(() => ({
+  store: AS_GIVEN,
+  broker: AS_GIVEN,
+  leaseMs: integer(500, 600_000, 30_000),
+  publishTimeoutMs: ({ leaseMs }) => integer(50, Math.floor(leaseMs / 3), Math.min(10_000, Math.floor(leaseMs / 3))),
+  batchMax: integer(1, 10_000, 1_000),
+  windowMax: ({ batchMax }) => integer(1, 100_000, 3 * batchMax),
+  bytesMax: integer(1, 1_024 * MIB, 32 * MIB),
+  pollMs: integer(10, 60_000, 1_000),
+  strictOrder: boolean(false),
+  history: boolean(false),
+  stopKeyOnQuarantine: { default: false, check: booleanOrTopics },
+  backoff: backoff(BACKOFF_DEFAULT),
+  stopTimeoutMs: ({ publishTimeoutMs }) => integer(0, 600_000, publishTimeoutMs),
+  onEvent: CALLBACK,
+}))
+
+export interface RelaySettings extends Settings<Omit<WithStore, 'stopKeyOnQuarantine' | 'onEvent'>> {
+  readonly stopsKey: (topic: string) => boolean
+  readonly emit: (event: RelayReport) => void
+}
+
+/** @throws {TypeError} An unknown option or a wrong value. */
+export function relaySettings(options: WithStore): RelaySettings {
+  const { stopKeyOnQuarantine: stops, onEvent, ...settings } = RELAY_OPTIONS.read('relay', options, 'relay ')
+  if (typeof settings.broker?.openPublisher !== 'function') throw new TypeError('relay: broker is required')
   return {
-    store,
-    broker,
-    leaseMs,
-    publishTimeoutMs,
-    batchMax,
-    windowMax: integerOption('relay windowMax', options.windowMax, { min: 1, max: 100_000, default: 3 * batchMax }),
-    bytesMax: integerOption('relay bytesMax', options.bytesMax, { min: 1, max: 1_024 * MIB, default: 32 * MIB }),
-    pollMs: integerOption('relay pollMs', options.pollMs, { min: 10, max: 60_000, default: 1_000 }),
-    strictOrder: booleanOption('relay strictOrder', options.strictOrder, false),
-    history: booleanOption('relay history', options.history, false),
-    stopsKey: stopsKeyOf(options.stopKeyOnQuarantine),
-    backoff: backoffOption('relay backoff', options.backoff, BACKOFF_DEFAULT),
-    stopTimeoutMs: integerOption('relay stopTimeoutMs', options.stopTimeoutMs, {
-      min: 0,
-      max: 600_000,
-      default: publishTimeoutMs,
-    }),
+    ...settings,
+    stopsKey: (topic) => (typeof stops === 'boolean' ? stops : stops.includes(topic)),
     emit: (event) => tell(onEvent, relayEvent(event)),
   }
 }
 
-function stopsKeyOf(given: RelayOptions['stopKeyOnQuarantine']): (topic: string) => boolean {
-  if (Array.isArray(given) && given.every((topic) => typeof topic === 'string')) return (topic) => given.includes(topic)
-  if (given !== undefined && typeof given !== 'boolean') {
-    throw new TypeError(`relay stopKeyOnQuarantine takes true, false or a list of topics, got ${describe(given)}`)
-  }
-  return () => given === true
+function booleanOrTopics(name: string, value: unknown): unknown {
+  const isTopics = Array.isArray(value) && value.every((topic) => typeof topic === 'string')
+  if (isTopics || typeof value === 'boolean') return value
+  throw new TypeError(`${name} takes true, false or a list of topics, got ${describe(value)}`)
 }

@@ -15,7 +15,7 @@ export interface PurgeOptions {
   readonly timeMs?: number | undefined
   /**
    * Also delete published messages from the history if they are older than this, milliseconds. Default: keep them. 0 to
-   * ten years.
+   * 10 years.
    */
   readonly historyMs?: number | undefined
   /** Stops the purge. The report contains what was deleted until then. */

@@ -41,5 +41,5 @@ export type SchedulerEvent = WithDeprecated<SchedulerReport>
 
 /** Adds the deprecated members. */
 export function schedulerEvent(report: SchedulerReport): SchedulerEvent {
-  return { ...report, type: formerName(report.event, RENAMED) } as SchedulerEvent
+  return { type: formerName(report.event, RENAMED), ...report } as SchedulerEvent
 }

@@ -22,7 +22,7 @@ export type Fate = 'commit' | 'reject' | 'release'
 /** Refusals that say nothing about the operation: who asks, how often, when. */
 const RELEASED: ReadonlySet<number> = new Set([401, 403, 407, 408, 425, 429])
 
-export function fateOf(status: number, policy: Pick<Policy<unknown>, 'storeIf' | 'commitOn'>): Fate {
+export function fateOf(status: number, policy: Partial<Pick<Policy<unknown>, 'storeIf' | 'commitOn'>>): Fate {
   if (status >= 500 || RELEASED.has(status)) return 'release'
   if (status < 400) return 'commit'
   if (policy.commitOn?.(status) === true) return 'commit'

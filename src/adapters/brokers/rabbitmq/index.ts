@@ -8,10 +8,15 @@
  */
 
 import type { Broker, Source } from '../../../contracts/broker/contract.ts'
-import { choiceOption } from '../../../shared/options.ts'
 import type { AmqpConnect } from './amqp.ts'
 import { deadLettersOf } from './delivery-limit.ts'
-import { connectOptions, type RabbitConnectOptions } from './options.ts'
+import {
+  BROKER_OPTIONS,
+  connectOptions,
+  QUEUE_OPTIONS,
+  type RabbitBrokerOptions,
+  type RabbitQueueOptions,
+} from './options.ts'
 import { RabbitPublisher } from './publisher.ts'
 import { RabbitSource } from './source.ts'
 
@@ -29,7 +34,7 @@ export type {
   AmqpTag,
 } from './amqp.ts'
 export { CREATED_AT_HEADER, ORDERING_KEY_HEADER } from './message.ts'
-export type { RabbitConnectOptions } from './options.ts'
+export type { RabbitBrokerOptions, RabbitConnectOptions, RabbitQueueOptions } from './options.ts'
 export {
   type ExchangeSpec,
   type QueueBinding,
@@ -39,11 +44,6 @@ export {
   type Topology,
   topicExchange,
 } from './topology.ts'
-
-export interface RabbitBrokerOptions extends RabbitConnectOptions {
-  /** Exchange to publish to, with the topic as routing key. `''` publishes directly to the queue with that name. */
-  readonly exchange: string
-}
 
 /** Longest name, bytes: AMQP short strings. */
 const NAME_BYTES_MAX = 255
@@ -58,7 +58,7 @@ const NAME_BYTES_MAX = 255
  * const broker = rabbitmq(() => amqp.connect(url), { exchange: 'events', topology: [topicExchange('events')] })
  */
 export function rabbitmq(connect: AmqpConnect, options: RabbitBrokerOptions): Broker {
-  const settings = connectOptions('rabbitmq', connect, options, ['exchange'])
+  const settings = connectOptions('rabbitmq', connect, BROKER_OPTIONS.read('rabbitmq', options, 'rabbitmq '))
   const { exchange } = options
   if (typeof exchange !== 'string') throw new TypeError('rabbitmq needs exchange; use "" for the default exchange')
   if (Buffer.byteLength(exchange) > NAME_BYTES_MAX) throw new TypeError('rabbitmq: exchange has more than 255 bytes')
@@ -66,14 +66,6 @@ export function rabbitmq(connect: AmqpConnect, options: RabbitBrokerOptions): Br
     name: 'rabbitmq',
     openPublisher: (publisherOptions) => new RabbitPublisher(exchange, settings, publisherOptions),
   }
-}
-
-export interface RabbitQueueOptions extends RabbitConnectOptions {
-  /**
-   * Set it to `'configured'` if the queue has dead letters by a policy, or no delivery limit. By default the adapter
-   * looks at `topology`; if that does not answer the question, `health()` contains a warning with RabbitMQ 4 or later.
-   */
-  readonly deadLetters?: 'configured' | 'from-topology' | undefined
 }
 
 /**
@@ -87,11 +79,10 @@ export interface RabbitQueueOptions extends RabbitConnectOptions {
  * })
  */
 export function rabbitmqQueue(connect: AmqpConnect, queue: string, options: RabbitQueueOptions = {}): Source {
-  const settings = connectOptions('rabbitmqQueue', connect, options, ['deadLetters'])
+  const checked = QUEUE_OPTIONS.read('rabbitmqQueue', options, 'rabbitmqQueue ')
+  const settings = connectOptions('rabbitmqQueue', connect, checked)
   if (typeof queue !== 'string' || queue === '') throw new TypeError('rabbitmqQueue: the name of the queue is required')
   if (Buffer.byteLength(queue) > NAME_BYTES_MAX) throw new TypeError('rabbitmqQueue: queue has more than 255 bytes')
-  const choices = ['configured', 'from-topology'] as const
-  const said = choiceOption('rabbitmqQueue deadLetters', options.deadLetters, choices, 'from-topology')
-  const deadLetters = said === 'configured' ? 'kept' : deadLettersOf(queue, settings.topology)
+  const deadLetters = checked.deadLetters === 'configured' ? 'kept' : deadLettersOf(queue, settings.topology)
   return new RabbitSource({ queue, deadLetters, connect: settings })
 }

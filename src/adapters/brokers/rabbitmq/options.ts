@@ -1,51 +1,71 @@
 /**
- * What publisher and source both need to connect.
+ * Options of `rabbitmq` and `rabbitmqQueue`.
  *
  * @module
  */
 
-import { backoffOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import {
+  AS_GIVEN,
+  backoff,
+  choice,
+  integer,
+  OptionTable,
+  type Rows,
+  type Settings,
+} from '../../../shared/option-table.ts'
 import type { Backoff } from '../../../shared/waiting.ts'
 import type { AmqpConnect } from './amqp.ts'
 import { checkedTopology, type Topology } from './topology.ts'
 
-const RECONNECT: Backoff = { minMs: 100, maxMs: 10_000 }
-
 export interface RabbitConnectOptions {
   /** Exchanges and queues to declare on every connection, in this order. Default: none, because they already exist. */
   readonly topology?: Topology | undefined
-  /** Time limit for connecting, and for opening and preparing a channel, milliseconds. Default 10_000. */
+  /** Time limit for connecting, and for opening and preparing a channel, milliseconds. Default 10_000; 1 to 600_000. */
   readonly openTimeoutMs?: number | undefined
-  /** Pauses between attempts to connect, with random jitter, milliseconds. Default `{ minMs: 100, maxMs: 10_000 }`. */
+  /** Pauses between attempts to connect, with random jitter, as `{ minMs, maxMs }`. Default 100 to 10_000. */
   readonly reconnect?: Backoff | undefined
 }
 
-export interface ConnectOptions {
-  readonly connect: AmqpConnect
-  readonly topology: Topology
-  readonly openTimeoutMs: number
-  readonly reconnect: Backoff
+export interface RabbitBrokerOptions extends RabbitConnectOptions {
+  /** Exchange to publish to, with the topic as routing key. `''` publishes directly to the queue with that name. */
+  readonly exchange: string
 }
 
-/** Checks the shared options; `own` are the names of the caller's further ones. */
-export function connectOptions(
-  where: string,
-  connect: AmqpConnect,
-  options: RabbitConnectOptions,
-  own: readonly string[],
-): ConnectOptions {
+export interface RabbitQueueOptions extends RabbitConnectOptions {
+  /**
+   * Set it to `'configured'` if the queue has dead letters by a policy, or no delivery limit. With `from-topology`
+   * (default) the adapter looks at `topology`; if that does not answer the question, `health()` contains a warning with
+   * RabbitMQ 4 or later.
+   */
+  readonly deadLetters?: 'configured' | 'from-topology' | undefined
+}
+
+type ConnectSettings = Settings<RabbitConnectOptions, 'topology'>
+
+const CONNECT: Rows<ConnectSettings> = {
+  topology: AS_GIVEN,
+  openTimeoutMs: integer(1, 600_000, 10_000),
+  reconnect: backoff({ minMs: 100, maxMs: 10_000 }),
+}
+
+export const BROKER_OPTIONS: OptionTable<RabbitBrokerOptions, 'topology'> = /* @__PURE__ */ new OptionTable(() => ({
+  ...CONNECT,
+  exchange: AS_GIVEN,
+}))
+
+export const QUEUE_OPTIONS: OptionTable<RabbitQueueOptions, 'topology'> = /* @__PURE__ */ new OptionTable(() => ({
+  ...CONNECT,
+  deadLetters: choice(['configured', 'from-topology'], 'from-topology'),
+}))
+
+export interface ConnectOptions extends Settings<RabbitConnectOptions> {
+  readonly connect: AmqpConnect
+}
+
+export function connectOptions(where: string, connect: AmqpConnect, settings: ConnectSettings): ConnectOptions {
   if (typeof connect !== 'function') {
     throw new TypeError(`${where}: connect must be a function that opens an AMQP connection`)
   }
-  refuseUnknownOptions(where, options, ['topology', 'openTimeoutMs', 'reconnect', ...own])
-  return {
-    connect,
-    topology: checkedTopology(where, options.topology),
-    openTimeoutMs: integerOption(`${where} openTimeoutMs`, options.openTimeoutMs, {
-      min: 1,
-      max: 600_000,
-      default: 10_000,
-    }),
-    reconnect: backoffOption(`${where} reconnect`, options.reconnect, RECONNECT),
-  }
+  const { topology, openTimeoutMs, reconnect } = settings
+  return { connect, topology: checkedTopology(where, topology), openTimeoutMs, reconnect }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { LeaseOptions } from '../../../domain/job/settings.ts'
+import { LEASE_OPTIONS } from '../../../domain/job/settings.ts'
 import type { ScopeInput } from '../../../domain/operation/identity.ts'
 import type { TransactionOptions } from '../../../domain/operation/options.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
@@ -46,18 +47,9 @@ export interface LeasedOptions extends LeaseOptions {
  */
 export type OnPoison<Job> = (job: Job, poison: Poison) => void | Promise<void>
 
-export const INTENT_OPTIONS = ['scope', 'key', 'payload', 'whenRejected', 'onPoison'] as const
+const INTENT_OPTIONS = ['scope', 'key', 'payload', 'whenRejected', 'onPoison'] as const
 const ATOMIC_OPTIONS = ['mode', 'timeoutMs', 'isolation', 'attemptsMax', 'retentionMs'] as const
-const LEASED_OPTIONS = [
-  'mode',
-  'leaseMs',
-  'timeoutMs',
-  'version',
-  'claimsMax',
-  'failuresMax',
-  'unordered',
-  'retentionMs',
-] as const
+const LEASED_OPTIONS = ['mode', ...Object.keys(LEASE_OPTIONS.rows())] as (keyof LeasedOptions)[]
 
 /** Options that were checked. */
 export interface Guarded<Job> {

@@ -11,8 +11,8 @@ export interface PostgresOptions {
   /** Schema of the tables: lower-case letters, digits and `_`. Default `effectively_once`. */
   readonly schema?: string | undefined
   /**
-   * Transactions that this package runs at the same time. Default: one less than the pool's `max`, so that a connection is
-   * left for other queries of the application; 9 if the pool has no `max`.
+   * Transactions that this package runs at the same time. Leave a connection for other queries of the application.
+   * Default 9, or one less than the pool's `max` if that is set; 1 to 10_000.
    */
   readonly transactionsMax?: number | undefined
   /**
