@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
-import type { WorkContext } from '../src/domain/operation/attempt.ts'
+import type { WorkContext } from '../src/domain/transaction/context.ts'
 import { bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { paired } from './paired.ts'

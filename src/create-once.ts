@@ -131,11 +131,13 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   if (onEvent !== undefined && typeof onEvent !== 'function') {
     throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
   }
+  const limits = outboxLimits(outbox)
   return {
     store,
     secrets,
     outcomeBytesMax,
-    outboxLimits: outboxLimits(outbox),
+    outboxLimits: limits,
+    flow: { store: store.operations, outbox: limits, afterCommit: () => store.outbox.bell.ring() },
     inFlight: new InFlight(),
     runs: new Runs(),
     routeCounts: new Map(),

@@ -81,7 +81,6 @@ export type {
   ListenersHealth,
   ListenOptions,
 } from './domain/listener/options.ts'
-export type { WorkContext } from './domain/operation/attempt.ts'
 export { currentOutbox } from './domain/operation/current-outbox.ts'
 export type { Scope, ScopeInput } from './domain/operation/identity.ts'
 export type { Claim, ClaimResult, InTransaction, SucceedOptions } from './domain/operation/inner.ts'
@@ -109,6 +108,7 @@ export type {
 export type { PurgeOptions } from './domain/retention/options.ts'
 export type { PurgeReport } from './domain/retention/purge.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
+export type { WorkContext } from './domain/transaction/context.ts'
 export { canonicalJson } from './fingerprint/canonical-value.ts'
 export {
   type Fingerprint,

@@ -17,7 +17,6 @@ import type { RunOptions, StopOptions } from './domain/job/settings.ts'
 import type { Worker } from './domain/job/worker.ts'
 import type { WorkerOptions } from './domain/job/worker-options.ts'
 import type { Listener, Listeners, ListenOptions } from './domain/listener/options.ts'
-import type { WorkContext } from './domain/operation/attempt.ts'
 import type { InTransaction } from './domain/operation/inner.ts'
 import type { Operation, Outcome, RejectionOf } from './domain/operation/operation.ts'
 import type { StatementOptions, TransactionOptions } from './domain/operation/options.ts'
@@ -27,6 +26,7 @@ import type { Relay } from './domain/outbox/relay.ts'
 import type { RelayOptions } from './domain/outbox/relay-options.ts'
 import type { Checkpoint, Chunk, ChunkContext, ChunkOptions, StreamReference } from './domain/progress/chunk.ts'
 import type { Scheduler, SchedulerOptions } from './domain/schedule/index.ts'
+import type { WorkContext } from './domain/transaction/context.ts'
 
 /**
  * The object from `createOnce`.

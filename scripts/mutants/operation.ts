@@ -77,7 +77,7 @@ export const operationMutants: readonly Mutant[] = [
       pool('an advisory lock is kept until the work is committed, and text that names one is left alone'),
     ],
   }),
-  ...inFile('src/domain/operation/running.ts', {
+  ...inFile('src/domain/transaction/running.ts', {
     'library-query-starts-outside-the-work': [
       'running.run(own, started<T>, work)',
       'Promise.resolve(running.run(own, work))',
@@ -105,7 +105,7 @@ export const operationMutants: readonly Mutant[] = [
       'pipelined pool I4: a statement that is waited for later that nobody waits for ends no process in a repeat',
     ],
   }),
-  ...inFile('src/domain/operation/context.ts', {
+  ...inFile('src/domain/transaction/context.ts', {
     'forgotten-time-ends-the-process': [
       'handled(opened.now())',
       'opened.now()',
@@ -115,8 +115,8 @@ export const operationMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/inbox/attempt.ts', {
     'forgotten-version-ends-the-consumer': [
-      'handled(ifNewer(entity, version))',
-      'ifNewer(entity, version)',
+      'handled(this.#ifNewer(transaction, entity, version))',
+      'this.#ifNewer(transaction, entity, version)',
       'test/operation/forgotten.test.ts',
       'pipelined pool I9: what a handler does not wait for ends no process when its message comes again',
     ],
@@ -221,16 +221,18 @@ export const operationMutants: readonly Mutant[] = [
       'no transaction of the application notifies',
     ],
   }),
-  ...inFile('src/domain/operation/attempt.ts', {
+  ...inFile('src/domain/transaction/flow.ts', {
     'swallowed-conflict-is-final': [
-      "if (opened.conflict !== undefined) return { kind: 'again', cause: opened.conflict }\n    const ending",
-      'const ending',
+      'if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)',
+      '',
       'test/operation/gate.test.ts',
       'R13: a refusal by a work that swallowed a serialization failure is not final',
     ],
+  }),
+  ...inFile('src/domain/operation/attempt.ts', {
     'rejection-keeps-the-writes': [
-      '      return decided === undefined ? await storeRejection(engine, attempt, opened, ending, options) : { kind: decided }',
-      '      if (decided !== undefined) return { kind: decided }',
+      "if (state === 'succeeded') return record",
+      'if (state !== null) return record',
       'test/operation/transaction.test.ts',
       'R13: a rejection is stored, replayed, and its writes and messages are gone',
     ],

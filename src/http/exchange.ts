@@ -5,7 +5,7 @@
  */
 
 import type { Op } from '../domain/job/op.ts'
-import type { WorkContext } from '../domain/operation/attempt.ts'
+import type { WorkContext } from '../domain/transaction/context.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
 import type { HeaderList, Produced, WholeResponse } from './response/response.ts'
 

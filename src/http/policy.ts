@@ -77,7 +77,7 @@ export function readPolicy<Req>(where: string, options: RouteOptions<Req>, repor
       gated: true,
       // Middleware cannot be undone, so by default it starts after the claim is decided. The response always waits for that.
       eager: settings.gate !== 'first-statement',
-      decided: true,
+      workKind: 'route',
       isolation,
       timeoutMs: settings.timeoutMs,
       // Middleware cannot be run again.

@@ -1,49 +1,34 @@
 /**
- * Attempt: one transaction around one message or one batch, from the marks to a decided COMMIT.
+ * Attempt: the transaction of one message or one batch. The question writes the marks, so there is no further record.
  *
- * Every end is a named result. Whose failure it was is told apart here: a handler that throws has used up an attempt,
- * a store that does not answer has not. (I9, B47, B67)
+ * A handler that fails uses up an attempt of its message; a store that does not answer does not. (I9, B47, B67)
  *
  * @module
  */
 
-import type { InboxOpenOptions, InboxVerdict, OpenInbox } from '../../contracts/store/inbox.ts'
+import type { InboxOpenOptions } from '../../contracts/store/inbox.ts'
+import { openInbox } from '../../contracts/store/legacy.ts'
+import type { InboxTransaction, InboxVerdict } from '../../contracts/store/transaction.ts'
 import { type ErrorCode, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'
-import { startWork } from '../operation/running.ts'
-import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
+import type { WorkContext } from '../transaction/context.ts'
+import { type End, type Guard, runGuarded, type StopSource } from '../transaction/flow.ts'
 import type { Envelope } from './envelope.ts'
 import type { BatchContext, ConsumerHost } from './options.ts'
 
-/**
- * - `committed`: marks, work and outputs are durable for the items whose verdict is `new`.
- * - `refused`: none was `new`; nothing ran in the database.
- * - `doubtful`: of many messages that ran without waiting for their marks, one may not be new; nothing ran in the
- *   database. With the marks first it is known which.
- * - `failed`: the handler threw, or took too long; rolled back.
- * - `retry`: deadlock or serialization failure; rolled back.
- * - `unresolved`: COMMIT may have taken place; the marks decide.
- * - `fenced`: the claim was taken over; rolled back.
- * - `trouble`: the store could not be asked; nothing is known to have happened.
- * - `lost`: the connection was lost while the handler ran; rolled back.
- * - `unfit`: the store can be asked and will not take these messages; nothing happened.
- * - `stopped`: cut off by `stop`.
- */
-export type AttemptResult =
-  | {
-      readonly kind: 'committed'
-      readonly verdicts: readonly InboxVerdict[]
-      readonly outputs: number
-      readonly stale: boolean
-    }
-  | { readonly kind: 'refused'; readonly verdicts: readonly InboxVerdict[] }
-  | { readonly kind: 'failed'; readonly error: unknown; readonly verdicts: readonly InboxVerdict[] | undefined }
-  | { readonly kind: 'retry'; readonly error: unknown }
-  | { readonly kind: 'trouble' | 'unfit' | 'lost'; readonly error: unknown }
-  | { readonly kind: 'doubtful' }
-  | { readonly kind: 'unresolved' | 'fenced' | 'stopped' }
+type Verdicts = readonly InboxVerdict[]
 
-const DOUBTFUL: AttemptResult = { kind: 'doubtful' }
+/** The ends of ../transaction/flow.ts, grouped by the consumer's reaction. */
+export type AttemptResult =
+  | { readonly kind: 'committed'; readonly verdicts: Verdicts; readonly outputs: number; readonly stale: boolean }
+  | { readonly kind: 'refused'; readonly verdicts: Verdicts }
+  /** A batch that did not wait for its marks was refused. Asking first shows which message is not new. */
+  | { readonly kind: 'doubtful' }
+  | { readonly kind: 'conflict'; readonly error: unknown }
+  | { readonly kind: 'failed' | 'connectionLost'; readonly error: unknown }
+  /** The store failed. `trouble`: it cannot be asked at all. `unfit`: it does not accept these messages. */
+  | { readonly kind: 'trouble' | 'unfit'; readonly error: unknown }
+  | { readonly kind: 'unresolved' | 'fenced' | 'stopped' }
 
 export interface AttemptSettings {
   readonly consumer: string
@@ -54,286 +39,130 @@ export interface AttemptSettings {
   readonly eager: boolean
 }
 
-/** The user's code, given the messages that are new. */
-export type Work<Tx> = (context: WorkContext<Tx>, fresh: readonly Envelope[]) => unknown
-export type WorkContext<Tx> = Omit<BatchContext<Tx>, 'messages'>
+/** Calls the handler with the messages that are new. */
+export type Work<Tx> = (context: WorkContext<Tx>, ifNewer: IfNewer, fresh: readonly Envelope[]) => unknown
+export type IfNewer = BatchContext<unknown>['ifNewer']
 
-/** Attempts under way, so that `stop` can cut them off. */
-export class Running {
-  /** A list, for the reason told in operation/in-flight.ts. */
-  readonly #cuts: ((error: OnceError) => void)[] = []
-  #stopped = false
-
-  get stopped(): boolean {
-    return this.#stopped
-  }
-
-  add(cut: (error: OnceError) => void): void {
-    this.#cuts.push(cut)
-    if (this.#stopped) cut(stopError())
-  }
-
-  remove(cut: (error: OnceError) => void): void {
-    const place = this.#cuts.indexOf(cut)
-    if (place !== -1) this.#cuts.splice(place, 1)
-  }
-
-  /** Cuts off what runs, and what starts later. */
-  stop(): void {
-    this.#stopped = true
-    const cuts = this.#cuts.slice()
-    for (const cut of cuts) cut(stopError())
-  }
-}
-
-function stopError(): OnceError {
-  return new OnceError('TOO_BUSY', 'The consumer was stopped')
-}
-
-/**
- * Runs `work` once for `items`, with their marks first when `careful`. Never throws.
- *
- * Its steps hand on by callbacks instead of awaiting each other: for a single message each promise is felt, because the
- * tools that follow a work through its async calls look at every one.
- */
+/** Runs `work` once for `items`, with their marks first if `careful`. Never rejects. */
 export function attempt<Tx>(
   host: ConsumerHost<Tx>,
   items: readonly Envelope[],
   work: Work<Tx>,
   settings: AttemptSettings,
-  running: Running,
+  stop: StopSource,
   careful = false,
 ): Promise<AttemptResult> {
-  const { eager, stopKeyOnWaiting } = settings
-  const marksFirst = careful || eager || stopKeyOnWaiting || items.some((item) => item.marksFirst)
-  const runs = items.map((item) => ({
-    mark: item.mark,
-    claim: item.claim,
-    stopKey: stopKeyOnWaiting ? item.key : undefined,
-    override: item.override,
-  }))
-  return new Promise((resolve) => {
-    host.store.open(runs, { ...settings.open, marksFirst }).then(
-      (opened) => new Attempt(host, opened, items, work, settings, marksFirst, running, resolve).start(),
-      (error: unknown) => resolve(notBegun(error)),
-    )
-  })
+  const eager = careful || settings.eager || settings.stopKeyOnWaiting || items.some((item) => item.marksFirst)
+  const guard = new MessageGuard(host, items, work, settings, stop, eager)
+  return runGuarded(host, guard, { eager, timeoutMs: settings.handlerTimeoutMs, workKind: 'consumer' })
 }
 
-class Attempt<Tx> {
+class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult, InboxTransaction<Tx>> {
+  readonly stop: StopSource
   readonly #host: ConsumerHost<Tx>
-  readonly #opened: OpenInbox<Tx>
   readonly #items: readonly Envelope[]
   readonly #work: Work<Tx>
   readonly #settings: AttemptSettings
   readonly #marksFirst: boolean
-  readonly #running: Running
-  readonly #context: AttemptContext<Tx>
-  readonly #ended: (result: AttemptResult) => void
-  readonly #cut = (error: OnceError): void => this.#cutOff(error)
-  #timer: NodeJS.Timeout | undefined
-  /** Why it was cut off. */
-  #cutBy: OnceError | undefined
-  /** COMMIT is on its way: its answer is bounded by the store, and cutting would hide it. */
-  #finishing = false
+  #verdicts: Verdicts | undefined
+  /** `ifNewer` has returned false. */
+  #stale = false
 
   constructor(
     host: ConsumerHost<Tx>,
-    opened: OpenInbox<Tx>,
     items: readonly Envelope[],
     work: Work<Tx>,
     settings: AttemptSettings,
+    stop: StopSource,
     marksFirst: boolean,
-    running: Running,
-    ended: (result: AttemptResult) => void,
   ) {
+    this.stop = stop
     this.#host = host
-    this.#opened = opened
     this.#items = items
     this.#work = work
     this.#settings = settings
     this.#marksFirst = marksFirst
-    this.#running = running
-    this.#context = new AttemptContext(opened, new OutboxBuffer(host.outbox), settings.consumer)
-    this.#ended = ended
   }
 
-  start(): void {
-    const { handlerTimeoutMs } = this.#settings
-    this.#timer = setTimeout(
-      () =>
-        this.#cutOff(
-          new OnceError('TOO_BUSY', `The handler ran longer than ${handlerTimeoutMs} ms (handlerTimeoutMs)`),
-        ),
-      handlerTimeoutMs,
-    )
-    this.#running.add(this.#cut)
-    // Cut off by `add` already: the consumer is stopped.
-    if (this.#cutBy !== undefined) return
-    if (this.#marksFirst) this.#follow(this.#takeMarks())
-    else this.#runWork(this.#items, undefined)
+  open(): Promise<InboxTransaction<Tx>> {
+    const { stopKeyOnWaiting, open } = this.#settings
+    const runs = this.#items.map((item) => ({
+      mark: item.mark,
+      claim: item.claim,
+      stopKey: stopKeyOnWaiting ? item.key : undefined,
+      override: item.override,
+    }))
+    return openInbox(this.#host.store, runs, { ...open, marksFirst: this.#marksFirst })
   }
 
-  /** Late answers of an attempt that was cut off change nothing. */
-  #end(result: AttemptResult): void {
-    clearTimeout(this.#timer)
-    this.#running.remove(this.#cut)
-    this.#context.buffer.end()
-    const doubtful = result.kind === 'refused' && !this.#marksFirst && this.#items.length > 1
-    this.#ended(doubtful ? DOUBTFUL : result)
+  work(context: WorkContext<Tx>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
+    this.#verdicts = verdicts
+    const fresh = verdicts === undefined ? this.#items : this.#items.filter((_, index) => verdicts[index] === 'new')
+    return this.#work(context, (entity, version) => handled(this.#ifNewer(transaction, entity, version)), fresh)
   }
 
-  #cutOff(error: OnceError): void {
-    if (this.#finishing || this.#cutBy !== undefined) return
-    this.#cutBy = error
-    this.#context.abort(error)
-    this.#opened.abort(error)
-    this.#end(this.#cutResult(error))
-  }
+  record(): undefined {}
 
-  #cutResult(error: unknown): AttemptResult {
-    return this.#running.stopped ? { kind: 'stopped' } : { kind: 'failed', error, verdicts: undefined }
-  }
-
-  async #takeMarks(): Promise<void> {
-    let verdicts: readonly InboxVerdict[]
-    try {
-      verdicts = await this.#opened.begin()
-    } catch (error) {
-      await this.#opened.rollback()
-      return this.#end(notBegun(error))
-    }
-    if (this.#cutBy !== undefined) return
-    const fresh = this.#items.filter((_, index) => verdicts[index] === 'new')
-    if (fresh.length === 0) await this.#refused(verdicts)
-    else this.#runWork(fresh, verdicts)
-  }
-
-  /** @param verdicts - undefined = the marks travel with the work's first statement. */
-  #runWork(fresh: readonly Envelope[], verdicts: readonly InboxVerdict[] | undefined): void {
-    startWork(
-      () => this.#work(this.#context, fresh),
-      () => {
-        if (this.#cutBy === undefined) this.#follow(this.#finish(verdicts))
-      },
-      (error) => this.#follow(this.#handlerFailed(error)),
-      this.#context,
-    )
-  }
-
-  /** A step ends by itself. When looking at what the handler threw has thrown (an accessor, a proxy), it is ended here. */
-  #follow(step: Promise<void>): void {
-    step.catch(() => {
-      const error = new Error('the handler threw an object that cannot be read')
-      this.#opened.abort(error)
-      this.#end({ kind: 'failed', error, verdicts: undefined })
-    })
-  }
-
-  async #refused(verdicts: readonly InboxVerdict[]): Promise<void> {
-    await this.#opened.rollback()
-    this.#end({ kind: 'refused', verdicts })
-  }
-
-  /** The gate's own answer comes first: statements sent behind it only report that the transaction is aborted. */
-  async #handlerFailed(error: unknown): Promise<void> {
-    let verdicts: readonly InboxVerdict[] | undefined
-    try {
-      verdicts = await this.#opened.verdicts()
-    } catch (gateError) {
-      await this.#opened.rollback()
-      return this.#end(notBegun(gateError))
-    }
-    if (verdicts !== undefined && !verdicts.includes('new')) return await this.#refused(verdicts)
-    const rolled = await this.#opened.rollback()
-    if (this.#cutBy !== undefined) return
-    // A lost connection is the store's failure, whatever the handler made of it.
-    if (rolled === 'lost') {
-      const lost = new OnceError('STORE_UNAVAILABLE', 'The connection to the database was lost', { cause: error })
-      return this.#end({ kind: 'lost', error: lost })
-    }
-    const retry = this.#host.store.failureOf(error) === 'retry'
-    this.#end(retry ? { kind: 'retry', error } : { kind: 'failed', error, verdicts })
-  }
-
-  async #finish(known: readonly InboxVerdict[] | undefined): Promise<void> {
-    this.#finishing = true
-    const rows = this.#context.buffer.end()
-    let finished: Awaited<ReturnType<OpenInbox<Tx>['finish']>>
-    try {
-      finished = await this.#opened.finish(rows)
-    } catch (error) {
-      await this.#opened.rollback()
-      return this.#end(isTrouble(error) ? { kind: 'trouble', error } : { kind: 'failed', error, verdicts: known })
-    }
-    if (finished === 'committed' && rows.length > 0) this.#host.afterCommit?.(rows)
-    this.#end(this.#finished(finished, known, rows.length))
-  }
-
-  #finished(
-    finished: Awaited<ReturnType<OpenInbox<Tx>['finish']>>,
-    known: readonly InboxVerdict[] | undefined,
-    outputs: number,
-  ): AttemptResult {
-    switch (finished) {
-      case 'committed':
-        return {
-          kind: 'committed',
-          verdicts: known ?? this.#items.map(() => 'new'),
-          outputs,
-          stale: this.#context.stale,
-        }
-      case 'ended': {
-        const error = new OnceError(
-          'NOT_A_TRANSACTION',
-          'The handler ended its transaction itself, with COMMIT or ROLLBACK',
-        )
-        return { kind: 'failed', error, verdicts: known }
+  report(end: End<Verdicts, undefined>): AttemptResult {
+    switch (end.kind) {
+      case 'committed': {
+        const verdicts = this.#verdicts ?? this.#items.map(() => 'new' as const)
+        return { kind: 'committed', verdicts, outputs: end.outputs, stale: this.#stale }
       }
-      case 'retry':
-        return { kind: 'retry', error: undefined }
+      case 'refused':
+        if (!this.#marksFirst && this.#items.length > 1) return { kind: 'doubtful' }
+        return { kind: 'refused', verdicts: end.verdict }
+      case 'failed':
+      case 'timedOut':
+      case 'endedByWork':
+        return { kind: 'failed', error: end.error }
+      case 'storeFailed':
+        if (isTrouble(end.error)) return { kind: 'trouble', error: end.error }
+        // An error at the commit, such as a deferred constraint, comes from the handler's writes.
+        return { kind: end.during === 'commit' ? 'failed' : 'unfit', error: end.error }
+      case 'conflict':
+      case 'connectionLost':
+        return { kind: end.kind, error: end.error }
       case 'unresolved':
       case 'fenced':
-        return { kind: finished }
-      default:
-        return { kind: 'refused', verdicts: finished }
+      case 'stopped':
+        return { kind: end.kind }
+      case 'exists':
+      case 'discarded':
+        return { kind: 'unfit', error: new Error(`a message cannot end as ${end.kind}`) }
     }
+  }
+
+  async #ifNewer(transaction: InboxTransaction<Tx>, entity: unknown, version: unknown): Promise<boolean> {
+    const newer = await transaction.ifNewer(this.#settings.consumer, checkedEntity(entity), checkedVersion(version))
+    if (!newer) this.#stale = true
+    return newer
   }
 }
 
-/** What the user's code is given. The signal is made when it is asked for: most handlers never look. */
-class AttemptContext<Tx> implements WorkContext<Tx> {
-  readonly tx: Tx
-  readonly outbox: Outbox
-  readonly now: () => Promise<Date>
-  readonly ifNewer: (entity: string, version: number | bigint) => Promise<boolean>
-  readonly buffer: OutboxBuffer
-  stale = false
-  #abort: AbortController | undefined
+/** Cuts off the attempts of a consumer when it stops. */
+export class ConsumerStop implements StopSource {
+  /** A list and not a Set, for the reason given in ../operation/in-flight.ts. */
+  readonly #listeners: ((reason: Error) => void)[] = []
   #reason: OnceError | undefined
 
-  constructor(opened: OpenInbox<Tx>, buffer: OutboxBuffer, consumer: string) {
-    this.tx = opened.tx
-    this.outbox = buffer.outbox
-    this.buffer = buffer
-    this.now = () => handled(opened.now())
-    const ifNewer = async (entity: string, version: number | bigint): Promise<boolean> => {
-      const newer = await opened.ifNewer(consumer, checkedEntity(entity), checkedVersion(version))
-      if (!newer) this.stale = true
-      return newer
-    }
-    this.ifNewer = (entity, version) => handled(ifNewer(entity, version))
+  get stopped(): boolean {
+    return this.#reason !== undefined
   }
 
-  get signal(): AbortSignal {
-    this.#abort ??= new AbortController()
-    if (this.#reason !== undefined) this.#abort.abort(this.#reason)
-    return this.#abort.signal
+  listen(listener: (reason: Error) => void): void {
+    if (this.#reason === undefined) this.#listeners.push(listener)
+    else listener(this.#reason)
   }
 
-  abort(reason: OnceError): void {
-    this.#reason = reason
-    this.#abort?.abort(reason)
+  ignore(listener: (reason: Error) => void): void {
+    const index = this.#listeners.indexOf(listener)
+    if (index !== -1) this.#listeners.splice(index, 1)
+  }
+
+  stop(): void {
+    this.#reason = new OnceError('TOO_BUSY', 'The consumer was stopped')
+    for (const listener of this.#listeners.splice(0)) listener(this.#reason)
   }
 }
 
@@ -348,11 +177,6 @@ const TROUBLE: ReadonlySet<ErrorCode> = new Set([
 /** Whether an error of the store says that it cannot be asked, not that a message is bad. */
 export function isTrouble(error: unknown): boolean {
   return error instanceof OnceError && TROUBLE.has(error.code)
-}
-
-/** What an error says that came in place of a transaction or of its marks. */
-function notBegun(error: unknown): AttemptResult {
-  return { kind: isTrouble(error) ? 'trouble' : 'unfit', error }
 }
 
 const ENTITY_BYTES_MAX = 255

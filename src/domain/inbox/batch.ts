@@ -51,7 +51,7 @@ export class BatchProcessor<Tx> {
       case 'failed':
         if (many) return await this.#split(items, work, result.error, into)
         break
-      case 'lost':
+      case 'connectionLost':
         if (many && first.losses >= LOSSES_MAX) return await this.#each(items, work, into)
         break
       case 'unfit':
@@ -84,7 +84,7 @@ export class BatchProcessor<Tx> {
     for (const item of items) {
       const { undecodable } = item.message
       if (undecodable === undefined) readable.push(item)
-      else into.set(item, await runner.settle(item, { kind: 'failed', error: undecodable, verdicts: undefined }))
+      else into.set(item, await runner.settle(item, { kind: 'failed', error: undecodable }))
     }
     if (readable.length < items.length) return await this.#together(readable, work, into)
     const middle = Math.ceil(items.length / 2)

@@ -11,7 +11,7 @@ import type { Delivery } from '../../contracts/broker/contract.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
 import { AckBuffer } from './ack-buffer.ts'
-import { Running, type Work } from './attempt.ts'
+import { ConsumerStop, type Work } from './attempt.ts'
 import { BatchProcessor } from './batch.ts'
 import { Due } from './due-claimer.ts'
 import { type Envelope, examine, type Refusal } from './envelope.ts'
@@ -48,7 +48,7 @@ export class Dispatcher<Tx> {
   readonly #store: ConsumerHost<Tx>['store']
   readonly #host: DispatcherHost
   readonly #owner: string = randomUUID()
-  readonly #attempts = new Running()
+  readonly #attempts = new ConsumerStop()
   readonly #runner: Processor<Tx>
   readonly #batches: BatchProcessor<Tx>
   readonly #hand: LocalQueue

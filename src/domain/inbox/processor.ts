@@ -9,7 +9,14 @@ import type { InboxQuarantineReason, InboxVerdict, NewQuarantine, NewWaiting } f
 import { describeError } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { pause } from '../../shared/waiting.ts'
-import { type AttemptResult, type AttemptSettings, attempt, isTrouble, type Running, type Work } from './attempt.ts'
+import {
+  type AttemptResult,
+  type AttemptSettings,
+  attempt,
+  type ConsumerStop,
+  isTrouble,
+  type Work,
+} from './attempt.ts'
 import { afterFailure, afterVerdict, type Limits, type Next } from './decide.ts'
 import type { Envelope, Refusal } from './envelope.ts'
 import type { MessageEvents } from './message-events.ts'
@@ -33,7 +40,7 @@ export interface ProcessorSettings extends AttemptSettings, Limits {
 }
 
 /** An attempt whose retries are used up. */
-export type Tried = Exclude<AttemptResult, { kind: 'retry' | 'doubtful' }>
+export type Tried = Exclude<AttemptResult, { kind: 'conflict' | 'doubtful' }>
 
 const DONE: Disposition = { kind: 'done' }
 const RETRIES_MAX = 5
@@ -52,12 +59,12 @@ export class Processor<Tx> {
   readonly #host: ConsumerHost<Tx>
   readonly #settings: ProcessorSettings
   readonly #tell: MessageEvents
-  readonly #running: Running
+  readonly #running: ConsumerStop
   readonly #refusedPauseMs: number
   /** Batches left that wait for their marks before the handler starts. */
   #careful = 0
 
-  constructor(host: ConsumerHost<Tx>, settings: ProcessorSettings, tell: MessageEvents, running: Running) {
+  constructor(host: ConsumerHost<Tx>, settings: ProcessorSettings, tell: MessageEvents, running: ConsumerStop) {
     this.#host = host
     this.#settings = settings
     this.#refusedPauseMs = Math.min(REFUSED_PAUSE_MS_MAX, settings.backoff.maxMs)
@@ -175,11 +182,11 @@ export class Processor<Tx> {
         careful = true
         continue
       }
-      if (result.kind !== 'retry') return result
+      if (result.kind !== 'conflict') return result
       if (round > RETRIES_MAX) {
         const error =
           result.error ?? new OnceError('TOO_BUSY', `The transaction was rolled back by conflicts ${round} times`)
-        return { kind: 'failed', error, verdicts: undefined }
+        return { kind: 'failed', error }
       }
       await pause(Math.random() * 10 * 2 ** round)
       round += 1
@@ -205,7 +212,7 @@ export class Processor<Tx> {
         return await this.#failed(item, result.error)
       case 'unresolved':
         return await this.#unresolved(item)
-      case 'lost':
+      case 'connectionLost':
         return await this.#lost(item, result.error)
       case 'fenced':
         return this.#fenced(item)

@@ -1,37 +1,39 @@
 /**
- * Work: a user's handler as the work of an attempt, and what it is given.
+ * Work: calls a consumer's handler with its context.
  *
  * @module
  */
 
 import type { Outbox } from '../outbox/buffer.ts'
-import type { Work, WorkContext } from './attempt.ts'
+import type { WorkContext } from '../transaction/context.ts'
+import type { IfNewer, Work } from './attempt.ts'
 import type { Envelope } from './envelope.ts'
 import type { BatchContext, BatchHandler, Handler, HandlerContext } from './options.ts'
 
 /** A handler for single messages as the work of an attempt. */
 export function workOf<Tx>(handler: Handler<Tx>): Work<Tx> {
-  return (context, [item]) => (item === undefined ? undefined : handler(new MessageContext(context, item)))
+  return (context, ifNewer, [item]) =>
+    item === undefined ? undefined : handler(new MessageContext(context, ifNewer, item))
 }
 
 /** A handler for batches as the work of an attempt. */
 export function batchWorkOf<Tx>(handler: BatchHandler<Tx>): Work<Tx> {
-  return (context, fresh) => handler(new MessagesContext(context, fresh))
+  return (context, ifNewer, fresh) => handler(new MessagesContext(context, ifNewer, fresh))
 }
 
-/** Classes with `signal` on the prototype, for the reason told in operation/context.ts. */
-class Given<Tx> implements WorkContext<Tx> {
+/** Classes with `signal` on the prototype, for the reason given in ../transaction/context.ts. */
+class ConsumerContext<Tx> implements WorkContext<Tx> {
   readonly tx: Tx
   readonly outbox: Outbox
   readonly now: () => Promise<Date>
-  readonly ifNewer: WorkContext<Tx>['ifNewer']
+  readonly ifNewer: IfNewer
   readonly #context: WorkContext<Tx>
 
-  constructor(context: WorkContext<Tx>) {
+  constructor(context: WorkContext<Tx>, ifNewer: IfNewer) {
     this.tx = context.tx
     this.outbox = context.outbox
     this.now = context.now
-    this.ifNewer = context.ifNewer
+    this.ifNewer = ifNewer
     this.#context = context
   }
 
@@ -40,20 +42,20 @@ class Given<Tx> implements WorkContext<Tx> {
   }
 }
 
-class MessageContext<Tx> extends Given<Tx> implements HandlerContext<Tx> {
+class MessageContext<Tx> extends ConsumerContext<Tx> implements HandlerContext<Tx> {
   readonly message: HandlerContext<Tx>['message']
 
-  constructor(context: WorkContext<Tx>, { message }: Envelope) {
-    super(context)
+  constructor(context: WorkContext<Tx>, ifNewer: IfNewer, { message }: Envelope) {
+    super(context, ifNewer)
     this.message = message
   }
 }
 
-class MessagesContext<Tx> extends Given<Tx> implements BatchContext<Tx> {
+class MessagesContext<Tx> extends ConsumerContext<Tx> implements BatchContext<Tx> {
   readonly messages: BatchContext<Tx>['messages']
 
-  constructor(context: WorkContext<Tx>, items: readonly Envelope[]) {
-    super(context)
+  constructor(context: WorkContext<Tx>, ifNewer: IfNewer, items: readonly Envelope[]) {
+    super(context, ifNewer)
     this.messages = items.map((item) => item.message)
   }
 }

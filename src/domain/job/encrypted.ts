@@ -8,7 +8,8 @@
  * @module
  */
 
-import { ENCRYPTED, type JobStore, NO_RESULT, type OpenStep, type StepRecord } from '../../contracts/store/job.ts'
+import { ENCRYPTED, type JobStore, type NewStep, NO_RESULT, type StepRecord } from '../../contracts/store/job.ts'
+import { openStep } from '../../contracts/store/legacy.ts'
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
@@ -31,7 +32,9 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'find'
     | 'takeOver'
     | 'steps'
+    | 'openGuarded'
     | 'openStep'
+    | 'ownOpen'
     | 'writeStep'
     | 'changeEffect'
     | 'resolveEffect'
@@ -44,6 +47,8 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
 /** The engine as an owner uses it. */
 export interface OwnerEngine<Tx> extends Omit<Engine<Tx>, 'store'> {
   readonly store: OwnerStore<Tx>
+  /** For the record of a step's transaction. Absent without encryption. */
+  readonly encryptStep?: (step: NewStep, id: string) => NewStep
 }
 
 type Result = Pick<StepRecord, 'result' | 'resultVersion'>
@@ -56,10 +61,12 @@ export const stepPlace = (part: 'result' | 'request' | 'hash', id: string, name:
 export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | undefined): OwnerEngine<Tx> {
   if (encryption === undefined) return engine
   const { operations, outbox, jobs } = engine.store
-  return { ...engine, store: { operations, outbox, jobs: encryptedJobs(jobs, encryption) } }
+  const encryptStep = (step: NewStep, id: string) => encryptedStep(step, id, encryption.ring)
+  return { ...engine, encryptStep, store: { operations, outbox, jobs: encryptedJobs(jobs, encryption) } }
 }
 
 function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {
+  const ownOpen = jobs.openStep.bind(jobs)
   return {
     find: (id) => jobs.find(id),
     takeOver: (job) => jobs.takeOver(job),
@@ -74,10 +81,10 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
         isAnswer ? { ...change, ...encryptedResult(change, lease.id, name, ring) } : change,
       )
     },
-    openStep: async (lease, options) => {
-      const opened = await jobs.openStep(lease, options)
-      return encryptedOpenStep(opened, (step) => encryptedStep(step, lease.id, ring))
-    },
+    // The transaction is the store's own; its record is encrypted by `encryptStep`.
+    openGuarded: (lease, options) => openStep(jobs, lease, options),
+    openStep: ownOpen,
+    ownOpen,
     async resolveEffect(reference, proof, act) {
       if (proof.state === 'notApplied') return await jobs.resolveEffect(reference, proof, act)
       const stored = await jobs.effect?.(reference)
@@ -101,23 +108,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
   }
 }
 
-function encryptedOpenStep<Tx>(opened: OpenStep<Tx>, encrypted: (step: StepOf<Tx>) => StepOf<Tx>): OpenStep<Tx> {
-  return {
-    tx: opened.tx,
-    get conflict() {
-      return opened.conflict
-    },
-    now: () => opened.now(),
-    held: () => opened.held(),
-    finish: (step, outbox) => opened.finish(encrypted(step), outbox),
-    rollback: () => opened.rollback(),
-    abort: (reason) => opened.abort(reason),
-  }
-}
-
-type StepOf<Tx> = Parameters<OpenStep<Tx>['finish']>[0]
-
-function encryptedStep<Tx>(step: StepOf<Tx>, id: string, ring: KeyRing): StepOf<Tx> {
+function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
   const { name, state, effect } = step
   const hasResult = state === 'done' || state === 'refused'
   const result = hasResult ? encryptedResult(step, id, name, ring) : {}

@@ -20,7 +20,7 @@ import {
   type RejectionOf,
 } from '../operation/operation.ts'
 import type { Rejected } from '../operation/rejected.ts'
-import { refuseNesting } from '../operation/running.ts'
+import { refuseNesting } from '../transaction/running.ts'
 import type { Attempted } from './attempt.ts'
 import type { Op } from './op.ts'
 import type * as Owner from './owner.ts'

@@ -9,6 +9,7 @@ import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
+import type { FlowHost } from '../transaction/flow.ts'
 import type { InFlight } from './in-flight.ts'
 import type { RouteCounts } from './route-counts.ts'
 import type { Runs } from './runs.ts'
@@ -19,6 +20,7 @@ export interface Engine<Tx> {
   /** Largest encoded outcome, bytes. */
   readonly outcomeBytesMax: number
   readonly outboxLimits: OutboxLimits
+  readonly flow: FlowHost
   readonly inFlight: InFlight
   readonly runs: Runs
   readonly reporter: Reporter

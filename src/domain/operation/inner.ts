@@ -14,10 +14,10 @@ import { OnceError } from '../../shared/errors.ts'
 import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
+import { refuseOwnClaim } from '../transaction/running.ts'
 import type { Engine } from './engine.ts'
 import { newAttempt, newRecord, type Operation, type Outcome, outcomeOf, ownOutcome, reused } from './operation.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './retention.ts'
-import { refuseOwnClaim } from './running.ts'
 import type { StorableValue } from './storable.ts'
 
 /** A claim that this transaction holds until it ends. Pass it to `succeed` and `verifyCommit`. */

@@ -11,10 +11,10 @@ import { isFinished, type UserStatement } from '../../contracts/store/operation.
 import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
+import { refuseNesting } from '../transaction/running.ts'
 import type { Engine } from './engine.ts'
 import { newAttempt, newRecord, type Operation, type Outcome, outcomeOf, ownOutcome } from './operation.ts'
 import { STATEMENT_OPTIONS, type StatementOptions } from './options.ts'
-import { refuseNesting } from './running.ts'
 
 const RETRY = { minMs: 5, maxMs: 250 }
 

@@ -8,11 +8,15 @@
  */
 
 import { type Attempt, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
+import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
-import { type AttemptOptions, type AttemptResult, runAttempt, type WorkContext } from './attempt.ts'
+import type { WorkContext } from '../transaction/context.ts'
+import { connectionLost } from '../transaction/flow.ts'
+import { refuseNesting } from '../transaction/running.ts'
+import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
 import type { Engine } from './engine.ts'
 import {
   newAttempt,
@@ -25,7 +29,6 @@ import {
   unfinished,
 } from './operation.ts'
 import { TRANSACTION_OPTIONS, type TransactionOptions } from './options.ts'
-import { refuseNesting } from './running.ts'
 
 /** How long a lost COMMIT is looked for before COMMIT_UNRESOLVED, milliseconds. */
 const VERIFY_MS = 10_000
@@ -91,7 +94,7 @@ class Transaction<Tx, W> {
   /** Tokens of this call's attempts: a record with one of them is this call's own work. */
   readonly #tokens: string[] = []
   /** A COMMIT of this call may have taken place, and nothing has decided it yet. */
-  #undecidedCommit = false
+  #unresolvedCommit = false
   #tries = 0
   #otherPayloads = 0
   #waitUntil = 0
@@ -143,15 +146,14 @@ class Transaction<Tx, W> {
         const attempt = this.#tokens.length === 0 ? this.#first : { ...this.#first, token: randomUUID() }
         this.#tokens.push(attempt.token)
         const settings = turn === 0 ? this.#settings : this.#nextTurn()
-        const result = await runAttempt(this.#engine, attempt, this.#work, settings)
-        found =
-          result.kind === 'stored' ? { record: result.record, replayed: false } : await this.#decide(attempt, result)
+        const end = await runAttempt(this.#engine, attempt, this.#work, settings)
+        found = end.kind === 'committed' ? { record: end.record, replayed: false } : await this.#decide(attempt, end)
         if (found !== undefined) return found
       }
       throw inProgress()
     } catch (error) {
       // Whatever came afterwards, the caller must not take it for a failure of what may be committed.
-      const told = this.#undecidedCommit ? unresolved(error) : error
+      const told = this.#unresolvedCommit ? unresolved(error) : error
       if (this.#wasAtWork && isOnceError(told)) atWork.add(told)
       throw told
     } finally {
@@ -161,29 +163,52 @@ class Transaction<Tx, W> {
 
   /** After a conflict the gate clears an expired row; after a wait no user code runs before the verdict. */
   #nextTurn(): TransactionSettings {
-    return { ...this.#settings, gated: true, eager: this.#settings.eager || this.#settings.decided || this.#polls > 0 }
+    return {
+      ...this.#settings,
+      gated: true,
+      eager: this.#settings.eager || this.#settings.workKind === 'route' || this.#polls > 0,
+    }
   }
 
-  /** What one try came to; undefined = try again. */
-  async #decide(
-    attempt: Attempt,
-    result: Exclude<AttemptResult, { readonly kind: 'stored' }>,
-  ): Promise<Found | undefined> {
-    switch (result.kind) {
-      case 'recorded':
-        return (await this.#lookup()) ?? (this.#leased ? await this.#waitForOther() : undefined)
-      case 'busy':
-        return (await this.#lookup()) ?? (await this.#waitForOther())
-      case 'otherPayload':
-        return (await this.#lookup()) ?? (await this.#otherPayload())
-      case 'again':
-        return await this.#again(attempt, result.cause)
-      case 'undecided':
-        return await this.#undecided(attempt, result.record)
+  /** The operation's column of the table of ends. Undefined means: try again. */
+  async #decide(attempt: Attempt, end: Exclude<AttemptEnd, { kind: 'committed' }>): Promise<Found | undefined> {
+    switch (end.kind) {
+      case 'refused':
+        return await this.#refused(end.verdict)
+      case 'exists':
+        return await this.#refused('recorded')
+      case 'conflict':
+        return await this.#afterConflict(end.error)
+      case 'connectionLost':
+        return await this.#afterLoss(attempt, end.error)
+      case 'unresolved':
+        return await this.#unresolved(attempt, end.record)
+      case 'storeFailed':
+        if (end.during === 'open') throw end.error
+        if (this.#engine.store.operations.failureOf(end.error) !== 'connectionLost')
+          return await this.#failed(end.error)
+        return await this.#afterLoss(attempt, connectionLost(end.error))
       case 'failed':
-        // Whatever made the work fail: if an outcome is there, that is the answer.
-        return (await this.#lookup().catch(() => undefined)) ?? raise(result.error)
+      case 'timedOut':
+      case 'endedByWork':
+        return await this.#failed(end.error)
+      case 'discarded':
+      case 'fenced':
+      case 'stopped':
+        throw new Error(`an operation cannot end as ${end.kind}`)
     }
+  }
+
+  async #refused(verdict: OperationVerdict): Promise<Found | undefined> {
+    const found = await this.#lookup()
+    if (found !== undefined) return found
+    if (verdict === 'otherPayload') return await this.#otherPayload()
+    return verdict === 'busy' || this.#leased ? await this.#waitForOther() : undefined
+  }
+
+  /** If another attempt has stored an outcome meanwhile, the caller gets that instead of the error. */
+  async #failed(error: unknown): Promise<Found> {
+    return (await this.#lookup().catch(() => undefined)) ?? raise(error)
   }
 
   async #lookup(): Promise<Found | undefined> {
@@ -231,42 +256,47 @@ class Transaction<Tx, W> {
     return undefined
   }
 
-  /** Rolled back for certain: a fresh transaction may succeed. */
-  async #again(attempt: Attempt, cause: unknown): Promise<Found | undefined> {
+  async #afterConflict(error: unknown): Promise<undefined> {
     this.#tries += 1
-    const lost = this.#engine.store.operations.failureOf(cause) === 'connectionLost'
-    // A try that got no connection has `failed`.
-    this.#wasAtWork ||= lost
     if (this.#tries >= this.#settings.attemptsMax) {
-      if (cause === undefined)
-        throw new OnceError(
-          'STORE_UNAVAILABLE',
-          `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`,
-        )
-      raise(lost ? storeUnavailable(cause) : cause)
-    }
-    if (lost && this.#settings.gated) {
-      // Our own old transaction may still hold the locks: wait until it is over.
-      const verdict = await this.#engine.store.operations.verifyCommit(attempt, SETTLE_MS)
-      if (verdict === 'unresolved') throw storeUnavailable(cause)
-      return verdict === 'notCommitted' ? undefined : await this.#lookup()
+      raise(
+        error ??
+          new OnceError(
+            'STORE_UNAVAILABLE',
+            `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`,
+          ),
+      )
     }
     await pause(backoffMs(this.#tries, RETRY))
     return undefined
   }
 
-  /** The answer to COMMIT was lost. */
-  async #undecided(attempt: Attempt, record: OperationRecord): Promise<Found | undefined> {
+  async #afterLoss(attempt: Attempt, error: Error): Promise<Found | undefined> {
     this.#tries += 1
     this.#wasAtWork = true
-    if (!this.#settings.gated) return await this.#undecidedUngated()
+    if (this.#tries >= this.#settings.attemptsMax) throw error
+    if (!this.#settings.gated) {
+      await pause(backoffMs(this.#tries, RETRY))
+      return undefined
+    }
+    // Our own old transaction may still hold the locks, so wait until it is over.
+    const verdict = await this.#engine.store.operations.verifyCommit(attempt, SETTLE_MS)
+    if (verdict === 'unresolved') throw error
+    return verdict === 'notCommitted' ? undefined : await this.#lookup()
+  }
+
+  /** The answer to COMMIT was lost. */
+  async #unresolved(attempt: Attempt, record: OperationRecord): Promise<Found | undefined> {
+    this.#tries += 1
+    this.#wasAtWork = true
+    if (!this.#settings.gated) return await this.#unresolvedUngated()
     switch (await this.#engine.store.operations.verifyCommit(attempt, VERIFY_MS)) {
       case 'committed':
         return { record, replayed: false }
       case 'other':
         return await this.#lookup()
       case 'notCommitted':
-        if (this.#tries >= this.#settings.attemptsMax) throw storeUnavailable(undefined)
+        if (this.#tries >= this.#settings.attemptsMax) throw connectionLost(undefined)
         return undefined
       case 'unresolved':
         throw unresolved()
@@ -277,8 +307,8 @@ class Transaction<Tx, W> {
    * Without the gate no lock tells when the old transaction is over, and none is needed: a fresh try either meets
    * its record at the constraint or makes the late COMMIT fail there.
    */
-  async #undecidedUngated(): Promise<Found | undefined> {
-    this.#undecidedCommit = true
+  async #unresolvedUngated(): Promise<Found | undefined> {
+    this.#unresolvedCommit = true
     const found = await this.#lookup().catch(() => undefined)
     if (found !== undefined) return found
     if (this.#tries >= this.#settings.attemptsMax) throw unresolved()
@@ -289,7 +319,7 @@ class Transaction<Tx, W> {
 
 function readOptions(options: TransactionOptions): TransactionSettings {
   const settings = TRANSACTION_OPTIONS.read('once.transaction', options)
-  return Object.assign(settings, { gated: !settings.optimistic, eager: false, decided: false })
+  return Object.assign(settings, { gated: !settings.optimistic, eager: false, workKind: 'callback' as const })
 }
 
 /** Read by the first transaction, and not by an import. */
@@ -315,12 +345,6 @@ function unresolved(cause?: unknown): OnceError {
 
 function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return Buffer.compare(a, b) === 0
-}
-
-function storeUnavailable(cause: unknown): OnceError {
-  return new OnceError('STORE_UNAVAILABLE', 'The connection to the database was lost before the outcome was stored', {
-    cause,
-  })
 }
 
 function raise(error: unknown): never {

@@ -1,19 +1,19 @@
 /**
- * Unrecorded: a work in a transaction of its own that leaves no record, for callers who may leave the key out.
- *
- * Same handle, same outbox, same bounds as an operation; nothing recognises a repeat.
+ * Unrecorded: the transaction of a route without a key. It has no question and no record, so a repeat runs again.
  *
  * @module
  */
 
+import { openOperation } from '../../contracts/store/legacy.ts'
+import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'
-import { OutboxBuffer } from '../outbox/buffer.ts'
-import { runWork, serverLimitMs, type WorkContext } from './attempt.ts'
+import type { WorkContext } from '../transaction/context.ts'
+import { DISCARD, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
+import { refuseNesting } from '../transaction/running.ts'
+import type { AttemptOptions } from './attempt.ts'
 import type { Engine } from './engine.ts'
 import { newAttempt } from './operation.ts'
-import { refuseNesting } from './running.ts'
-import type { TransactionSettings } from './transaction.ts'
 
 /**
  * Runs `work` and commits when it returns true; otherwise everything is rolled back.
@@ -23,46 +23,21 @@ import type { TransactionSettings } from './transaction.ts'
 export async function runUnrecorded<Tx>(
   engine: Engine<Tx>,
   work: (context: WorkContext<Tx>) => Promise<boolean>,
-  settings: Pick<TransactionSettings, 'isolation' | 'timeoutMs'>,
+  { isolation, timeoutMs }: Pick<AttemptOptions, 'isolation' | 'timeoutMs'>,
 ): Promise<void> {
   refuseNesting()
-  // Ungated, so nothing is locked or looked for: the identity only satisfies the contract.
+  // Without the gate nothing is locked or looked up; the identity only satisfies the contract.
   const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null })
-  const opened = await engine.store.operations.open(attempt, {
-    gated: false,
-    isolation: settings.isolation,
-    idleTimeoutMs: serverLimitMs(settings.timeoutMs),
-  })
-  const outbox = new OutboxBuffer(engine.outboxLimits)
-  try {
-    let commits: boolean
-    try {
-      commits = await runWork(opened, outbox, work, settings.timeoutMs)
-    } finally {
-      // If the transaction could not open, for instance without our tables, that error explains the work's failure.
-      await opened.verdict()
-    }
-    if (opened.conflict !== undefined) raise(opened.conflict)
-    if (!commits) {
-      if ((await opened.rollback()) === 'rolledBack') return
-      throw new OnceError('STORE_UNAVAILABLE', 'The connection to the database was lost during the work')
-    }
-    const rows = outbox.end()
-    const result = await opened.finish(undefined, rows)
-    if (result === 'stored') {
-      if (rows.length > 0) engine.store.outbox.bell.ring()
-      return
-    }
-    if (result === 'unresolved') throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit')
-    if (result === 'fenced')
-      throw new OnceError('NOT_A_TRANSACTION', 'The work ended its transaction itself, with COMMIT or ROLLBACK')
-    throw new OnceError('STORE_UNAVAILABLE', `The transaction was rolled back (${result})`)
-  } finally {
-    outbox.end()
-    await opened.rollback()
+  const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs) }
+  const guard: Guard<Tx, OperationVerdict, undefined> = {
+    open: () => openOperation(engine.store.operations, attempt, options),
+    work,
+    record: (commits) => (commits === true ? undefined : DISCARD),
+    report: (end) => end,
   }
-}
-
-function raise(error: unknown): never {
-  throw error
+  const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'route' })
+  if (end.kind === 'committed' || end.kind === 'discarded') return
+  if (end.kind === 'unresolved') throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit')
+  if ('error' in end && (end.error !== undefined || end.kind === 'failed')) throw end.error
+  throw new OnceError('STORE_UNAVAILABLE', `The transaction was rolled back (${end.kind})`)
 }

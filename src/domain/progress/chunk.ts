@@ -7,11 +7,11 @@
 import type { ProgressRecord } from '../../contracts/store/progress.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import type { WorkContext } from '../operation/attempt.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { encodeOutcome } from '../operation/outcome.ts'
+import type { WorkContext } from '../transaction/context.ts'
 import { advance, progressOf } from './progress.ts'
 
 /** Names a stream. */

@@ -8,11 +8,11 @@
  */
 
 import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
-import type { WorkContext } from '../operation/attempt.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { runTransaction } from '../operation/transaction.ts'
+import type { WorkContext } from '../transaction/context.ts'
 
 /** Where a work goes on from, and how. */
 export interface Advance {

@@ -9,10 +9,10 @@
  */
 
 import { type Attempt, type FoundRecord, isFinished } from '../../contracts/store/operation.ts'
-import type { WorkContext } from '../../domain/operation/attempt.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle } from '../../domain/operation/transaction.ts'
 import { runUnrecorded } from '../../domain/operation/unrecorded.ts'
+import type { WorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Answer, type Exchange, instead } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'

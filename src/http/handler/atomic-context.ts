@@ -1,13 +1,13 @@
 /**
  * Atomic context: what the handler of a route without steps is given.
  *
- * A class, and its accessors on the prototype, for the reason told in ../../domain/operation/context.ts.
+ * A class, and its accessors on the prototype, for the reason told in ../../domain/transaction/context.ts.
  *
  * @module
  */
 
 import type { Op } from '../../domain/job/op.ts'
-import type { WorkContext } from '../../domain/operation/attempt.ts'
+import type { WorkContext } from '../../domain/transaction/context.ts'
 import type { HandlerContext } from '../exchange.ts'
 import type { References } from '../routes/references.ts'
 

@@ -31,7 +31,7 @@ function callable(inherited: object, context: object): object {
 
 const NAMES = ['tx', 'outbox', 'now', 'signal', 'key', 'operationRef', 'op'] as const
 
-/** The same functions for all requests: see ../../domain/operation/context.ts. */
+/** The same functions for all requests: see ../../domain/transaction/context.ts. */
 const MEMBERS: PropertyDescriptorMap = Object.fromEntries(
   NAMES.map((name) => [
     name,

@@ -14,7 +14,7 @@
  */
 
 import { type ServerResponse, STATUS_CODES } from 'node:http'
-import { currentWork, isInside } from '../../domain/operation/running.ts'
+import { currentWork, isInside } from '../../domain/transaction/running.ts'
 import { addPiece } from '../request/pieces.ts'
 import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse } from '../response/response.ts'
 import { catchUpOnCuts, putOffCuts, watchConnection } from './connection.ts'

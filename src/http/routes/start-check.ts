@@ -5,7 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { withoutWork } from '../../domain/operation/running.ts'
+import { withoutWork } from '../../domain/transaction/running.ts'
 
 /** Applications often define their routes first and call `migrate` a moment later. Milliseconds. */
 const CHECK_AFTER_MS = 500

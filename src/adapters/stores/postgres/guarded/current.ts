@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type WorkInTransaction, workInTransaction } from '../../../../domain/operation/running.ts'
+import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import type { PgClient } from '../connection/handle.ts'

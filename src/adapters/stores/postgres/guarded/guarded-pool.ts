@@ -8,7 +8,7 @@
  * @module
  */
 
-import { outsideTransaction } from '../../../../domain/operation/running.ts'
+import { outsideTransaction } from '../../../../domain/transaction/running.ts'
 import { RELEASE } from '../../../../shared/process-wide.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import type { Borrower } from './borrower.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type WorkInTransaction, workInTransaction } from '../../../../domain/operation/running.ts'
+import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { transactionAct } from '../transaction/transaction-control.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'

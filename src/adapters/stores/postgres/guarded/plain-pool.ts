@@ -5,7 +5,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks'
-import { currentWork, withoutWork } from '../../../../domain/operation/running.ts'
+import { currentWork, withoutWork } from '../../../../domain/transaction/running.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import { watchPool } from './unguarded-use.ts'

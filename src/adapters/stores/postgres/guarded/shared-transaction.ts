@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { WorkInTransaction } from '../../../../domain/operation/running.ts'
+import type { WorkInTransaction } from '../../../../domain/transaction/running.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/handle.ts'

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/operation/running.ts'
+import { workInTransaction } from '../../../../domain/transaction/running.ts'
 import type { PgPool } from '../connection/handle.ts'
 import { isSameDatabase } from '../connection/place.ts'
 import { transactionBehind } from '../transaction/user-handle.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withoutWork } from '../../../../domain/operation/running.ts'
+import { withoutWork } from '../../../../domain/transaction/running.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { databaseOf } from '../connection/place.ts'
 import type { Borrower } from '../guarded/borrower.ts'

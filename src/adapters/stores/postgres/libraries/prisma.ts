@@ -9,7 +9,7 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/operation/running.ts'
+import { workInTransaction } from '../../../../domain/transaction/running.ts'
 import type { PgPool } from '../connection/handle.ts'
 import { poolFor, poolInside } from '../guarded/guarded-pool.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'

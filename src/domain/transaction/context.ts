@@ -1,0 +1,40 @@
+import { handled } from '../../shared/forgotten.ts'
+import type { Outbox } from '../outbox/buffer.ts'
+
+/** The argument of `work`. */
+export interface WorkContext<Tx> {
+  /** Your own database client, inside the transaction of this operation. Do not run COMMIT or ROLLBACK on it. */
+  readonly tx: Tx
+  /** Adds messages that are published if and only if this transaction commits. */
+  readonly outbox: Outbox
+  /** The time of the database. Needs a statement of its own. */
+  readonly now: () => Promise<Date>
+  /** Aborts when `work` runs longer than `timeoutMs`, and in a step when the lease ends. */
+  readonly signal: AbortSignal
+}
+
+export class TransactionContext<Tx> implements WorkContext<Tx> {
+  readonly tx: Tx
+  readonly outbox: Outbox
+  readonly now: () => Promise<Date>
+  #abort: AbortController | undefined
+  #reason: Error | undefined
+
+  constructor(opened: Pick<WorkContext<Tx>, 'tx' | 'now'>, outbox: Outbox) {
+    this.tx = opened.tx
+    this.outbox = outbox
+    this.now = () => handled(opened.now())
+  }
+
+  /** Created on first use: few works need it, and it costs as much as a statement. */
+  get signal(): AbortSignal {
+    this.#abort ??= new AbortController()
+    if (this.#reason !== undefined) this.#abort.abort(this.#reason)
+    return this.#abort.signal
+  }
+
+  abort(reason: Error): void {
+    this.#reason = reason
+    this.#abort?.abort(reason)
+  }
+}
