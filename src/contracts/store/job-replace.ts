@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { NewJob } from './job.ts'
+import type { NewJob } from './new-job.ts'
 import type { NewRecord } from './operation.ts'
 
 /**

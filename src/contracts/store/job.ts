@@ -16,6 +16,7 @@ import type { StoredFingerprint } from '../../fingerprint/stored.ts'
 import type { Act } from './act.ts'
 import type { JobReplacing } from './job-replace.ts'
 import type { LegacyStep, Opens } from './legacy.ts'
+import type { NewJob } from './new-job.ts'
 import type { NewRecord, OperationIdentity } from './operation.ts'
 import type { Overdue } from './overdue.ts'
 import type { GuardedTransaction, StepVerdict } from './transaction.ts'
@@ -32,17 +33,7 @@ export interface Lease {
   readonly scope?: string | undefined
 }
 
-/** What is stored before the first claim of an operation, or by it. */
-export interface NewJob extends OperationIdentity {
-  readonly token: string
-  readonly fingerprint: StoredFingerprint
-  /** Name of the defined kind; null for a bare closure, which only a caller can resume. */
-  readonly kind: string | null
-  /** Version of the code that starts it. */
-  readonly version: number
-  /** JSON text that the kind's handler gets; null for a closure. */
-  readonly payload: string | null
-}
+export type { NewJob }
 
 /** An unfinished operation. */
 export interface JobRecord extends OperationIdentity {
@@ -74,6 +65,21 @@ export interface DueJob extends JobRecord {
   readonly lease: Lease
   /** How long the lease was taken for, milliseconds. */
   readonly leaseMs: number
+}
+
+export interface DueJobs {
+  readonly claimed: readonly DueJob[]
+  readonly parked: readonly JobRecord[]
+  /** Milliseconds until the next one of these kinds is due; null = none is known. */
+  readonly nextDueInMs: number | null
+}
+
+export interface TakeOver {
+  readonly id: string
+  readonly former: string
+  readonly token: string
+  readonly leaseMs: number
+  readonly claimsMax: number
 }
 
 /** A kind that a worker can run. */
@@ -338,26 +344,12 @@ export interface JobStore<Tx>
    * has told, and every owner, every replacement and every life of the key has another one. Of any number of callers exactly
    * one is `claimed`. (SC3)
    */
-  takeOver(job: {
-    readonly id: string
-    readonly former: string
-    readonly token: string
-    readonly leaseMs: number
-    readonly claimsMax: number
-  }): Promise<TakeOverAnswer>
+  takeOver(job: TakeOver): Promise<TakeOverAnswer>
   /**
    * Claims up to `limit` due operations of these kinds and versions, oldest due first, without waiting for locks.
    * Exactly the rows that are returned were claimed (B30). Those that have killed too many owners come back as parked.
    */
-  claimDue(
-    kinds: readonly ClaimableKind[],
-    limit: number,
-  ): Promise<{
-    readonly claimed: readonly DueJob[]
-    readonly parked: readonly JobRecord[]
-    /** Milliseconds until the next one of these kinds is due; null = none is known. */
-    readonly nextDueInMs: number | null
-  }>
+  claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs>
   /**
    * Renews leases, on a connection of its own that no other work can take. One statement per thousand leases; never
    * waits for a lock.

@@ -30,23 +30,22 @@ import type { NewRecord } from '../../../contracts/store/operation.ts'
 import type { OverdueKind } from '../../../contracts/store/overdue.ts'
 import type { Unaccounted } from '../../../contracts/store/unaccounted.ts'
 import { keysBefore, withStep } from './job-steps.ts'
-import type { MemoryJobs } from './jobs.ts'
-import { type EffectRow, type JobRow, type MemoryRecords, recordOf, type StepRow } from './records.ts'
-import { MemoryUnaccounted } from './unaccounted.ts'
+import type { JobTable } from './job-table.ts'
+import { type EffectRow, type JobRow, recordOf, type StepRow } from './records.ts'
+import { type Audit, MemoryUnaccounted } from './unaccounted.ts'
 
 type Located = Readonly<{ job: JobRow; step: StepRow; effect: EffectRow; facts: EffectFacts }>
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
-export type Audit = (act: string, subject: string, who: Act) => void
 
 export class MemoryJobOperator implements Unaccounted {
-  readonly #jobs: MemoryJobs
+  readonly #table: JobTable
   readonly #audit: Audit
   readonly #unaccounted: MemoryUnaccounted
 
-  constructor(jobs: MemoryJobs, audit: Audit) {
-    this.#jobs = jobs
+  constructor(table: JobTable, audit: Audit) {
+    this.#table = table
     this.#audit = audit
-    this.#unaccounted = new MemoryUnaccounted(() => jobs.now, audit)
+    this.#unaccounted = new MemoryUnaccounted(() => table.now, audit)
   }
 
   async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
@@ -75,9 +74,15 @@ export class MemoryJobOperator implements Unaccounted {
       const { state, result, resultVersion, ...changes } = withProof(facts, proof, call)
       const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
       const proven = { ...effect, ...changes, formerKeys, unknownSinceMs: null }
-      const next = withStep(this.#records.job(job.id) ?? job, { ...step, state, result, resultVersion, effect: proven })
+      const next = withStep(this.#table.records.job(job.id) ?? job, {
+        ...step,
+        state,
+        result,
+        resultVersion,
+        effect: proven,
+      })
       const isDue = facts.operation === 'free' && job.state !== 'parked'
-      this.#jobs.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
+      this.#table.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
     } else {
       const entry = { id: job.id, effect: step.name, providerKey: call.providerKey }
       if (verdict !== 'unlist' || !this.#unaccounted.deny(lifeOf(job), entry)) return answer
@@ -93,28 +98,28 @@ export class MemoryJobOperator implements Unaccounted {
     const { id, scope } = job
     const { isNew, isOpen } = this.#unaccounted.note(lifeOf(job), { id, scope, effect, ...listed })
     if (isNew) {
-      this.#jobs.put(job, 'unaccounted', effect)
+      this.#table.put(job, 'unaccounted', effect)
       this.#audit('effect.unaccounted', `${id}/${effect}`, act)
     }
     return isOpen ? 'unaccounted' : 'decided'
   }
 
   async resolveOperation(record: NewRecord, act: Act): Promise<ResolveAnswer> {
-    if (this.#records.finished(record.id) !== undefined) return 'decided'
-    const job = this.#records.unfinished(record.id)
+    if (this.#table.records.finished(record.id) !== undefined) return 'decided'
+    const job = this.#table.records.unfinished(record.id)
     if (job === undefined) return 'notFound'
-    if (this.#jobs.isHeld(job)) return 'busy'
-    this.#jobs.put(job, 'resolved', record.notApplied === true ? 'notApplied' : record.state)
-    this.#records.keep(record)
+    if (this.#table.isHeld(job)) return 'busy'
+    this.#table.put(job, 'resolved', record.notApplied === true ? 'notApplied' : record.state)
+    this.#table.records.keep(record)
     this.#audit('operation.resolve', job.id, act)
     return 'resolved'
   }
 
   async redrive(id: string, act: Act): Promise<'redriven' | 'notFound' | 'busy'> {
-    const job = this.#records.unfinished(id)
+    const job = this.#table.records.unfinished(id)
     if (job === undefined) return 'notFound'
-    if (this.#jobs.isHeld(job)) return 'busy'
-    this.#jobs.put({ ...this.#due(job), claims: 0, failures: 0 }, 'redriven', act.reason)
+    if (this.#table.isHeld(job)) return 'busy'
+    this.#table.put({ ...this.#due(job), claims: 0, failures: 0 }, 'redriven', act.reason)
     this.#audit('operation.redrive', job.id, act)
     return 'redriven'
   }
@@ -124,23 +129,23 @@ export class MemoryJobOperator implements Unaccounted {
     readonly limit: number
     readonly after?: string | undefined
   }): Promise<readonly JobSummary[]> {
-    const jobs = this.#records.jobs()
+    const jobs = this.#table.records.jobs()
     const inDoubt = filter.states.includes('unknown')
     // The one that `after` names may have been finished since.
-    const after = filter.after === undefined ? undefined : this.#records.job(filter.after)
+    const after = filter.after === undefined ? undefined : this.#table.records.job(filter.after)
     const isAfter = ({ createdAtMs, id }: JobRow) =>
       after === undefined || createdAtMs > after.createdAtMs || (createdAtMs === after.createdAtMs && id > after.id)
     return jobs
       .filter((job) => isAfter(job) && (filter.states.includes(job.state) || (inDoubt && this.#isLeftOpen(job))))
       .slice(0, filter.limit)
-      .map((job) => summaryOf(job, this.#jobs.isHeld(job), this.#jobs.now))
+      .map((job) => summaryOf(job, this.#table.isHeld(job), this.#table.now))
   }
 
   async overdue(): Promise<readonly OverdueKind[]> {
     const oldest = new Map<string, OverdueKind>()
-    for (const { kind, version, dueAtMs } of this.#records.jobs()) {
-      if (kind === null || dueAtMs === null || dueAtMs > this.#jobs.now) continue
-      const overdueMs = this.#jobs.now - dueAtMs
+    for (const { kind, version, dueAtMs } of this.#table.records.jobs()) {
+      if (kind === null || dueAtMs === null || dueAtMs > this.#table.now) continue
+      const overdueMs = this.#table.now - dueAtMs
       const name = `${kind}@${version}`
       if (overdueMs >= (oldest.get(name)?.overdueMs ?? 0)) oldest.set(name, { kind, version, overdueMs })
     }
@@ -148,19 +153,15 @@ export class MemoryJobOperator implements Unaccounted {
   }
 
   async history(id: string): Promise<readonly JobEvent[]> {
-    return this.#records.job(id)?.events ?? []
+    return this.#table.records.job(id)?.events ?? []
   }
 
   /** Whether it is a closure that no owner has and no worker takes, and half done, or perhaps so. */
   #isLeftOpen(job: JobRow): boolean {
-    if (job.kind !== null || job.state !== 'processing' || this.#jobs.isHeld(job)) return false
+    if (job.kind !== null || job.state !== 'processing' || this.#table.isHeld(job)) return false
     return [...job.steps.values()].some(
       ({ state, type, effect }) => isInDoubt(state, effect?.looks) || (state === 'done' && type !== 'memo'),
     )
-  }
-
-  get #records(): MemoryRecords {
-    return this.#jobs.operations.records
   }
 
   #effect(reference: EffectReference): Located | undefined {
@@ -168,19 +169,19 @@ export class MemoryJobOperator implements Unaccounted {
       'providerKey' in reference
         ? [...steps.values()].find((one) => hasKey(one, reference.providerKey))
         : steps.get(reference.name)
-    const job = 'providerKey' in reference ? this.#records.allJobs().find(stepOf) : this.#records.job(reference.id)
+    const job =
+      'providerKey' in reference ? this.#table.records.allJobs().find(stepOf) : this.#table.records.job(reference.id)
     const step = job && stepOf(job)
     if (job === undefined || step?.effect === undefined) return undefined
     const { effect } = step
-    const operation = this.#records.finished(job.id)?.state ?? (this.#jobs.isHeld(job) ? 'held' : 'free')
-    const operationAgeMs = this.#jobs.now - job.createdAtMs
+    const operation = this.#table.records.finished(job.id)?.state ?? (this.#table.isHeld(job) ? 'held' : 'free')
+    const operationAgeMs = this.#table.now - job.createdAtMs
     return { job, step, effect, facts: { ...step, ...effect, operation, operationAgeMs } }
   }
 
   /** Nobody's, and ready to be taken. */
   #due(job: JobRow): JobRow {
-    const dueAtMs = job.kind === null ? null : this.#jobs.now
-    return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs }
+    return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs: this.#table.now }
   }
 }
 

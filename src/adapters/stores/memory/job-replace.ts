@@ -10,22 +10,16 @@ import type { EndAnswer, JobReplacing, LatestAnswer, ReplaceAnswer } from '../..
 import type { NewRecord } from '../../../contracts/store/operation.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
-import type { MemoryJobs } from './jobs.ts'
+import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'
 
 export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
-  readonly #jobs: MemoryJobs
-  readonly #locked: Set<string> = new Set()
+  readonly #table: JobTable
   /** The newest job of a key, by the id that the key has by itself. */
   readonly #latest: Map<string, string> = new Map()
 
-  constructor(jobs: MemoryJobs) {
-    this.#jobs = jobs
-  }
-
-  /** Whether a transaction that is open has decided about it. */
-  isLocked(id: string): boolean {
-    return this.#locked.has(id)
+  constructor(table: JobTable) {
+    this.#table = table
   }
 
   async replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
@@ -36,11 +30,11 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
 
   async replaceIn(tx: MemoryTx, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
     // Enqueued by this very transaction: it is there when that commits.
-    const isOwn = this.#jobs.operations.hasKey(tx, job.id)
+    const isOwn = this.#table.operations.hasKey(tx, job.id)
     const found = isOwn ? undefined : this.#waiting(job)
     if (typeof found === 'string') return found
     this.#atCommit(tx, job.id, () => {
-      const waiting = found ?? this.#jobs.operations.records.unfinished(job.id)
+      const waiting = found ?? this.#table.records.unfinished(job.id)
       if (waiting !== undefined) this.#replace(waiting, job, delayMs)
     })
     return 'replaced'
@@ -53,26 +47,26 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   async latestIn(tx: MemoryTx, job: NewJob, delayMs: number): Promise<LatestAnswer> {
-    await this.#jobs.operations.assertTransaction(tx)
+    await this.#table.operations.assertTransaction(tx)
     const answer = this.#wanted(job)
     if (answer === 'busy' || answer === 'other') return answer
     // What has happened to the jobs until the commit is looked at then.
-    this.#jobs.operations.atEnd(tx, (committed) => {
+    this.#table.operations.atEnd(tx, (committed) => {
       if (committed) this.#want(job, delayMs)
     })
     return answer
   }
 
   #newest(series: string): string {
-    const { records } = this.#jobs.operations
+    const { records } = this.#table
     const id = this.#latest.get(series) ?? series
     return records.has(id) ? id : series
   }
 
   #wanted(job: NewJob): LatestAnswer {
-    const { records } = this.#jobs.operations
+    const { records } = this.#table
     const id = this.#newest(job.id)
-    if (this.#jobs.operations.isRunning(id) || this.isLocked(id)) return 'busy'
+    if (this.#table.operations.isRunning(id) || this.#table.locked.has(id)) return 'busy'
     const newest = records.job(id)
     if (newest === undefined) return records.has(id) ? 'other' : 'started'
     if (newest.kind !== job.kind) return 'other'
@@ -80,7 +74,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   #want(job: NewJob, delayMs: number): void {
-    const { records } = this.#jobs.operations
+    const { records } = this.#table
     const id = this.#newest(job.id)
     const newest = records.unfinished(id)
     if (newest !== undefined && isUnclaimed(newest)) {
@@ -89,7 +83,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     }
     const own = records.has(job.id) ? randomUUID() : job.id
     this.#latest.set(job.id, own)
-    this.#jobs.add({ ...job, id: own }, delayMs, newest?.id ?? null)
+    this.#table.add({ ...job, id: own }, delayMs, newest?.id ?? null)
   }
 
   async end(record: NewRecord, by: string): Promise<EndAnswer> {
@@ -100,7 +94,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   async endIn(tx: MemoryTx, record: NewRecord, by: string): Promise<EndAnswer> {
-    await this.#jobs.operations.assertTransaction(tx)
+    await this.#table.operations.assertTransaction(tx)
     const job = this.#endable(record.id)
     if (typeof job === 'string') return job
     this.#atCommit(tx, record.id, () => this.#end(job, record, by))
@@ -108,7 +102,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   #endable(id: string): JobRow | Exclude<EndAnswer, 'ended'> {
-    const { records } = this.#jobs.operations
+    const { records } = this.#table
     if (records.finished(id) !== undefined) return 'decided'
     const job = records.unfinished(id)
     if (job === undefined) return 'missing'
@@ -117,27 +111,27 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   #end(job: JobRow, record: NewRecord, by: string): void {
-    this.#jobs.put(job, 'replaced', by)
-    this.#jobs.operations.records.keep(record)
+    this.#table.put(job, 'replaced', by)
+    this.#table.records.keep(record)
   }
 
   #waiting(job: NewJob): JobRow | Exclude<ReplaceAnswer, 'replaced'> {
-    const { records } = this.#jobs.operations
-    if (this.#jobs.operations.isRunning(job.id) || this.isLocked(job.id)) return 'busy'
+    const { records } = this.#table
+    if (this.#table.operations.isRunning(job.id) || this.#table.locked.has(job.id)) return 'busy'
     const found = records.unfinished(job.id)
     if (found === undefined) return records.finished(job.id) === undefined ? 'missing' : 'started'
     return isUnclaimed(found) && found.kind === job.kind ? found : 'started'
   }
 
   #replace(found: JobRow, { token, fingerprint, version, payload }: NewJob, delayMs: number | null): void {
-    const dueAtMs = delayMs === null ? found.dueAtMs : this.#jobs.now + delayMs
-    this.#jobs.put({ ...found, token, fingerprint, version, payload, dueAtMs }, 'replaced')
+    const dueAtMs = delayMs === null ? found.dueAtMs : this.#table.now + delayMs
+    this.#table.put({ ...found, token, fingerprint, version, payload, dueAtMs }, 'replaced')
   }
 
   #atCommit(tx: MemoryTx, id: string, act: () => void): void {
-    this.#locked.add(id)
-    this.#jobs.operations.atEnd(tx, (committed) => {
-      this.#locked.delete(id)
+    this.#table.locked.add(id)
+    this.#table.operations.atEnd(tx, (committed) => {
+      this.#table.locked.delete(id)
       if (committed) act()
     })
   }

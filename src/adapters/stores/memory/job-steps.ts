@@ -16,29 +16,29 @@ import type {
   StoredEffect,
 } from '../../../contracts/store/job.ts'
 import type { MemoryTx } from './database.ts'
-import type { MemoryJobs } from './jobs.ts'
+import type { JobTable } from './job-table.ts'
 import type { EffectRow, JobRow, StepRow } from './records.ts'
 import { MemoryGuardedTransaction } from './transaction.ts'
 
 export class MemorySteps {
-  readonly jobs: MemoryJobs
+  readonly #table: JobTable
 
-  constructor(jobs: MemoryJobs) {
-    this.jobs = jobs
+  constructor(table: JobTable) {
+    this.#table = table
   }
 
   async steps(id: string): Promise<readonly StepRecord[]> {
-    const job = this.jobs.operations.records.job(id)
+    const job = this.#table.records.job(id)
     return [...(job?.steps.values() ?? [])]
       .sort((one, other) => one.position - other.position)
       .map(({ effect, ...step }) =>
-        effect === undefined ? step : { ...step, effect: effectOf(effect, step.state === 'unknown', this.jobs.now) },
+        effect === undefined ? step : { ...step, effect: effectOf(effect, step.state === 'unknown', this.#table.now) },
       )
   }
 
   async openGuarded(lease: Lease): Promise<StepTransaction<MemoryTx>> {
-    return new MemoryGuardedTransaction(this.jobs.operations, {
-      ask: () => (this.jobs.owned(lease) === undefined ? 'fenced' : 'held'),
+    return new MemoryGuardedTransaction(this.#table.operations, {
+      ask: () => (this.#table.writable(lease) === 'fenced' ? 'fenced' : 'held'),
       record: (step: NewStep) => {
         const answer = this.add(lease, step)
         if (answer === 'stored') return 'committed'
@@ -53,31 +53,29 @@ export class MemorySteps {
   }
 
   async changeEffect(lease: Lease, name: string, change: EffectChange): Promise<EffectAnswer> {
-    const job = this.jobs.owned(lease)
-    if (job === undefined) return 'fenced'
-    if (this.jobs.isLocked(lease.id)) return 'unresolved'
+    const job = this.#table.writable(lease)
+    if (typeof job === 'string') return job
     const step = job.steps.get(name)
     if (step?.effect === undefined) throw new Error(`operation ${lease.id} has no effect of this name`)
     if (step.state === 'done' || step.state === 'refused') return 'decided'
     if (change.to === 'attempt' && !step.effect.unused && change.keyAgeMaxMs !== null) {
-      if (this.jobs.now - step.effect.firstAttemptAtMs > change.keyAgeMaxMs) return 'expired'
+      if (this.#table.now - step.effect.firstAttemptAtMs > change.keyAgeMaxMs) return 'expired'
     }
     const isAnswered = change.to === 'done' || change.to === 'refused'
     const effect = isAnswered ? withoutRequest(step.effect) : step.effect
-    this.jobs.put(withStep(job, { ...changed(step, effect, change, this.jobs.now), fence: lease.fence }))
+    this.#table.put(withStep(job, { ...changed(step, effect, change, this.#table.now), fence: lease.fence }))
     return 'stored'
   }
 
   /** Adds a step that is not there yet. */
   add(lease: Lease, step: NewStep): FencedAnswer | 'exists' {
-    const job = this.jobs.owned(lease)
-    if (job === undefined) return 'fenced'
-    if (this.jobs.isLocked(lease.id)) return 'unresolved'
+    const job = this.#table.writable(lease)
+    if (typeof job === 'string') return job
     if (job.steps.has(step.name)) return 'exists'
     const { effect, ...rest } = step
     const row = { ...rest, fence: lease.fence }
-    this.jobs.put(
-      withStep(job, effect === undefined ? row : { ...row, effect: firstAttempt(step, effect, this.jobs.now) }),
+    this.#table.put(
+      withStep(job, effect === undefined ? row : { ...row, effect: firstAttempt(step, effect, this.#table.now) }),
     )
     return 'stored'
   }
@@ -88,7 +86,7 @@ export function withStep(job: JobRow, step: StepRow): JobRow {
 }
 
 /** The effect with a new state. */
-export function changed(step: StepRow, effect: EffectRow, change: EffectChange, nowMs: number): StepRow {
+function changed(step: StepRow, effect: EffectRow, change: EffectChange, nowMs: number): StepRow {
   switch (change.to) {
     case 'attempt': {
       const firstAttemptAtMs = effect.unused ? nowMs : effect.firstAttemptAtMs

@@ -6,7 +6,8 @@
 
 import type { Act } from '../../../contracts/store/act.ts'
 import type { Unaccounted, UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
-import type { Audit } from './job-operator.ts'
+
+export type Audit = (act: string, subject: string, who: Act) => void
 
 interface Row extends Omit<UnaccountedEffect, 'ageMs'> {
   readonly foundAtMs: number

@@ -10,7 +10,7 @@
 import type {
   ClaimAnswer,
   ClaimableKind,
-  DueJob,
+  DueJobs,
   EffectAnswer,
   EffectChange,
   FencedAnswer,
@@ -25,6 +25,7 @@ import type {
   StepOpenOptions,
   StepRecord,
   StepTransaction,
+  TakeOver,
   TakeOverAnswer,
 } from '../../../../contracts/store/job.ts'
 import type { EndAnswer, LatestAnswer, ReplaceAnswer } from '../../../../contracts/store/job-replace.ts'
@@ -155,13 +156,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return this.#finds.find(id)
   }
 
-  async takeOver(job: {
-    readonly id: string
-    readonly former: string
-    readonly token: string
-    readonly leaseMs: number
-    readonly claimsMax: number
-  }): Promise<TakeOverAnswer> {
+  async takeOver(job: TakeOver): Promise<TakeOverAnswer> {
     const result = await this.#runner.write(this.#sql.takeOver(job), 'taking over an operation')
     if (result === 'unresolved') return { kind: 'unresolved' }
     const [row] = result.rows
@@ -170,14 +165,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return { kind: 'claimed', fence: BigInt(String(row['fence'])), claims: Number(row['claims']) }
   }
 
-  async claimDue(
-    kinds: readonly ClaimableKind[],
-    limit: number,
-  ): Promise<{
-    readonly claimed: readonly DueJob[]
-    readonly parked: readonly JobRecord[]
-    readonly nextDueInMs: number | null
-  }> {
+  async claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
     const statement = this.#sql.claimDue({
       kind: kinds.map(({ kind }) => kind),

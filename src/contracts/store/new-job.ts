@@ -1,0 +1,19 @@
+/**
+ * A leased operation as it is first stored: by a claim, by `enqueue`, or in the place of an older job.
+ *
+ * @module
+ */
+
+import type { StoredFingerprint } from '../../fingerprint/stored.ts'
+import type { OperationIdentity } from './operation.ts'
+
+export interface NewJob extends OperationIdentity {
+  readonly token: string
+  readonly fingerprint: StoredFingerprint
+  /** Name of the defined kind; null for a bare closure, which only a caller can resume. */
+  readonly kind: string | null
+  /** Version of the code that starts it. */
+  readonly version: number
+  /** JSON text that the kind's handler gets; null for a closure. */
+  readonly payload: string | null
+}
