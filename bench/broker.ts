@@ -1,6 +1,6 @@
 /**
- * Broker: a private RabbitMQ node, quorum queues that are made for one measurement, and publishing with confirms as a
- * careful user without us does it.
+ * Broker: a private RabbitMQ node, quorum queues that are made for one measurement, and publishing with confirms as an
+ * application does it without this package.
  *
  * @module
  */
@@ -19,7 +19,7 @@ export interface BenchBroker {
   stop(): Promise<void>
 }
 
-/** What is published from memory. */
+/** A message that is published from memory. */
 export interface Prepared {
   readonly id: string
   readonly key: string

@@ -1,6 +1,5 @@
 /**
- * Child: a relay or a consumer as a process of its own. Says `ready`, then on the message `stop` stops and tells the most
- * memory it has held.
+ * Child: a relay or a consumer in its own process. It sends `ready`; on `stop` it stops and reports its peak memory.
  *
  * @module
  */

@@ -9,7 +9,7 @@ import { once as event } from 'node:events'
 import { startProgram } from './program.ts'
 
 export interface Child {
-  /** Ends it in order; resolves with the most memory it has held, MiB. */
+  /** Stops the process and returns its peak memory, MiB. */
   stop(): Promise<number>
   kill(): void
 }

@@ -21,7 +21,7 @@ export const noCpu: CpuUsed = { client: 0, server: 0 }
 
 /** Meter for this process and for `parentPid` with its direct children, which are PostgreSQL's backends. */
 export function cpuMeter(parentPid: number): CpuMeter {
-  // Processes that ended keep what they had used, so that the sum never falls.
+  // The CPU time of ended processes stays in the sum, so that the sum never falls.
   const last = new Map<number, number>()
   return {
     read() {

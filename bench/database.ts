@@ -15,7 +15,7 @@ export interface BenchDatabase {
   readonly url: string
   /** CPU of this process and of the server. */
   readonly cpu: CpuMeter
-  /** Read from the server, not from what we asked for. */
+  /** Read from the server, which may differ from the requested settings. */
   readonly durable: boolean
   readonly version: string
   pool(options?: pg.PoolConfig): pg.Pool
@@ -77,7 +77,7 @@ export const orderInsert = (customer: string): { name: string; text: string; val
   values: [customer, 4_200],
 })
 
-/** What a careful user without us writes: three awaited trips. */
+/** The transaction without this package: three awaited round trips. */
 export async function bareTransaction(pool: pg.Pool): Promise<string> {
   const client = await pool.connect()
   try {

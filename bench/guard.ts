@@ -1,5 +1,5 @@
 /**
- * Guard: what once.transaction and once.statement cost around one insert of the user, against the bare transaction.
+ * Guard: the cost of once.transaction and once.statement around one insert of the user, against the bare transaction.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 const SCOPE = ['acme', 'orders.create']
 const SLICE_MS = 320
-/** The engine compiles the path of an operation in the first five thousand; the later results share that path. */
+/** V8 optimises an operation's code during the first five thousand calls; later measurements share that code. */
 const WARM_UP_FIRST = 8_000
 const WARM_UP = 2_000
 

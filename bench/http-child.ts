@@ -1,6 +1,6 @@
 /**
- * A server of the http suite: the same handlers guarded and bare, on Hono and on Fastify, in a process of its own. Started
- * with DATABASE_URL; tells its ports, and its memory when it is asked.
+ * A server of the http suite: the same handlers guarded and bare, on Hono and on Fastify, in a process of its own.
+ * Started with DATABASE_URL; reports its ports, and its memory on request.
  *
  * @module
  */

@@ -83,7 +83,7 @@ export async function fuzzGrowth(say: Say): Promise<Result> {
     [BODIES, BODY_BYTES],
   ] as const) {
     for (const [name, make] of Object.entries(kinds)) {
-      // What is measured first would pay for the compiler, and the exponent would look smaller.
+      // Without a warm-up the first size would include compile time, and the exponent would look smaller.
       await timeOf(make(least))
       const points = []
       for (const factor of FACTORS) {
@@ -110,7 +110,7 @@ export async function fuzzGrowth(say: Say): Promise<Result> {
   )
 }
 
-/** Milliseconds of one request, in the median. Each has a key of its own, unless the key is what is sent. */
+/** Median time of one request, milliseconds. Each has its own key, unless the key is the hostile input. */
 async function timeOf({ key, headers = {}, body = '{}', target = '/orders' }: Sent): Promise<number> {
   const once = core.createOnce({ store: memory() })
   const options = { scope: () => 'acme', operation: 'POST /orders', onError: () => {} }

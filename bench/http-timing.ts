@@ -1,10 +1,10 @@
 /**
- * Timing of mismatches (T4): whether the time in which a reused key is refused tells in what the stored payload differs.
+ * Timing of mismatches (T4): whether the time in which a reused key is refused reveals how the stored payload differs.
  *
  * One request, byte for byte the same, is sent under keys whose stored payloads differ from it in one respect each; the
- * samples are interleaved in random order. What the caller chooses himself (how long his request is) is not looked
- * at: he learns nothing from it. The route is called as a function over the memory store, without sockets and
- * database, whose noise would hide a leak that many requests could still find.
+ * samples are interleaved in random order. The length of the request is not varied, because the caller already knows
+ * it. The route is called as a function over the memory store, without sockets and database, whose noise would hide a
+ * leak that many requests could still find.
  *
  * @module
  */
@@ -35,7 +35,7 @@ const payload = (parts: { first?: string; deep?: string; last?: string; more?: o
   ...parts.more,
 })
 
-/** What the stored payloads differ in from the request; `control` differs as `nothing alike` does, under another key. */
+/** How the stored payloads differ from the request; `control` differs as `nothing alike` does, under another key. */
 const STORED: Readonly<Record<string, { readonly body: string; readonly type?: string }>> = {
   'nothing alike': { body: JSON.stringify({ nothing: 'alike' }) },
   control: { body: JSON.stringify({ nothing: 'alike' }) },
@@ -90,7 +90,7 @@ export async function mismatchTiming(say: Say): Promise<Result> {
   )
 }
 
-/** Times of refusals in milliseconds, by what the stored payload differs in. */
+/** Times of refusals in milliseconds, for each kind of difference. */
 async function sampled(once: ReturnType<typeof core.createOnce>): Promise<ReadonlyMap<string, readonly number[]>> {
   const route = door.idempotency(once, { scope: () => 'acme', operation: 'POST /orders' }, () => new Response('made'))
   const call = (key: string, body: string, type = 'application/json') =>

@@ -1,5 +1,5 @@
 /**
- * Import: what loading the core costs a fresh process.
+ * Import: the time that a fresh process needs to load the core.
  *
  * @module
  */

@@ -26,16 +26,16 @@ interface Bench {
   readonly once: Once<pg.PoolClient>
 }
 
-/** Consumes everything that lies in a queue; resolves with messages a second. */
+/** Consumes the whole queue and returns messages a second. */
 type Consume = (bench: Bench, queue: string, count: number) => Promise<number>
 
-/** Of the baselines, and of us where it says so. */
+/** Used by the baselines, and by the consumer where a result says so. */
 const PREFETCH = 500
-/** Two batches in hand, and as many messages on their way as we have in hand: what a consumer does by itself. */
+/** The consumer's default: two batches in progress, and as many messages again on their way. */
 const BATCH = { batchMax: 500, prefetch: 2_000 }
 /** Messages handled at the same time, by us and by the baseline. */
 const CONCURRENCY = 20
-/** Messages until what handles them one by one is compiled. */
+/** Messages for the warm-up of the code that handles them one by one. */
 const WARM_UP = 5_000
 
 export async function inboxSuite(options: SuiteOptions): Promise<SuiteResult> {
@@ -92,7 +92,7 @@ async function compared(
     }
     return rate
   }
-  // What another result has left would be paid for here: behind a checkpoint each page of a large index is logged whole.
+  // Rows of an earlier measurement would slow this one: after a checkpoint each page of a large index is logged whole.
   await bench.pool.query('truncate effectively_once.inbox, projection')
   const few = Math.min(WARM_UP, count - 1)
   await run(baseline, prepareMessages(few))
@@ -135,7 +135,7 @@ async function compared(
 const inBatches: Consume = (bench, queue, count) =>
   throughConsumer(bench, queue, count, { handleBatch: applyBatch, ...BATCH })
 
-/** No more messages in hand than the baseline has. */
+/** The same prefetch as the baseline. */
 const inSmallBatches: Consume = (bench, queue, count) =>
   throughConsumer(bench, queue, count, { handleBatch: applyBatch, batchMax: 250, prefetch: PREFETCH })
 
@@ -189,7 +189,7 @@ const bareTransactions: Consume = (bench, queue, count) =>
     client.release()
   })
 
-/** What a user without us writes: work, at most CONCURRENCY at once, then acknowledge. Without work: only acknowledge. */
+/** A consumer without this package: work, at most CONCURRENCY at once, then acknowledge. Without work: only acknowledge. */
 async function plainConsumer(
   { broker }: Bench,
   queue: string,

@@ -91,7 +91,7 @@ function packageVersions(): Record<string, string> {
   }
 }
 
-// Its servers are of the terminal's group and go too; what their clients make of that is nothing to report.
+// The servers share the terminal's process group and stop too. The resulting client errors are not reported.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.once(signal, () => {
     console.error('interrupted; nothing was measured')

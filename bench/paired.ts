@@ -1,10 +1,10 @@
 /**
- * Paired slices: two ways to do the same work take turns within one run, so that what the machine does meanwhile
- * meets both. The figure is the median of the per-pair ratios, never a rate.
+ * Paired slices: two ways to do the same work take turns within one run, so that other load on the machine affects
+ * both. The figure is the median of the per-pair ratios, never a rate.
  *
  * A slice starts `callers` loops that run one operation after the other until the slice is over; operations under way
- * are waited for and counted. The order inside a pair alternates. Every third pair is followed by a control pair of
- * the baseline with itself, whose ratio tells how much the machine alone moves the figures.
+ * are waited for and counted. The order inside a pair alternates. Every third pair is followed by a control pair of the
+ * baseline with itself, whose ratio shows how much the machine alone moves the figures.
  *
  * @module
  */
@@ -112,9 +112,9 @@ async function warmUp(options: PairedOptions): Promise<void> {
   }
 }
 
-/** Runs one side for `ms`. A failing operation fails the whole run: a figure of half the work is no figure. */
+/** Runs one side for `ms`. A failing operation fails the whole run, because the figure would miss part of the work. */
 async function slice(run: Run, options: PairedOptions, ms: number): Promise<Slice> {
-  // What the other side left to the event loop belongs to the other side.
+  // Callbacks that the other side left in the event loop must not count for this side.
   await turn()
   const latencies: number[] = []
   const cpuBefore = options.cpu?.read() ?? noCpu

@@ -1,5 +1,5 @@
 /**
- * Peers: what leased operations are compared with. Development packages, loaded by this suite alone.
+ * Peers: the packages that leased operations are compared with. Development packages, loaded by this suite alone.
  *
  * @module
  */

@@ -17,7 +17,7 @@ const FOLDER = fileURLToPath(new URL('../.tmp/bench/', import.meta.url))
 /**
  * Starts a file of this folder.
  *
- * @param env - Beside the environment of the suite.
+ * @param env - Added to the environment of the suite.
  */
 export async function startProgram(
   file: string,

@@ -1,5 +1,5 @@
 /**
- * Projection: what the measured consumers do with a message.
+ * Projection: the handler of the measured consumers.
  *
  * @module
  */

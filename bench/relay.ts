@@ -20,7 +20,7 @@ import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 const HISTORY_ROWS = 1_000_000
 const IDLE_SAMPLES = 60
-/** Measured when it is asked for: it is about a part of the relay. */
+/** Measured only on request, because it covers only a part of the relay. */
 const PUBLISHER = 'relay-publisher'
 const NO_HEADERS = {}
 
@@ -117,7 +117,10 @@ async function fromMemory({ broker }: Bench, messages: readonly Prepared[]): Pro
   return messages.length / seconds
 }
 
-/** The relay's publisher with the same messages from memory, as many unconfirmed: its cost beside the client it uses. */
+/**
+ * The relay's publisher with the same messages from memory, as many unconfirmed: its cost compared with the client it
+ * uses.
+ */
 async function throughPublisher({ broker }: Bench, messages: readonly Prepared[]): Promise<number> {
   const queue = await broker.queue()
   const ours = brokers.rabbitmq(() => amqp.connect(broker.url), { exchange: '' })

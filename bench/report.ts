@@ -1,12 +1,15 @@
 /**
- * Report: what a suite hands out, for people and as one line of JSON.
+ * Report: the results of a suite, as text and as one line of JSON.
  *
  * @module
  */
 
 import { median, type Paired, quartiles as quartilesOf, type Side } from './paired.ts'
 
-/** One figure. `ratio`, `quartiles` and `controlRatio` are of the pairs; `limit` and `ok` judge what the goal is for. */
+/**
+ * One figure. `ratio`, `quartiles` and `controlRatio` are of the pairs; `limit` and `ok` refer to the figure that has
+ * the goal.
+ */
 export interface Result {
   readonly name: string
   readonly value: number
@@ -36,7 +39,7 @@ export interface Report {
   readonly results: readonly Result[]
 }
 
-/** What is told while a suite runs; the figures of one result, and lines of text. */
+/** Progress output of a suite: the figures of one result, and lines of text. */
 export type Say = (line: string) => void
 
 export interface RatioGoal {

@@ -1,6 +1,6 @@
 /**
- * A worker of the run suite as a process of its own. `hold`: takes a job and keeps it until it is killed, telling when it
- * has started. `take`: does what the other one left, and tells when it has started.
+ * A worker of the run suite as a process of its own. `hold`: takes a job and keeps it until it is killed, and reports
+ * its start. `take`: takes that job over, and reports its start.
  *
  * @module
  */

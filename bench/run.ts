@@ -1,5 +1,6 @@
 /**
- * Run: what a leased operation costs, alone and beside peers; how soon a dead owner is replaced; what open leases cost.
+ * Run: the cost of a leased operation (also against peers), the time to replace a dead owner, and the cost of open
+ * leases.
  *
  * @module
  */
@@ -121,7 +122,7 @@ async function takeover(database: BenchDatabase, once: Once<pg.PoolClient>, roun
   const probe = database.pool({ max: 1 })
   const waits: number[] = []
   for (let round = 0; round < rounds; round++) {
-    // What the round before has left would be taken over as well.
+    // Jobs left by the previous round would be taken over as well.
     await probe.query("delete from effectively_once.operation where kind = 'bench.takeover'")
     const holder = await child('hold', database.url)
     await told(holder, 'ready')

@@ -12,7 +12,7 @@ import type * as Brokers from '../src/adapters/brokers/rabbitmq/index.ts'
 import type * as Stores from '../src/adapters/stores/postgres/index.ts'
 import type * as Core from '../src/index.ts'
 
-/** Where the built package lies. */
+/** The folder of the built package. */
 export const DIST: URL = new URL('../dist/', import.meta.url)
 
 if (!existsSync(new URL('index.js', DIST))) throw new Error('dist/ is not there: run npm run build first')

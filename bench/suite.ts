@@ -1,5 +1,5 @@
 /**
- * Suite: what every suite takes and gives.
+ * Suite: the options and the result of every suite.
  *
  * @module
  */

@@ -1,4 +1,4 @@
-/** What makes two payloads the same. */
+/** When two payloads count as the same. */
 import { fingerprint, requestFingerprint } from 'effectively-once'
 
 const same = (a: { value: Uint8Array }, b: { value: Uint8Array }) =>

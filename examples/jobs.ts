@@ -1,4 +1,4 @@
-/** A monthly report is made in the background, once, whatever process dies. */
+/** A monthly report is made in the background, once, even if processes crash. */
 // #region start
 import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'

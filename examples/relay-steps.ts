@@ -12,7 +12,7 @@ await once.transaction({ scope: 'orders', key: 'k-1', payload: null }, ({ outbox
 )
 
 // #region steps
-/** Your broker: resolves when it has stored the message, throws when nobody knows. */
+/** Your broker: resolves when it has stored the message, throws if the result is unknown. */
 async function send(message: { id: string; topic: string }): Promise<'confirmed' | 'refused'> {
   console.log('sent', message.topic)
   return 'confirmed'

@@ -1,4 +1,4 @@
-/** A shop takes an order and charges the card, once, whatever is sent again and whatever crashes. */
+/** A shop takes an order and charges the card, once, despite repeated requests and crashes. */
 import { createOnce } from 'effectively-once'
 import { createOperation } from 'effectively-once/client'
 import { idempotency, onceOf } from 'effectively-once/express'

@@ -35,7 +35,7 @@ app.post('/stripe', express.raw({ type: 'application/json' }), async (req, res) 
   res.sendStatus(200) // after an error it is a 500, and Stripe sends the event again
 })
 
-/** What `stripe.webhooks.constructEvent` checks, for applications without Stripe's package. */
+/** The check of `stripe.webhooks.constructEvent`, for applications without Stripe's package. */
 function isSigned(body: Buffer, header: string): boolean {
   const parts = header.split(',').map((part) => part.split('='))
   const time = parts.find(([name]) => name === 't')?.[1] ?? ''

@@ -1,4 +1,4 @@
-/** Two letters whose answers are lost, at a service without keys. A person and a webhook say what happened. */
+/** Two letters whose answers are lost, at a service without keys. A person and a webhook supply the results. */
 import { createOnce, found, isOnceError } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'

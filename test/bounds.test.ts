@@ -3,7 +3,7 @@ import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
 import { memory } from '../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../src/index.ts'
 
-/** Whatever starts, drains or stops takes a signal as its bound, or says that it takes none: it is never ignored. */
+/** Each start, drain and stop either honours a signal or refuses it. None ignores it. */
 const once = createOnce({ store: memory() })
 const broker = memoryBroker()
 broker.queue('orders', { topics: ['#'] })
@@ -30,7 +30,7 @@ function deferred<T>(): { readonly promise: Promise<T>; readonly resolve: (value
 }
 
 test.each(['relay', 'consumer', 'worker'] as const)(
-  'drain of a %s is bounded by a bare AbortSignal and by { signal }, and refuses what is neither',
+  'drain of a %s is bounded by a bare AbortSignal and by { signal }, and refuses other arguments',
   async (name) => {
     const part = parts()[name]
     const drain = call(part, 'drain')
@@ -100,14 +100,19 @@ test.each([
   ['consumer', 'stop'],
   ['schedule', 'start'],
   ['schedule', 'stop'],
-] as const)('%s.%s refuses a signal and options, and takes what an event brings', async (name, method) => {
-  const part = parts()[name]
-  for (const bound of [signal, { signal }, { timeoutMs: 5 }]) {
-    await expect(call(part, method)(bound)).rejects.toThrow(new RegExp(`^${name}\\.${method} takes no arguments, got`))
-  }
-  await call(part, method)(method === 'stop' ? 'SIGTERM' : undefined)
-  await call(part, 'stop')()
-})
+] as const)(
+  '%s.%s refuses a signal and options, and accepts the arguments of a process event',
+  async (name, method) => {
+    const part = parts()[name]
+    for (const bound of [signal, { signal }, { timeoutMs: 5 }]) {
+      await expect(call(part, method)(bound)).rejects.toThrow(
+        new RegExp(`^${name}\\.${method} takes no arguments, got`),
+      )
+    }
+    await call(part, method)(method === 'stop' ? 'SIGTERM' : undefined)
+    await call(part, 'stop')()
+  },
+)
 
 test('start of a consumer takes a signal and nothing else', async () => {
   const { consumer } = parts()

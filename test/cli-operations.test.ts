@@ -107,7 +107,7 @@ test('SC54, I16: a parked operation is redriven by a person only', async () => {
   expect(await cli('redrive', id, ...PERSON, '--json')).toMatchObject({ code: 1 })
 })
 
-test('I11, I16: a payment that came after its refusal is listed, told by resolve, and accounted for by a person', async () => {
+test('I11, I16: a payment that came after its refusal is listed, reported by resolve, and accounted for by a person', async () => {
   const { value: providerKey } = await once.run({ scope: 'late', key: 'p-1', payload: null }, async (op) => {
     let sent = ''
     const call = (_request: null, { idempotencyKey }: { readonly idempotencyKey: string }) => {

@@ -189,7 +189,7 @@ test('I16: a person removes quarantined messages for good; a dry run lists them 
   expect(await audit('inbox.discard')).toMatchObject([{ actor: 'ann', subject: `audit/${inbox[0]?.markId}` }])
 })
 
-test('ids that are none and flags that do not fit are wrong use, and nothing is changed', async () => {
+test('invalid ids and conflicting flags are wrong use, and nothing is changed', async () => {
   const wrong = [
     ['list', '--only', 'nothing'],
     ['list', '--only', 'outbox', '--after', '1'],

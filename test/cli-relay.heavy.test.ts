@@ -121,7 +121,7 @@ describe.skipIf(amqpUrl === null)('effectively-once relay', async () => {
     return bodies
   }
 
-  test('publishes until SIGTERM, sends what is committed by then, hands its lanes back and ends with 0', async () => {
+  test('publishes until SIGTERM, sends the messages committed by then, hands its lanes back and ends with 0', async () => {
     const relay = start()
     await place('a')
     expect(await received(1)).toEqual([{ key: 'a' }])
@@ -153,7 +153,7 @@ describe.skipIf(amqpUrl === null)('effectively-once relay', async () => {
     expect(await received(3)).toHaveLength(3)
   })
 
-  test('with the broker away it stops in time, says that the rest stays, and the rest does', async () => {
+  test('without a broker it stops in time, leaves the pending messages in the outbox and says so', async () => {
     await place('f')
     await configure({ amqp: 'amqp://127.0.0.1:1' })
     const relay = start('--drain-ms', '300')

@@ -103,7 +103,7 @@ describe('cli', () => {
     await admin.query('drop schema other cascade')
   })
 
-  test('T9: a schema name that is no identifier is wrong use', async () => {
+  test('T9: a schema name that is not an identifier is wrong use', async () => {
     await install(folder, 'pg')
     const ended = await cli(['migrate', '--schema', 'a"; drop schema public cascade; --'], {
       DATABASE_URL: database.url,
@@ -111,7 +111,7 @@ describe('cli', () => {
     expect(ended).toMatchObject({ code: 2, stderr: expect.stringContaining('schema must match') })
   })
 
-  test('I13, R40: purge removes what is expired and tells what it left, with DATABASE_URL alone or a configuration', async () => {
+  test('I13, R40: purge removes expired rows and reports the lag, with DATABASE_URL alone or a configuration', async () => {
     await install(folder, 'pg', 'effectively-once')
     const env = { DATABASE_URL: database.url }
     await cli(['migrate'], env)
@@ -163,7 +163,7 @@ describe('cli', () => {
     await admin.query(`drop schema config_${end} cascade`)
   })
 
-  test('what a configuration leaves for the end of the process is done, although its pool is open', async () => {
+  test('the exit handlers of a configuration run although its pool is open', async () => {
     await install(folder, 'pg', 'effectively-once')
     const last = "process.once('beforeExit', (code) => console.error('ends with', code))"
     await writeFile(join(folder, 'effectively-once.config.mjs'), `${configText('config_end')}\n${last}\n`)
@@ -173,7 +173,7 @@ describe('cli', () => {
     })
   })
 
-  test('a loaded file that ends the process with 0 before the command is done makes no success of it', async () => {
+  test('the command fails if a loaded file exits with 0 before the command is done', async () => {
     await writeFile(join(folder, 'server.mjs'), 'process.exit(0)')
     for (const words of [
       ['drill', 'server.mjs'],
@@ -199,7 +199,7 @@ describe('cli', () => {
     expect(typed).toMatchObject({ code: 2, stderr: expect.stringContaining('npm install --save-dev tsx') })
   })
 
-  test('SIGTERM stops a waiting migration: exit code 143, and what was committed stays', async () => {
+  test('SIGTERM stops a waiting migration: exit code 143, and committed files stay', async () => {
     await install(folder, 'pg')
     await cli(['migrate'], { DATABASE_URL: database.url })
     await admin.query(`delete from effectively_once.migration where version > 0`)

@@ -1,6 +1,6 @@
 /**
- * What importing the core loads. It costs time in each process, also where one only asks for a type or a version, and it
- * grows by and by: what a first transaction does without belongs behind a FirstUse (src/shared/first-use.ts).
+ * The code that importing the core loads. Every process pays for it, and it tends to grow. Code that a first
+ * transaction does not need belongs in a FirstUse (src/shared/first-use.ts).
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 
 const BYTES_MAX = 170_000
 
-/** The files that a module of the build loads when it is imported, and what they import besides. */
+/** The files that a module of the build loads when it is imported, and their external imports. */
 function loadedBy(entry: URL): { readonly texts: readonly string[]; readonly outside: readonly string[] } {
   const texts = new Map<string, string>()
   const outside = new Set<string>()
@@ -38,7 +38,7 @@ test('importing the core loads nothing of Node.js that a process does not have b
   expect(outside).toEqual(['node:async_hooks'])
 })
 
-test('the core is ASCII text: one other character doubles what all of it takes', () => {
+test('the core is ASCII text: one other character doubles its memory', () => {
   expect(text.match(/[^\0-\x7f]/u)).toBeNull()
 })
 

@@ -19,7 +19,7 @@ test.concurrent(
 )
 
 test.concurrent.each(['SIGINT', 'SIGTERM'] as const)(
-  'R49: a demo that %s stops half way throws away what it made in the database that it was given',
+  'R49: a demo that %s stops half way removes its tables from the given database',
   async (signal) => {
     const database = await createDatabase()
     const client = new pg.Client({ connectionString: database.url })

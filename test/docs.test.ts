@@ -27,7 +27,7 @@ describe('documents', () => {
     ])
   })
 
-  test('examples: blocks of TypeScript that show no file and are no fragment', () => {
+  test('examples: blocks of TypeScript that show no file and are not fragments', () => {
     const text = '```ts\nlet a = 1\n```\n```ts examples/x.ts#a\nb\n```\n```ts fragment\n...\n```\n```sh\nls\n```\n'
     expect(examplesOf('x.md', text)).toEqual([{ name: 'x.md:1', code: 'let a = 1\n' }])
     expect(() => examplesOf('x.md', '```ts runs\n```\n')).toThrow('x.md:1: "runs" is neither a file nor "fragment"')
@@ -50,7 +50,7 @@ describe('documents', () => {
     expect(page, 'run npm run docs:examples').toBe(withExtracts(page))
   })
 
-  test('links and anchors: code is no link, headings make anchors as on GitHub', () => {
+  test('links and anchors: code is not a link, headings make anchors as on GitHub', () => {
     const text =
       '# A `b` & c\n# A `b` & c\n[x](./y.md#z "t") `[no](no.md)`\n```\n[no](no.md)\n```\n[r]: other.md\n![i](i.png)\n'
     expect(linksOf(text).map(({ target }) => target)).toEqual(['./y.md#z', 'other.md', 'i.png'])

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { describeError, nameOfError } from '../src/shared/error-name.ts'
 import { createDatabase } from './database.ts'
 
-describe('what is stored about an error', () => {
+describe('the stored description of an error', () => {
   it('names code, constraint and line of an error of PostgreSQL, and none of its values', async () => {
     const database = await createDatabase()
     const client = new pg.Client(database.url)
@@ -38,7 +38,7 @@ describe('what is stored about an error', () => {
     [undefined, 'undefined'],
     [Object.assign(new Error('x'), { stack: undefined }), 'Error'],
     [Object.assign(new Error('x'), { code: 'E\0\ud800', stack: '' }), 'Error E\ufffd'],
-  ])('%j is told by its kind', (thrown, told) => {
+  ])('%j is described by its kind', (thrown, told) => {
     expect(describeError(thrown)).toBe(told)
   })
 })

@@ -35,16 +35,16 @@ describe('integers that a number cannot hold', () => {
     '1 9007199254740993',
     '{9007199254740993:1}x',
     '[9007199254740993',
-  ])('%s is no JSON for them either', (text) => {
+  ])('%s is still refused as invalid JSON', (text) => {
     expect(() => parseExactly(text)).toThrow(SyntaxError)
   })
 
-  it('more digits than anybody counts with are refused by name', () => {
+  it('an integer with too many digits is refused with a clear error', () => {
     expect(() => readJson(Buffer.from(`[${'9'.repeat(10_001)}]`))).toThrow('an integer has 10001 digits')
     expect(parseExactly('9'.repeat(10_000))).toBe(10n ** 10_000n - 1n)
   })
 
-  it('reach whoever returns rows of a statement, also when the operation is repeated', async () => {
+  it('stay exact in the rows of a statement, also when the operation is repeated', async () => {
     const database = await createDatabase()
     const pool = new pg.Pool({ connectionString: database.url })
     try {
@@ -64,7 +64,7 @@ describe('integers that a number cannot hold', () => {
     }
   })
 
-  it('what JSON.stringify has made is read as it was, whatever it was', () => {
+  it('any output of JSON.stringify is read back unchanged', () => {
     const random = seededRandom(2 ** 53)
     for (let run = 0; run < 2_000; run += 1) {
       const value = Math.floor(random() * 2 ** (50 + Math.floor(random() * 30)))

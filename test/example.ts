@@ -11,7 +11,7 @@ export function needsBroker(code: string): boolean {
   return code.includes('AMQP_URL') || code.includes('REDIS_URL')
 }
 
-/** Runs an example and returns what it prints. */
+/** Runs an example and returns its output. */
 export async function runExample(file: string, env: Readonly<Record<string, string>>): Promise<string> {
   if (!existsSync('dist/index.js')) throw new Error('the package is not built: npm run build')
   const quick = await quickPglite()
@@ -24,7 +24,7 @@ export async function runExample(file: string, env: Readonly<Record<string, stri
 export interface Program {
   readonly file: string
   readonly code: string
-  /** What it prints, by its last comment. */
+  /** The expected output, from its last comment. */
   readonly output: string
 }
 

@@ -31,7 +31,7 @@ async function run(file: string): Promise<string> {
 }
 
 test.for(programs())(
-  '$file prints what its last lines say',
+  '$file prints the output in its last comment',
   { timeout: 120_000 },
   async ({ file, code, output }, { skip }) => {
     if (needsBroker(code) && !brokers) skip('no broker')

@@ -26,7 +26,7 @@ async function killTest(...args: string[]): Promise<{ readonly printed: string; 
   return { printed: stdout, rows }
 }
 
-/** A copy of the Express application with one word left out. It lies in the package, so that it finds the modules. */
+/** A copy of the Express application with one word left out. It is inside the package, so that it finds the modules. */
 function expressWithout(file: string, word: RegExp): string {
   mkdirSync('.tmp', { recursive: true })
   const copy = mkdtempSync(resolve('.tmp/existing-'))

@@ -65,7 +65,7 @@ test('a relay that could not ask for its lanes takes them when the store answers
   expect(trouble.left).toBe(0)
 })
 
-test('parked messages that were found and not sent, for the connection had ended, are looked for again', async () => {
+test('parked messages that were found and not sent, because the connection had ended, are looked for again', async () => {
   const store = memory()
   const once = createOnce({ store })
   const broker = memoryBroker()
@@ -133,7 +133,7 @@ test('a scheduler asks a store that was away for long as often as it polls', asy
   expect(Math.max(...pauses)).toBeLessThanOrEqual(OFTEN_MS)
 })
 
-test('a consumer asks a store that was away for long as often as it polls, and then applies what waits', async () => {
+test('a consumer asks a store that was away for long as often as it polls, and then applies the waiting message', async () => {
   const { once, store, applied } = await waiting()
   const consumer = once.consumer(applied.options({ pollMs: OFTEN_MS }))
   ending.push(() => consumer.stop())

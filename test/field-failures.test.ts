@@ -1,4 +1,4 @@
-/** Classes of failures from the field that cross several parts: what waits while something else goes on. */
+/** Classes of failures from the field that cross several parts of the package. */
 import type pg from 'pg'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'

@@ -96,7 +96,7 @@ describe('migrate', () => {
     expect(new Set(reports.map((report) => report.after))).toEqual(new Set([files.at(-1)?.version]))
   })
 
-  test('SC58: a dry run tells the statements and changes nothing', async () => {
+  test('SC58: a dry run returns the statements and changes nothing', async () => {
     const report = await migrate(poolOf(), { dryRun: true })
     expect(report.steps.map((step) => step.name)).toEqual((await shippedMigrations()).map(({ name }) => name))
     expect(report.steps[0]?.sql).toContain('create table "effectively_once".migration')
@@ -197,7 +197,7 @@ describe('migrate', () => {
     expect(rows).toEqual([{ other: null }])
   })
 
-  test('B114: an older release works on beside a newer compatible file and stops at a newer breaking one', async () => {
+  test('B114: an older release keeps working with a newer compatible file and stops at a newer breaking one', async () => {
     const old = [await versionTable(), file('0001_first', 'create table :schema.first (id int);')]
     const compatible = file('0002_compatible', 'alter table :schema.first add column more int;')
     const breaking = file('0003_breaking', 'alter table :schema.first drop column id;', 'no')
@@ -240,7 +240,7 @@ describe('migrate', () => {
     await expect(migrate(readOnly)).rejects.toMatchObject({ code: 'REPLICA_REFUSED' })
   })
 
-  test('T9: a schema name that is no plain identifier is refused before anything is sent', async () => {
+  test('T9: a schema name that is not a plain identifier is refused before anything is sent', async () => {
     const untouched = {
       connect: () => Promise.reject(new Error('a connection was asked for')),
     }

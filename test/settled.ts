@@ -1,8 +1,8 @@
 import { promiseHooks } from 'node:v8'
 
 /**
- * Resolves when the promise has settled and, if that was a rejection that nobody has handled, the process has been told so.
- * Unlike `then` it handles nothing. To be called before the promise settles.
+ * Resolves when the promise has settled and, if it is an unhandled rejection, Node.js has reported that. Unlike `then`
+ * it handles nothing. To be called before the promise settles.
  */
 export function settled(promise: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {

@@ -15,7 +15,7 @@ const entry = (id: string) => ({ id, movements: transfer('customer:7', 'revenue'
 let primary: PostgresService
 let standby: Standby
 let pool: pg.Pool
-/** An instant behind the only entry of the ledger. */
+/** An instant after the only entry of the ledger. */
 let asOf: string
 
 beforeAll(async () => {
@@ -58,7 +58,7 @@ test('B116, I14: a standby is refused by the gate, the look-up and the statement
   await expect(reader.check()).rejects.toMatchObject(REFUSED)
 })
 
-test('a standby, which does not see who posts, refuses to tell the past of a ledger, and tells its balance', async () => {
+test('a standby cannot see running postings, so it refuses a past balance of a ledger and returns the current one', async () => {
   const ledger = createLedger(pool)
   expect(await ledger.balance('revenue', 'EUR')).toBe(1n)
   await expect(ledger.balance('revenue', 'EUR', { asOf })).rejects.toMatchObject(REFUSED)

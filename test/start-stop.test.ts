@@ -1,6 +1,6 @@
 /**
- * Relay, worker and schedule end as the last call says, also when it comes while the one before is under way; and whoever
- * starts waits for a store that is away.
+ * Relay, worker and schedule obey the last call of start or stop, even if the previous call is still running. A start
+ * waits for an unavailable store.
  */
 import { describe, expect, test, vi } from 'vitest'
 import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
@@ -16,7 +16,7 @@ function open() {
     relay: () => once.relay({ broker: memoryBroker() }),
     worker: () => once.worker({ kinds: [kind] }),
     schedule: () => once.schedule('often', { everyMs: 1_000, kind, payload: 1 }),
-    /** What running workers and schedules ask for. */
+    /** The requests of running workers and schedules. */
     asked: [vi.spyOn(store.jobs, 'claimDue'), vi.spyOn(store.progress, 'read')],
   }
 }
@@ -76,7 +76,7 @@ describe('a consumer that starts while the store is away', () => {
     return { lookup: vi.spyOn(store.inbox, 'lookup'), consumer, states }
   }
 
-  test('tells that it waits, and runs when the store is back', async () => {
+  test('reports that it waits, and runs when the store is back', async () => {
     const { lookup, consumer, states } = make()
     lookup.mockRejectedValueOnce(away)
     await consumer.start()
@@ -93,7 +93,7 @@ describe('a consumer that starts while the store is away', () => {
     expect(states.at(-1)).toBe('stopped')
   })
 
-  test('is told at once what waiting does not mend, and can be started again', async () => {
+  test('fails at once on a permanent error, and can be started again', async () => {
     const { lookup, consumer } = make()
     lookup.mockRejectedValueOnce(new OnceError('SCHEMA_MISSING', 'no tables'))
     await expect(consumer.start()).rejects.toMatchObject({ code: 'SCHEMA_MISSING' })
@@ -102,7 +102,7 @@ describe('a consumer that starts while the store is away', () => {
   })
 })
 
-test('a relay runs after start, stop, start, and does not after one more stop, whatever was under way', async () => {
+test('a relay runs after start, stop, start, and does not after one more stop, even if the calls overlap', async () => {
   const relay = open().relay()
   const state = async () => (await relay.health()).state
   await Promise.all([relay.start(), relay.stop(), relay.start()])

@@ -1,11 +1,11 @@
 /**
  * Rows as earlier releases wrote them: each is loaded into a database of today and replayed.
  *
- * test/fixtures/stored holds one file of rows for each format, never changed once it is there: `outcome-N.sql` for outcomes
- * of transactions, `response-N.sql` for answers of routes, which count each rise of one of the three numbers in their rows.
- * Raising OUTCOME_VERSION, RESPONSE_VERSION or META_VERSION needs new files, which
- * `STORED_FIXTURES=write npx vitest run test/stored-formats.test.ts` makes, and readers of the old ones. What is written today has to be what lies in the newest file: a format that changes without a new number is
- * found here as well.
+ * test/fixtures/stored holds one file of rows for each format, never changed once it is there: `outcome-N.sql` for
+ * outcomes of transactions, `response-N.sql` for answers of routes, which count each rise of one of the three numbers
+ * in their rows. Raising OUTCOME_VERSION, RESPONSE_VERSION or META_VERSION needs new files, which
+ * `STORED_FIXTURES=write npx vitest run test/stored-formats.test.ts` makes, and readers of the old ones. Rows written
+ * today must equal those in the newest file: a format that changes without a new number is found here as well.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
@@ -50,7 +50,7 @@ afterAll(async () => {
   await database.drop()
 })
 
-/** Outcomes by key; what `work` returns is what every later release has to return for the row. */
+/** Outcomes by key. Every later release has to return the result of `work` for the row. */
 const OUTCOMES: Readonly<Record<string, unknown>> = {
   object: { orderId: 7, lines: [{ sku: 'a', cents: 1.5 }], none: null },
   text: 'null \u0000, lone \ud800, é',
@@ -120,7 +120,7 @@ const FORMATS = [
 const empty = () => pool.query('truncate effectively_once.operation cascade')
 
 describe.each(FORMATS)('$format', ({ format, version, use }) => {
-  test('R41: what is written today is what lies in the newest file', async () => {
+  test('R41: rows written today equal those in the newest file', async () => {
     await empty()
     await use('run')
     const written = await rows()

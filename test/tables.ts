@@ -1,7 +1,7 @@
-/** What tests do to our tables all at once: move the clock, and begin anew. */
+/** Changes to all our tables at once: move the clock, or empty them. */
 import type { Pool } from 'pg'
 
-/** A statement for each table that holds what a process stores; `%s` is its name. All databases of a run have the same. */
+/** A statement for each table that holds data of processes; `%s` is its name. All databases of a run have the same. */
 async function statementsOf(pool: Pool, statement: string, columns = false): Promise<string> {
   const { rows } = await pool.query<{ text: string }>(
     `select string_agg(format($1, c.oid::regclass, columns), '; ') as text
@@ -24,7 +24,7 @@ export async function advance(pool: Pool, ms: number): Promise<void> {
   await pool.query(updates.replaceAll('$1', String(Math.round(ms))))
 }
 
-/** Leaves what the migration has made, and the audit, which refuses changes. */
+/** Keeps the rows of the migration, and the audit, which refuses changes. */
 export async function empty(pool: Pool): Promise<void> {
   deletes ??= await statementsOf(pool, 'delete from %s')
   await pool.query(`${deletes}; insert into effectively_once.outbox_lane (lane) values (0)`)

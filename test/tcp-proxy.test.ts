@@ -91,7 +91,7 @@ describe('tcp proxy', () => {
     await eventually('the late COMMIT was executed', async () => (await rows()) === 1)
   })
 
-  test('hold: what was kept back goes on in order when the client is still there', async () => {
+  test('hold: held packets continue in order if the client is still there', async () => {
     const client = await connected()
     const fault = proxy.hold('insert into t values (1)')
     const first = client.query('insert into t values (1)')

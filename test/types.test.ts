@@ -61,7 +61,7 @@ describe('types', () => {
     expect(errors['ownClient']).toEqual([])
   })
 
-  test("a declined payment cannot be taken for a success: what a provider's refusal makes of a run is in its type", () => {
+  test("a declined payment cannot be taken for a success: the type of a run includes a provider's refusal", () => {
     for (const name of ['refusedRun', 'refusedKind']) {
       expect(errors[name]?.join('\n')).toMatch(/outcome.value' is possibly 'undefined'/)
     }

@@ -1,4 +1,4 @@
-/** Acknowledged last: whatever happens before, the broker delivers the message again. */
+/** Acknowledged last: after any earlier failure, the broker delivers the message again. */
 import { defineDrill } from 'effectively-once/testing'
 import { channelOf, consume } from './broker.ts'
 import { poolOf } from './plumbing.ts'

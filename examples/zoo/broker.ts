@@ -1,7 +1,7 @@
-/** What the handlers of the zoo with a broker share, and what is right in all of them: a channel, a consumer. */
+/** Correct code that the zoo's handlers with a broker share: a channel and a consumer. */
 import amqp, { type ConfirmChannel, type ConsumeMessage } from 'amqplib'
 
-/** The channel of a process that ends when the broker is lost: whoever runs it starts it again. */
+/** Opens a channel. If the broker is lost, the process exits and its supervisor restarts it. */
 export async function channelOf(amqpUrl: string): Promise<ConfirmChannel> {
   const connection = await amqp.connect(amqpUrl)
   for (const end of ['error', 'close']) connection.on(end, () => process.exit(1))

@@ -1,4 +1,4 @@
-/** Every answer is kept under the key, failures as well: after a short one, each retry is told of it again. */
+/** Failures are stored under the key too: after a short outage, every retry gets the same error. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { poolOf } from './plumbing.ts'
@@ -28,6 +28,6 @@ export default defineDrill({
   },
   deliver: { path: '/orders', headers: { 'idempotency-key': 'k-1' }, body: { cents: 4200 } },
   effects: 'select count(*) from orders',
-  // Nothing here can still come right, so nobody has to wait longer to know.
+  // The result cannot change any more, so the drill need not wait longer.
   settleMs: 1_000,
 })

@@ -1,4 +1,4 @@
-/** The database decides: `ref` is unique, and whoever comes second reads what is there. */
+/** The database decides: `ref` is unique, and the second request reads the existing row. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { poolOf } from './plumbing.ts'

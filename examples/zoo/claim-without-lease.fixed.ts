@@ -1,4 +1,4 @@
-/** Claim and work in one transaction: the claim of an owner that dies was never there. */
+/** Claim and work in one transaction: if the owner crashes, its claim is rolled back. */
 import { defineDrill } from 'effectively-once/testing'
 import { poolOf, transaction } from './plumbing.ts'
 

@@ -1,4 +1,4 @@
-/** Order and event are committed together; a relay reads the outbox, publishes, and removes what was confirmed. */
+/** Order and event are committed together; a relay reads the outbox, publishes, and removes confirmed rows. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { poolOf, transaction } from './plumbing.ts'

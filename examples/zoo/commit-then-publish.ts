@@ -1,4 +1,4 @@
-/** The event is sent after COMMIT: a process that dies in between has an order of which nobody ever hears. */
+/** The event is sent after COMMIT: a crash in between leaves an order without its event. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { channelOf, publish } from './broker.ts'

@@ -1,4 +1,4 @@
-/** The job is completed by id and attempt: whoever is not the newest attempt changes nothing. */
+/** The job is completed by id and attempt: an outdated attempt changes nothing. */
 import { defineDrill } from 'effectively-once/testing'
 import { poolOf, transaction } from './plumbing.ts'
 

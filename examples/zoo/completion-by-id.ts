@@ -1,4 +1,4 @@
-/** The job is completed by its id: an attempt that was given up completes what belongs to the next one, once more. */
+/** The job is completed by its id alone: an abandoned attempt completes it, and so does the next attempt. */
 import { defineDrill } from 'effectively-once/testing'
 import { poolOf, transaction } from './plumbing.ts'
 

@@ -1,4 +1,4 @@
-/** Remembers the highest id it has seen: what was late, and has a lower one, is taken for old and left out. */
+/** Remembers the highest id so far: a late message with a lower id counts as old and is skipped. */
 import { defineDrill } from 'effectively-once/testing'
 import { channelOf, consume } from './broker.ts'
 import { poolOf, transaction } from './plumbing.ts'
@@ -26,6 +26,6 @@ export default defineDrill({
     { queue: 'stock', messageId: 'm-2', body: { id: 2, sku: 'table', pieces: 1 } },
   ],
   effects: 'select count(*) from movements',
-  // Nothing here can still come right, so nobody has to wait longer to know.
+  // The result cannot change any more, so the drill need not wait longer.
   settleMs: 1_000,
 })

@@ -1,4 +1,4 @@
-/** Only the statement that failed is repeated: what the transaction had done before it is gone, and is not done again. */
+/** Only the failed statement is repeated: the earlier writes of the transaction are rolled back and lost. */
 import { defineDrill } from 'effectively-once/testing'
 import type pg from 'pg'
 import { poolOf, transaction } from './plumbing.ts'

@@ -1,4 +1,4 @@
-/** Only the taking of the lease asks who holds it: an owner that was away for longer goes on beside its successor. */
+/** The lease is only checked when it is taken: an owner that paused too long continues while its successor works. */
 import { defineDrill } from 'effectively-once/testing'
 import { poolOf } from './plumbing.ts'
 

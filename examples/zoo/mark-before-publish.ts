@@ -1,4 +1,4 @@
-/** A relay marks the row as sent and publishes afterwards: when it dies in between, the message is sent by nobody. */
+/** A relay marks the row as sent and publishes afterwards: if it crashes in between, the message is never sent. */
 import { defineDrill } from 'effectively-once/testing'
 import { channelOf, publish } from './broker.ts'
 import { poolOf } from './plumbing.ts'

@@ -21,6 +21,6 @@ export default defineDrill({
   },
   deliver: { queue: 'orders', messageId: 'm-1', body: { orderId: 'order-1' } },
   effects: 'select count(*) from invoices',
-  // Nothing here can still come right, so nobody has to wait longer to know.
+  // The result cannot change any more, so the drill need not wait longer.
   settleMs: 1_000,
 })

@@ -1,4 +1,4 @@
-/** Each attempt has a key of its own: an attempt that was carried out and not heard of is charged again. */
+/** Each attempt has a key of its own: if the answer to a charge is lost, the card is charged again. */
 import { defineDrill, fakeProvider } from 'effectively-once/testing'
 import { poolOf } from './plumbing.ts'
 

@@ -1,4 +1,4 @@
-/** Charged without a key: whoever does not hear the answer charges again. */
+/** Charged without a key: if the answer is lost, the retry charges again. */
 import { defineDrill, fakeProvider } from 'effectively-once/testing'
 import { poolOf } from './plumbing.ts'
 

@@ -1,4 +1,4 @@
-/** The pairs of the zoo: what the drill says of each mistake, and the window in which it shows. The twin passes. */
+/** The pairs of the zoo: the drill's verdict on each mistake, and the window in which it shows. The twin passes. */
 
 export interface Pair {
   /** `NAME.ts` has the mistake, `NAME.fixed.ts` is its twin. */

@@ -1,4 +1,4 @@
-/** What the handlers of the zoo share, and what is right in all of them: a pool, a transaction. */
+/** Correct code that the zoo's handlers share: a pool and a transaction. */
 import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 import pg from 'pg'

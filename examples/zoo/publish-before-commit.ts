@@ -1,4 +1,4 @@
-/** The event leaves before COMMIT: when that fails, the world knows of an order that does not exist, and then of another. */
+/** The event is sent before COMMIT: if that fails, consumers see an order that does not exist, and then a second one. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { channelOf, publish } from './broker.ts'

@@ -1,4 +1,4 @@
-/** Only the body is compared: the same key for another wallet is told "done", and that wallet gets nothing. */
+/** Only the body is compared: the same key for another wallet returns "done", and that wallet gets nothing. */
 import { createHash } from 'node:crypto'
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'

@@ -1,4 +1,4 @@
-/** The client is told "created" before COMMIT: when that does not come about, nobody will send the order again. */
+/** The client gets "created" before COMMIT: if the commit fails, the client never sends the order again. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { poolOf, transaction } from './plumbing.ts'

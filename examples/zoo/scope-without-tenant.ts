@@ -1,4 +1,4 @@
-/** Keys of all tenants are in one pot: the second tenant with a common key gets the first one's answer, and no order. */
+/** All tenants share their keys: the second tenant with a common key gets the first one's answer, and no order. */
 import { json } from 'node:stream/consumers'
 import { defineDrill } from 'effectively-once/testing'
 import { poolOf, transaction } from './plumbing.ts'
@@ -27,6 +27,6 @@ export default defineDrill({
   },
   deliver: [order('acme'), order('bolt')],
   effects: 'select count(*) from orders',
-  // Nothing here can still come right, so nobody has to wait longer to know.
+  // The result cannot change any more, so the drill need not wait longer.
   settleMs: 1_000,
 })

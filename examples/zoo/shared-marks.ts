@@ -1,4 +1,4 @@
-/** Two consumers share one table of marks without their names: whoever comes second takes the message for its own repeat. */
+/** Two consumers share marks that lack their names: the second consumer skips the message as a duplicate. */
 import { defineDrill } from 'effectively-once/testing'
 import { channelOf, consume } from './broker.ts'
 import { poolOf, transaction } from './plumbing.ts'
@@ -25,6 +25,6 @@ export default defineDrill({
   deliver: ['billing', 'shipping'].map((queue) => ({ queue, messageId: 'm-1', body: { orderId: 'order-1' } })),
   effects: { invoices: 'select count(*) from invoices', shipments: 'select count(*) from shipments' },
   expect: 1,
-  // Nothing here can still come right, so nobody has to wait longer to know.
+  // The result cannot change any more, so the drill need not wait longer.
   settleMs: 1_000,
 })

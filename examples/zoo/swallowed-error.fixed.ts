@@ -1,4 +1,4 @@
-/** What may fail without harm has a savepoint: going back to it makes the transaction whole again. */
+/** An optional statement gets a savepoint: rolling back to it makes the transaction usable again. */
 import { defineDrill } from 'effectively-once/testing'
 import express from 'express'
 import { poolOf, transaction } from './plumbing.ts'

@@ -1,4 +1,4 @@
-/** The key is what the message is about, and nothing else. */
+/** The key depends only on the subject of the message. */
 import { defineDrill } from 'effectively-once/testing'
 import { channelOf, consume } from './broker.ts'
 import { poolOf } from './plumbing.ts'

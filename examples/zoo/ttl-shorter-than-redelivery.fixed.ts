@@ -24,7 +24,7 @@ export default defineDrill({
     })
   },
   deliver: { queue: 'orders', messageId: 'm-1', body: { orderId: 'order-1' } },
-  // What was dead-lettered, or lay in a queue whose consumer was down, comes an hour later.
+  // A message arrives an hour late, because it was dead-lettered or its consumer was down.
   expire: `update processed set until = until - interval '1 hour'`,
   effects: 'select count(*) from invoices',
 })

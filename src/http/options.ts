@@ -31,12 +31,12 @@ export interface ReplayMeta {
   readonly state: 'succeeded' | 'rejected'
   /** Status of the stored response. */
   readonly status: number
-  /** What `reference` returned for this response, for use when its body is not stored any more. */
+  /** The result of `reference` for this response, for use when its body is not stored any more. */
   readonly reference: string | undefined
 }
 
 /**
- * What the caller may see of a stored response: `true` everything, `false` nothing (403), `'receipt'` only that the
+ * How much the caller may see of a stored response: `true` everything, `false` nothing (403), `'receipt'` only that the
  * operation completed, and its reference.
  */
 export type ReplayDecision = boolean | 'receipt'
@@ -100,7 +100,7 @@ export interface RouteOptions<Req> {
   /** Accept only the quoted form of the header, as the IETF draft defines it. Default false. */
   readonly strictKeys?: boolean | undefined
   /**
-   * What a retry gets while the first request is still running. `reject` (default): 409 with Retry-After. `wait`: the
+   * The response to a retry while the first request is still running. `reject` (default): 409 with Retry-After. `wait`: the
    * response of the first request, if it arrives within `waitMs`, otherwise 409. `accept`: 202 with the Location of a
    * status resource below `statusPath`.
    */
@@ -137,7 +137,7 @@ export interface RouteOptions<Req> {
   /** Largest response body to store, bytes. Default 262_144; 0 to 16_777_216. */
   readonly responseBytesMax?: number | undefined
   /**
-   * What to do with a response that is larger, an event stream, or has trailers. `refuse` (default): roll back and
+   * How to treat a response that is larger, an event stream, or has trailers. `refuse` (default): roll back and
    * answer RESPONSE_NOT_STORABLE. `pass`: commit and send it; a retry gets RESULT_UNAVAILABLE or the response of
    * `reconstruct`. With `mode: 'run'` such a response is always sent; without `pass` it is also reported to `onError`.
    */
@@ -161,7 +161,7 @@ export interface RouteOptions<Req> {
    */
   readonly encryption?: EncryptionKeys | undefined
   /**
-   * Decides what a caller may see of a stored response, for example because rights were withdrawn. Called before the
+   * Decides how much a caller may see of a stored response, for example because rights were withdrawn. Called before the
    * response is read or decrypted.
    */
   readonly authorizeReplay?: ((request: Req, meta: ReplayMeta) => ReplayDecision | Promise<ReplayDecision>) | undefined
@@ -191,7 +191,7 @@ export interface RouteOptions<Req> {
   readonly timeoutMs?: number | undefined
   /**
    * Operations that this process handles at the same time for one tenant, over all routes; more get 503 `TOO_BUSY`.
-   * Tenants take turns for connections, so one of them cannot block the others, whatever the limit is. Default 1_000; 1 to
+   * Tenants take turns for connections, so one of them cannot block the others at any limit. Default 1_000; 1 to
    * 100_000.
    */
   readonly inProgressMax?: number | undefined
@@ -205,7 +205,7 @@ export interface RouteOptions<Req> {
   readonly gate?: 'before-handler' | 'first-statement' | undefined
   /**
    * `none`: the handler writes nothing to the database. Without it, a route that answers 2xx and has sent no statement in its
-   * transaction is reported once, because what it writes elsewhere is not protected.
+   * transaction is reported once, because its writes elsewhere are not protected.
    */
   readonly writes?: 'none' | undefined
   /** Isolation level of the transaction. Default: the setting of the database. */

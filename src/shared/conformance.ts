@@ -1,6 +1,6 @@
 /**
- * Conformance: contracts are proved by cases that are data, so that any test runner can run them: ours, or that of
- * somebody who writes an adapter.
+ * Conformance: contracts are proved by cases that are data, so that any test runner can run them: ours, or that of an
+ * adapter's author.
  *
  * @module
  */
@@ -14,8 +14,8 @@ export interface ConformanceCase<Harness> {
   run(harness: Harness): Promise<void>
 }
 
-/** What every harness can say about itself. */
+/** The capabilities of a harness. */
 export interface Capabilities {
-  /** undefined = it can; otherwise the reason why it cannot. */
+  /** Returns undefined if the harness has the capability, otherwise the reason why not. */
   lacks(need: string): string | undefined
 }

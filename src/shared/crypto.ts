@@ -1,6 +1,6 @@
 /**
- * Crypto: what the core uses of Node's crypto, which is loaded at its first use. Loading it is a fifth of what importing
- * the core costs, and a process that only asks for a type or a version never uses it.
+ * Crypto: the core's functions from `node:crypto`, which is loaded at first use. Loading it would be a fifth of the
+ * core's import time, and some processes never need it.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * What is stored about an error: its name, its code, what it is about in the schema, and the line that met it. Never its
- * message: PostgreSQL, JSON.parse and many others quote the value that they refuse there.
+ * The stored description of an error: its name, its code, the database object that it concerns, and its source line.
+ * Never its message: PostgreSQL, JSON.parse and many others quote the value that they refuse there.
  *
  * @module
  */
@@ -20,7 +20,7 @@ export function inOwnWords<E extends Error>(error: E): E {
   return Object.defineProperty(error, OWN_WORDS, { value: true })
 }
 
-/** Name and code, such as `error 23505`. Throws only what an accessor of the error throws. */
+/** Name and code, such as `error 23505`. Throws only if an accessor of the error throws. */
 export function nameOfError(error: unknown): string {
   if (isOnceError(error)) return error.code
   if (!(error instanceof Error)) return typeof error
@@ -28,7 +28,7 @@ export function nameOfError(error: unknown): string {
   return stored(code === '' ? error.name : `${error.name} ${code}`)
 }
 
-/** For whoever has to mend it: `error 23505, constraint orders_pkey at src/orders.ts:12:5`. */
+/** A description for developers: `error 23505, constraint orders_pkey at src/orders.ts:12:5`. */
 export function describeError(error: unknown): string {
   if (isOnceError(error) || !(error instanceof Error)) return nameOfError(error)
   if (OWN_WORDS in error) return stored(`${error.name}: ${error.message}`)
@@ -36,7 +36,7 @@ export function describeError(error: unknown): string {
   return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + placeOf(error))
 }
 
-/** As every store takes it: bounded, without NUL and without half characters. */
+/** Text that every store accepts: bounded, without NUL and without half characters. */
 export function stored(text: string): string {
   return text.replaceAll('\0', '').slice(0, CHARS_MAX).toWellFormed()
 }

@@ -35,7 +35,7 @@ export type ErrorCode =
   | 'REPLICA_REFUSED'
   | 'HORIZON_TOO_SHORT'
 
-/** What an error code promises to the code that receives it. */
+/** The properties of an error code that callers can rely on. */
 export interface ErrorFacts {
   /** HTTP status of the response; null: the status that the handler chose. */
   readonly status: number | null
@@ -271,7 +271,7 @@ const DOCS = 'effectively-once/docs/errors.md'
 const BRAND = Symbol.for('effectively-once.OnceError')
 const RETRY_AFTER_DEFAULT_MS = 1_000
 
-/** Every error of this package, except wrong arguments. Tell them apart by `code`, not by the message. */
+/** Every error of this package, except wrong arguments. Distinguish them by `code`, not by the message. */
 export class OnceError extends Error {
   /** Stable between major releases. */
   readonly code: ErrorCode

@@ -1,8 +1,8 @@
 /**
- * Exact JSON: an integer that a number cannot hold is read as a BigInt. JSON.parse rounds it without a word, and the account
+ * Exact JSON: an integer that a number cannot hold is read as a BigInt. JSON.parse rounds it silently, and the account
  * 9007199254740993 becomes another one.
  *
- * Texts that JSON.stringify has made have none: they are read as JSON.parse does.
+ * Output of JSON.stringify has no such integers, and is read as JSON.parse reads it.
  *
  * @module
  */
@@ -12,10 +12,10 @@ import { randomUUID } from './crypto.ts'
 /** Integers below 2^53 have fewer digits, or as many. */
 const LONG = /\d{16}/
 const STRING_OR_LONG = /"|\d{16,}/g
-/** Longer ones are refused: reading them takes more than their length. */
+/** Longer integers are refused, because parsing them takes more than linear time. */
 const DIGITS_MAX = 10_000
 
-/** Stands in front of an integer that became a string; nobody who writes a text knows it. */
+/** Prefix of an integer that was turned into a string. The author of a text cannot know it. */
 let mark: string | undefined
 
 /** @throws {SyntaxError} as JSON.parse; {RangeError} for an integer of more than 10,000 digits. */
@@ -29,7 +29,7 @@ export function losesDigits(text: string): boolean {
   return LONG.test(text) && markRounded(text) !== undefined
 }
 
-/** The text with what would be rounded as marked strings; undefined when there is nothing. */
+/** Turns the integers that JSON.parse would round into marked strings. Returns undefined if the text has none. */
 function markRounded(text: string): string | undefined {
   mark ??= `${randomUUID()} `
   let marked = ''
@@ -59,7 +59,7 @@ function isInteger(text: string, start: number, end: number): boolean {
 function isRounded(digits: string): boolean {
   if (digits.length > DIGITS_MAX) throw new RangeError(`an integer has ${digits.length} digits`)
   const number = Number(digits)
-  // Written again it has the same digits, or it is the same: JSON.stringify writes 2 ** 60 with zeros at its end.
+  // Exact if it prints with the same digits or has the same value: JSON.stringify writes 2 ** 60 with trailing zeros.
   return String(number) !== digits && (!Number.isFinite(number) || BigInt(number) !== BigInt(digits))
 }
 
@@ -67,7 +67,7 @@ function unmark(_name: string, value: unknown): unknown {
   return typeof value === 'string' && value.startsWith(mark ?? ' ') ? BigInt(value.slice(mark?.length)) : value
 }
 
-/** Where the string ends that begins at `start`: at the first quote behind an even number of backslashes. */
+/** Where the string ends that begins at `start`: at the first quote after an even number of backslashes. */
 export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let before = end

@@ -1,7 +1,7 @@
 /**
- * First use: what a first transaction does without is loaded when it is needed, so that importing the core is cheap.
+ * First use: code that a first transaction does not need is loaded on demand, so that importing the core is cheap.
  *
- * What a call is given is checked before, by code that is there.
+ * Arguments are checked before that, by code that is already loaded.
  *
  * @module
  */
@@ -22,7 +22,7 @@ export class FirstUse<Value> {
   }
 
   /**
-   * Calls go on in their order, also those that come while it is loaded.
+   * Calls continue in their order, including those that arrive during loading.
    *
    * @throws when it cannot be loaded; the next use tries again.
    */

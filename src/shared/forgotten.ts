@@ -1,20 +1,20 @@
 /**
- * Forgotten answers: a work that does not wait for a statement, or not yet, must not end the process when that fails. In a
- * repeat all of its statements fail, and that is nobody's mistake.
+ * Forgotten answers: a failing statement that the work has not awaited must not crash the process. For a duplicate all
+ * statements of the work fail, and that is expected.
  *
- * What makes a rejection a handled one is added in the moment of the failure, after the error has got its stack: V8 leads a
- * stack through a promise to the code that awaits it only while nothing else hangs on that promise.
+ * The rejection handler is attached only at the failure, after the error has got its stack: V8 extends a stack through
+ * a promise to the awaiting code only if the promise has no other handler.
  *
  * @module
  */
 
-/** The same answer; its rejection ends no process, whoever waits for it. */
+/** The same answer, but its rejection never counts as unhandled. */
 export function handled<T>(answer: Promise<T>): Promise<T> {
   answer.catch(() => {})
   return answer
 }
 
-/** The same answer, told to `seen` before anybody else: null, or its error. */
+/** The same answer. `seen` is called first, with null or the error. */
 export function observed<T>(answer: Promise<T>, seen: (error: unknown) => void): Promise<T> {
   const told: Promise<T> = answer.then(
     (value) => {

@@ -1,18 +1,15 @@
 /**
- * Listener: an observer of the application is told, and whatever it does stays its own affair.
+ * Listener: calls a callback of the application and ignores its errors.
  *
  * @module
  */
 
-/**
- * Tells `event` to `listener`. What it throws is ignored, and so is the rejection of a listener that is an async
- * function: nobody would handle it, and it would end the process.
- */
+/** Calls `listener` with `event`. Errors are ignored, also those of an async listener, which would crash the process. */
 export function tell<E>(listener: ((event: E) => unknown) | undefined, event: E): void {
   try {
     const answer = listener?.(event)
     if (answer instanceof Promise) answer.catch(() => {})
   } catch {
-    // An observer stops nothing.
+    // A failing listener must not stop the caller.
   }
 }

@@ -60,7 +60,7 @@ export function booleanOption(where: string, value: boolean | undefined, byDefau
   return value
 }
 
-/** An AbortSignal, when there is one. */
+/** An optional AbortSignal. */
 export function signalOption(where: string, value: AbortSignal | undefined): AbortSignal | undefined {
   if (value !== undefined && !(value instanceof AbortSignal)) {
     throw new TypeError(`${where} must be an AbortSignal, got ${shown(value)}`)
@@ -71,7 +71,7 @@ export function signalOption(where: string, value: AbortSignal | undefined): Abo
 /**
  * Options of a wait: an AbortSignal alone stands for `{ signal }`, so that a bound is never ignored silently.
  *
- * @throws {TypeError} Neither options nor a signal, an unknown option, or a signal that is none.
+ * @throws {TypeError} Neither options nor a signal, an unknown option, or an invalid signal.
  */
 export function waitOptions<O extends { readonly signal?: AbortSignal | undefined }>(
   where: string,
@@ -86,10 +86,10 @@ export function waitOptions<O extends { readonly signal?: AbortSignal | undefine
 }
 
 /**
- * Refuses a signal or options given to a call that takes none: they would be a bound that nobody keeps. Other values are
- * let through, since a listener is called with whatever its event brings: `process.once('SIGTERM', stop)`.
+ * Refuses a signal or options given to a call that takes none, because they would be ignored. Other values are let
+ * through, since a listener is called with the arguments of its event: `process.once('SIGTERM', stop)`.
  *
- * @param instead - What bounds the call.
+ * @param instead - How to bound the call.
  */
 export function refuseBound(where: string, given: readonly unknown[], instead: string): void {
   const [first] = given
@@ -98,7 +98,7 @@ export function refuseBound(where: string, given: readonly unknown[], instead: s
   throw new TypeError(`${where} takes no arguments, got ${what}; ${instead}`)
 }
 
-/** A function, when there is one. */
+/** An optional function. */
 export function functionOption<F extends (...args: never[]) => unknown>(
   where: string,
   value: F | undefined,
@@ -125,7 +125,7 @@ export function backoffOption(where: string, value: Partial<Backoff> | undefined
   return { minMs, maxMs }
 }
 
-/** The value of an option, for a message. Settings are harmless; what a request or a message holds goes to `describe`. */
+/** The value of an option, for a message. Settings are harmless; for data of requests and messages use `describe`. */
 export function shown(value: unknown): string {
   return typeof value === 'string' && /^[ -~]{0,60}$/.test(value) ? JSON.stringify(value) : describe(value)
 }

@@ -1,8 +1,8 @@
 /**
- * Reporter: says on the console what the application has to change, once for each cause.
+ * Reporter: warns about mistakes in the application, once for each cause.
  *
- * It speaks where no one listens: with `onEvent` the application gets the warnings as events instead, with `quiet` none at
- * all. A line names the cause and the option, line or command that mends it, never a payload, a key or a secret.
+ * Warnings go to `onEvent` if that is set, otherwise to the console unless `quiet` is set. A line names the cause and
+ * the option, line or command that fixes it, never a payload, a key or a secret.
  *
  * @module
  */
@@ -16,7 +16,7 @@ export interface Warning {
   readonly kind: 'warning'
   /** Stable between majors, for instance `scope-of-nobody`. */
   readonly code: string
-  /** One sentence or two: the cause, and what to change. */
+  /** One or two sentences: the cause and the fix. */
   readonly message: string
 }
 
@@ -47,7 +47,7 @@ export class Reporter {
   /**
    * Reports `message`, unless this cause was reported before.
    *
-   * @param about - Tells causes of one code apart: a route, a consumer's name. Default: the message.
+   * @param about - Distinguishes causes with the same code: a route, a consumer's name. Default: the message.
    */
   report(code: string, message: string, about: string = message): void {
     const cause = `${code} ${about}`

@@ -27,7 +27,7 @@ export function backoffMs(
   return Math.round(backoff.minMs + random() * Math.max(0, ceiling - backoff.minMs))
 }
 
-/** Before a look that failed is repeated. */
+/** Backoff after a failed poll. */
 const LOOK_AGAIN: Backoff = { minMs: 100, maxMs: 10_000 }
 
 /**
@@ -58,7 +58,7 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
 /** Result of a bounded wait. */
 export type Bounded<T> = { readonly kind: 'done'; readonly value: T } | { readonly kind: 'timeout' }
 
-/** Waits for `promise` at most `ms`. A late rejection is swallowed: the caller has already been told "timeout". */
+/** Waits for `promise` at most `ms`. A late rejection is swallowed, because the caller already got "timeout". */
 export async function bounded<T>(promise: Promise<T>, ms: number): Promise<Bounded<T>> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<{ kind: 'timeout' }>((resolve) => {

@@ -1,5 +1,5 @@
 /**
- * Wake: one loop sleeps, anybody wakes it; a wake that comes while it works is not lost.
+ * Wake: lets other code end the sleep of a loop. A ring that arrives while the loop works is not lost.
  *
  * @module
  */

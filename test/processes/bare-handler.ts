@@ -1,7 +1,7 @@
 /** A process of a drill's handler by itself: no run, no servers. */
 import { type HandlerProcess, processEntry, spawnHandler } from '../../src/tools/drill/process/handler-process.ts'
 
-/** @param code - Of the module that it loads. `remove` takes away what it was compiled to. */
+/** @param code - Source of the module that it loads. `remove` deletes the compiled file. */
 export async function bareHandler(code: string): Promise<{ handler: HandlerProcess; remove: () => Promise<void> }> {
   const entry = await processEntry()
   const handler = await spawnHandler({

@@ -1,6 +1,6 @@
 /**
- * A process that sends one operation, or resumes what an earlier one left: `node client-sender.ts send|resume`.
- * Prints one line of JSON at its end.
+ * A process that sends one operation, or resumes the operations of an earlier process: `node client-sender.ts
+ * send|resume`. Prints one line of JSON at its end.
  */
 import { createOperation, resumeOperations } from '../../src/client/index.ts'
 import { fileStorage } from '../../src/client/storages/file.ts'

@@ -1,5 +1,5 @@
 /**
- * A process that uses the guard as it is told, one JSON command a line on stdin, one JSON answer a line on stdout.
+ * A process that uses the guard on command: one JSON command a line on stdin, one JSON answer a line on stdout.
  *
  * Environment: DATABASE_URL; PIPELINE=0 for a stock pool; KILL_AT as ../torture/steps.ts has it; SHIFT_MS moves
  * Date.now(). An unhandled rejection or exception ends it with code 99.
@@ -28,7 +28,7 @@ export interface GuardCommand {
   /** The process stops itself (SIGSTOP) in the middle of the work. */
   readonly stops?: boolean
   readonly timeoutMs?: number
-  /** Goes on with the same key after errors that say so, until an outcome is there. */
+  /** Retries with the same key after retryable errors, until there is an outcome. */
   readonly persistent?: boolean
 }
 
@@ -139,11 +139,11 @@ function run(): void {
     }
   })
   lines.on('close', () => void pool.end())
-  // A connection is there before the first race, so that nobody is late for it.
+  // Connect before the first race, so that no process is late for it.
   void pool.query('select 1').then(() => process.stdout.write('ready\n'))
 }
 
-/** What must not be done: controls that show that the oracle can fail. The table has no unique constraint. */
+/** Deliberately wrong controls, which show that the oracle can fail. The table has no unique constraint. */
 async function naive(
   pool: pg.Pool,
   mode: 'check-then-insert' | 'lock-and-look-in-one',

@@ -2,7 +2,8 @@
  * A server with one guarded route in a process of its own. Environment: DATABASE_URL; KILL_AT: `before-commit` ends the
  * process by SIGKILL when the handler has worked, `after-commit` when COMMIT was answered and nothing was sent,
  * `after-call` when an outside call was answered. POST /transfers has mode `run` and must not be run again blindly; its
- * outside world is the table `orders`, written beside our transactions, and it is asked where the environment says ASK.
+ * outside world is the table `orders`, written outside our transactions, and it is asked where the environment says
+ * ASK.
  */
 import http from 'node:http'
 import pg from 'pg'

@@ -1,5 +1,5 @@
 /**
- * A consumer in a process that dies in front of a chosen step, or tells its steps and ends when all is settled.
+ * A consumer in a process that dies before a chosen step, or prints its steps and ends when all is settled.
  *
  * Environment: DATABASE_URL, AMQP_URL, QUEUE, CONSUMER (its name), SHAPE, PIPELINE=0 for a stock pool, SETTLE = how many
  * ends of deliveries there are before it stops; KILL_AT and TRACE as ../torture/steps.ts has them.
@@ -32,7 +32,7 @@ const consumer = projector(createOnce({ store: postgres(pool) }), env['SHAPE'] a
   name: env['CONSUMER'] ?? '',
   source: rabbitmqQueue(() => amqp.connect(env['AMQP_URL'] ?? ''), queue),
   onEvent: (event) => {
-    // For the story of a process that does not end.
+    // Helps to diagnose a process that does not end.
     process.stdout.write(`event ${JSON.stringify(event)}\n`)
     if (event.event !== 'applied' && event.event !== 'duplicate' && event.event !== 'quarantined') return
     settled += 1

@@ -1,4 +1,4 @@
-/** Sixteen contenders for each of some operations that nobody holds (`id/token`); prints what each was answered. */
+/** Sixteen contenders for each of some operations without an owner (`id/token`); prints the answer to each. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'

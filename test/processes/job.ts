@@ -1,6 +1,5 @@
 /**
- * A process that runs leased operations as it is told: one JSON command a line on stdin, one JSON answer a line on
- * stdout.
+ * A process that runs leased operations on command: one JSON command a line on stdin, one JSON answer a line on stdout.
  *
  * Environment: DATABASE_URL, PROVIDER (an `At` as JSON); KILL_AT, STOP_AT as ../torture/steps.ts has them; SHIFT_MS moves
  * Date.now(). An unhandled rejection or exception ends it with code 99. SIGTERM stops the worker as a deploy does.
@@ -16,7 +15,7 @@ export interface JobCommand {
   readonly n: number
   /**
    * - `run`: a closure. `kind`: the defined kind, run here. `start`: stored for workers.
-   * - `work`: a worker, until the process ends. `trace`: what has been sent so far.
+   * - `work`: a worker, until the process ends. `trace`: the steps sent so far.
    * - `deadly`: a worker whose handler kills its process. `blocks`: one that blocks the event loop longer than its lease.
    */
   readonly act: 'run' | 'kind' | 'start' | 'work' | 'trace' | 'deadly' | 'blocks'

@@ -1,6 +1,6 @@
 /**
- * Program: a process of this folder as one module with all that it imports, made once for a run. Tests that kill
- * start hundreds of processes, and loading is most of what a process costs.
+ * Program: a process of this folder as one module with all that it imports, made once for a run. Tests that kill start
+ * hundreds of processes, and loading is most of the cost of a process.
  */
 import { existsSync } from 'node:fs'
 import { rename } from 'node:fs/promises'

@@ -1,5 +1,5 @@
 /**
- * A relay in a process that dies in front of a chosen step, or tells its steps and ends when there is nothing to do.
+ * A relay in a process that dies before a chosen step, or prints its steps and ends when there is nothing to do.
  *
  * Environment: DATABASE_URL, AMQP_URL, EXCHANGE, PUBLISH = how many messages can be published, one more cannot;
  * KILL_AT and TRACE as ../torture/steps.ts has them.
@@ -28,7 +28,7 @@ const relay = createOnce({ store: postgres(pool) }).relay({
   publishTimeoutMs: 500,
   pollMs: 300,
   batchMax: 3,
-  // What cannot be routed is tried again by whoever comes next.
+  // The next relay retries an unroutable message.
   backoff: { minMs: 60_000, maxMs: 60_000 },
   onEvent: (event) => {
     if (event.event === 'published') left -= event.count

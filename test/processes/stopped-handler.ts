@@ -1,4 +1,4 @@
-/** Holds a process of a handler that stands still, and tells its id. */
+/** Holds a stopped handler process, and prints its id. */
 import { bareHandler } from './bare-handler.ts'
 
 const { handler } = await bareHandler('export default {}')

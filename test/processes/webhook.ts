@@ -2,7 +2,7 @@
  * A receiver of webhooks in a process of its own. The event's id is the key, and the provider's redelivery the repeat.
  * `/now` applies the event before it answers; `/later` stores a job for workers and answers 202.
  *
- * Environment: DATABASE_URL; FAIL: the first event to be applied fails behind its write; KILL: the process dies there.
+ * Environment: DATABASE_URL; FAIL: the first event to be applied fails after its write; KILL: the process dies there.
  */
 import http from 'node:http'
 import pg from 'pg'

@@ -95,7 +95,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     })
   }
 
-  test('I11, I12: a job whose charge nobody knows of for longer than it has attempts comes back until it is known', async () => {
+  test('I11, I12: a job whose charge is unknown for longer than it has attempts comes back until it is known', async () => {
     const { seen, ...effect } = lostCharge(3)
     const { add, ended } = open(processor(scene.once, { ...charging, mode: 'run' }, (op) => op.effect('e', effect)))
     const told = await ended(await add({ order: 'unknown' }, { attempts: 1 }))
@@ -103,7 +103,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     expect(seen).toEqual({ calls: 1, asked: 3 })
   })
 
-  test('SC47, B21: a stalled job is given to a second worker beside the first, which is at work: one charge, one result', async () => {
+  test('SC47, B21: a stalled job is given to a second worker while the first still works: one charge, one result', async () => {
     const works = latch()
     const go = latch()
     const stalled = latch()
@@ -130,7 +130,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     expect(await scene.charges('stalled')).toBe(1)
   })
 
-  test('SC48: a worker that is killed behind a step is followed by another one, which does not repeat the step', async () => {
+  test('SC48: a worker that is killed after a step is followed by another one, which does not repeat the step', async () => {
     let beside = 0
     const handle = processor(
       scene.once,
@@ -153,7 +153,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     expect(await scene.charges('killed')).toBe(1)
   })
 
-  test('B28, R44: what no retry can mend is told, and fails for good at its first attempt', async () => {
+  test('B28, R44: a poison job is reported, and fails for good at its first attempt', async () => {
     const told: string[] = []
     const onPoison = (_job: Job<Data>, error: { readonly code: string }) => void told.push(error.code)
     const { add, ended } = open(processor(scene.once, { ...charging, onPoison }, () => null))
@@ -166,7 +166,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     expect(told).toEqual(['IDEMPOTENCY_KEY_REUSED', 'IDEMPOTENCY_KEY_MISSING'])
   })
 
-  test('SC54: a job that has failed too often is parked, and its later deliveries are no attempts of the handler', async () => {
+  test('SC54: a job that has failed too often is parked, and its later deliveries do not run the handler', async () => {
     let starts = 0
     const handle = processor(scene.once, { ...charging, mode: 'run', failuresMax: 2 }, () => {
       starts += 1
@@ -226,7 +226,7 @@ describe.skipIf(!canStartRedis)('BullMQ', () => {
     expect(history.map(({ detail }) => detail)).toContain('stopping')
   })
 
-  test('wrong options are told when the processor is made', () => {
+  test('wrong options are refused when the processor is made', () => {
     const handler = () => null
     const make = (options: object) => () => processor(scene.once, options as never, handler)
     expect(make({ scope: 'x' })).toThrow(/needs key/)

@@ -26,7 +26,7 @@ test('R37, B21: a second job whose result was too large to be kept is done as we
   expect(runs).toBe(1)
 })
 
-test('I11, I12: a job of which nobody knows comes back when it is worth asking, and is done once somebody has told', async () => {
+test('I11, I12: a job with an unknown result comes back when it is worth asking, and completes once it is resolved', async () => {
   const once = createOnce({ store: memory() })
   let calls = 0
   const handler = async (op: Op<MemoryTx>) => {

@@ -104,7 +104,7 @@ test('SC50, B28: two jobs of one intent at once: one charges, the other waits fo
   expect(await scene.charges('b')).toBe(1)
 })
 
-test('I11, I12: a job whose charge nobody knows of for longer than it has attempts comes back until it is known', async () => {
+test('I11, I12: a job whose charge is unknown for longer than it has attempts comes back until it is known', async () => {
   const { seen, ...effect } = lostCharge(3)
   const handle = task(scene.once, { ...charging, mode: 'run' }, (op) => op.effect('e', effect))
   await utils.addJob('unknown', { order: 'unknown' }, { maxAttempts: 1 })
@@ -160,7 +160,7 @@ test('a job with a jobKey that finds another owner at work is left to the runner
   await running
 })
 
-test('SC48: a worker that is killed behind a step is followed by another one, which does not repeat the step', async () => {
+test('SC48: a worker that is killed after a step is followed by another one, which does not repeat the step', async () => {
   let beside = 0
   let fence: bigint | undefined
   const own = { ...charging, scope: 'charge', mode: 'run', leaseMs: 1_000 } as const
@@ -180,7 +180,7 @@ test('SC48: a worker that is killed behind a step is followed by another one, wh
   expect([fence, beside, await scene.charges('killed')]).toEqual([2n, 0, 1])
 })
 
-test('SC47, B21: a job that was unlocked while its handler works runs beside it: the retry waits, one charge commits', async () => {
+test('SC47, B21: a job that was unlocked while its handler works starts again: the retry waits, one charge commits', async () => {
   const works = latch()
   const go = latch()
   let delivered = 0
@@ -207,7 +207,7 @@ test('SC47, B21: a job that was unlocked while its handler works runs beside it:
   expect([starts, await scene.charges('unlocked')]).toEqual([1, 1])
 })
 
-test('B28, R44: what no retry can mend is told, and the job ends', async () => {
+test('B28, R44: a poison job is reported, and ends', async () => {
   const handle = task(scene.once, charging, () => null)
   await utils.addJob('c', { order: 'c', amount: 1 })
   await workOff('c', handle)
@@ -219,7 +219,7 @@ test('B28, R44: what no retry can mend is told, and the job ends', async () => {
   expect(() => task(scene.once, { ...charging, onPoison: undefined } as never, () => null)).toThrow(/needs onPoison/)
 })
 
-test('a poison that cannot be told, a failure and a rejection that counts as one are retried by the runner', async () => {
+test('a poison job whose onPoison throws, a failure and a rejection that counts as one are retried by the runner', async () => {
   const deaf = task(scene.once, { ...charging, onPoison: () => Promise.reject(new Error('deaf')) }, () => null)
   const failing = task(scene.once, charging, () => Promise.reject(new Error('down')))
   const no = task(scene.once, { ...charging, whenRejected: 'fail' }, () => rejected('no'))
@@ -234,7 +234,7 @@ test('a poison that cannot be told, a failure and a rejection that counts as one
   await kept('no', 'the outcome is a rejection')
 })
 
-test('B32: when the runner stops, the handler is told, and its lease is given back', async () => {
+test('B32: when the runner stops, the handler is aborted, and its lease is given back', async () => {
   const works = latch()
   let aborted = false
   const handle = task(scene.once, { ...charging, mode: 'run' }, async (op) => {

@@ -10,7 +10,7 @@ vi.setConfig({ maxConcurrency: 20 })
 const { scene, boss, open, close } = await startBoss(4)
 afterAll(close)
 
-// It has a second to report its end, so nothing else runs beside it.
+// It has a second to report its end, so nothing else runs at the same time.
 test('I11, B28: a job whose call has taken most of its time is handed back before it expires, and uses up no retry', async () => {
   let asked = 0
   const effect = {
@@ -34,7 +34,7 @@ test('I11, B28: a job whose call has taken most of its time is handed back befor
 })
 
 for (const mode of ['atomic', 'run'] as const) {
-  test.concurrent(`B21, SC47: an expired handler that does not listen runs on beside its retry, ${mode}: it was told to stop, and stores nothing`, async () => {
+  test.concurrent(`B21, SC47: an expired handler that ignores its signal runs on during its retry, ${mode}: it was aborted, and stores nothing`, async () => {
     const order = `expired-${mode}`
     const retried = latch()
     const late = latch()
@@ -93,7 +93,7 @@ for (const mode of ['atomic', 'run'] as const) {
   })
 }
 
-test.concurrent('SC48: a worker that is killed behind a step is followed by another one, which does not repeat the step', async () => {
+test.concurrent('SC48: a worker that is killed after a step is followed by another one, which does not repeat the step', async () => {
   let beside = 0
   const q = open(
     workHandler(scene.once, boss, { ...charging, scope: 'charge', mode: 'run', leaseMs: 1_000 }, async (op) => {

@@ -80,7 +80,7 @@ test.concurrent('B28: a job that finds another owner at work, time and again, ke
   expect([await scene.charges('long'), await boss.getQueueSize(dead.name)]).toEqual([1, 0])
 })
 
-test.concurrent('I11, I12: a job whose charge nobody knows of for longer than it has retries comes back until it is known', async () => {
+test.concurrent('I11, I12: a job whose charge is unknown for longer than it has retries comes back until it is known', async () => {
   const { seen, ...effect } = lostCharge(3)
   const unknown = { ...charging, mode: 'run', waitMs: 0 } as const
   const q = open(workHandler(scene.once, boss, unknown, async (op) => ({ charge: await op.effect('e', effect) })))
@@ -98,7 +98,7 @@ test.concurrent('the schema of pg-boss is a name', () => {
   }
 })
 
-test.concurrent('B28, R44: what no retry can mend is told and cancelled, with its retries unused', async () => {
+test.concurrent('B28, R44: a poison job is reported and cancelled, with its retries unused', async () => {
   const told: string[] = []
   const onPoison = (_job: PgBoss.Job<Data>, error: { readonly code: string }) => void told.push(error.code)
   const q = open(workHandler(scene.once, boss, { ...charging, onPoison }, () => null))
@@ -109,7 +109,7 @@ test.concurrent('B28, R44: what no retry can mend is told and cancelled, with it
   expect(told).toEqual(['IDEMPOTENCY_KEY_REUSED', 'IDEMPOTENCY_KEY_MISSING'])
 })
 
-test.concurrent('a batch: what was done is completed with its own result, and only what has failed is tried again', async () => {
+test.concurrent('a batch: each finished job is completed with its own result, and only failed jobs are retried', async () => {
   const starts = new Map<string, number>()
   const q = open(
     workHandler(scene.once, boss, charging, async ({ tx }, { data }) => {

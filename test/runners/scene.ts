@@ -72,7 +72,7 @@ export function latch(): { readonly opened: Promise<void>; open(): void } {
   return { opened, open: () => open() }
 }
 
-/** An effect whose answer was lost, and which its provider can tell only when it has been asked `asks` times. */
+/** An effect whose answer was lost, and which its provider can confirm only after it has been asked `asks` times. */
 export function lostCharge(
   asks: number,
 ): EffectOptions<null, string> & { readonly seen: { calls: number; asked: number } } {

@@ -19,11 +19,11 @@ export interface Chromium {
 }
 
 export interface Page {
-  /** Runs an expression in the page and returns its value, awaited, as JSON can tell it. */
+  /** Runs an expression in the page and returns its value, awaited, as JSON. */
   evaluate(expression: string): Promise<unknown>
   /** Starts an expression and does not wait for it. */
   start(expression: string): Promise<void>
-  /** Kills the process behind the page, as a crash does. */
+  /** Kills the process of the page, as a crash does. */
   crash(): Promise<void>
   close(): Promise<void>
 }
@@ -134,7 +134,7 @@ interface Protocol {
   event(method: string, sessionId: string): Promise<void>
 }
 
-/** Messages are JSON with a zero byte behind each. */
+/** Messages are JSON with a zero byte after each. */
 function connect(child: ChildProcess): Protocol {
   const output = child.stdio[3] as Writable
   const input = child.stdio[4] as Readable
@@ -151,7 +151,7 @@ function connect(child: ChildProcess): Protocol {
       else answers.get(message.id)?.(message)
     }
   })
-  // A killed browser breaks the pipe; whoever waits is told by its exit.
+  // A killed browser breaks the pipe; its exit rejects the pending calls.
   output.on('error', () => undefined)
   input.on('error', () => undefined)
 

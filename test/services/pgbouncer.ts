@@ -49,7 +49,8 @@ max_client_conn = 200
 ignore_startup_parameters = extra_float_digits,options
 `,
   )
-  // PgBouncer refuses to run as root; nobody can read the folder because it holds only this run's test password.
+  // PgBouncer refuses to run as root; the user `nobody` may read the folder, because it holds only this run's test
+  // password.
   const user = process.getuid?.() === 0 ? ['-u', 'nobody'] : []
   const child = spawn(BINARY, [...user, join(folder, 'pgbouncer.ini')], { stdio: ['ignore', 'ignore', 'pipe'] })
   await new Promise<void>((resolve, reject) => {

@@ -23,7 +23,7 @@ test('calls that come while code is loaded go on in their order, and it is loade
   expect(loads).toBe(1)
 })
 
-test('code that cannot be loaded is told with its cause, and the next use tries again', async () => {
+test('code that cannot be loaded is reported with its cause, and the next use tries again', async () => {
   const missing = new Error('ENOENT')
   let tries = 0
   const code = new FirstUse(async () => {

@@ -1,4 +1,4 @@
-/** Warnings: one line on the console for each cause, an event where one listens, nothing when told to be quiet. */
+/** Warnings: one line on the console for each cause, an event with `onEvent`, nothing with `quiet`. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { createOnce, type Warning } from '../../src/index.ts'
 import { Reporter } from '../../src/shared/reporter.ts'

@@ -42,7 +42,7 @@ async function serve(...args: readonly string[]): Promise<{ readonly port: numbe
   return { port: Number(port), exit }
 }
 
-/** What is committed: visits, orders, items of whole orders, and articles that were taken from the stock. */
+/** Committed rows: visits, orders, items of whole orders, and articles that were taken from the stock. */
 async function stored(): Promise<unknown> {
   const { rows } = await observer.query(`
     select (select count(*)::int from visits) as visits, (select count(*)::int from orders) as orders,

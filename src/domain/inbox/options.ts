@@ -1,5 +1,5 @@
 /**
- * Options of a consumer, and what its handlers are given.
+ * Options of a consumer, and the arguments of its handlers.
  *
  * @module
  */
@@ -139,7 +139,7 @@ export interface ConsumerOptions<Tx> {
   readonly onEvent?: ((event: ConsumerEvent) => void) | undefined
 }
 
-/** What the consumer is built on. */
+/** The parts of `once` that a consumer uses. */
 export interface ConsumerHost<Tx> {
   readonly store: InboxStore<Tx>
   readonly outbox: OutboxLimits

@@ -18,7 +18,7 @@ export interface PurgeOptions {
    * 10 years.
    */
   readonly historyMs?: number | undefined
-  /** Stops the purge. The report contains what was deleted until then. */
+  /** Stops the purge. The report counts the rows deleted until then. */
   readonly signal?: AbortSignal | undefined
 }
 

@@ -26,8 +26,8 @@ export interface SchedulerOptions<Tx, Payload> {
   /** Scope of the jobs. Default `schedule`. */
   readonly scope?: ScopeInput | undefined
   /**
-   * What to do with ticks that were missed because no process was running: `last` (default) starts a job for the
-   * latest, `all` for each, `none` only for a tick that is less than a minute late.
+   * How to treat ticks that were missed because no process was running: `last` (default) starts a job for the latest,
+   * `all` for each, `none` only for a tick that is less than a minute late.
    */
   readonly catchUp?: CatchUp | undefined
   /**

@@ -21,14 +21,14 @@ export function actOptions(command: Command): Command {
 }
 
 /** How an act on one operation or effect ended. */
-export function tellAct(answer: string, flags: OnceFlags, io: CliIo): void {
+export function printAct(answer: string, flags: OnceFlags, io: CliIo): void {
   const hint = HINTS[answer]
   if (hint !== undefined) throw new NothingDone(`${answer}: ${hint}`)
   io.out(flags.json === true ? JSON.stringify({ answer }) : answer)
 }
 
 /** How an act on several messages ended: one line for each id. */
-export function tellAnswers(
+export function printAnswers(
   answers: readonly { readonly id: string; readonly answer: string }[],
   done: string,
   flags: OnceFlags,

@@ -1,6 +1,6 @@
 /**
  * The commands, in the order of the help text. A new one is one file in ./commands and one line here; the file exports
- * a function that adds the command to the program and runs it with what `CliIo` gives.
+ * a function that adds the command to the program and runs it with a `CliIo`.
  *
  * @module
  */

@@ -26,9 +26,9 @@ export function findConfig(asked: string | undefined, io: CliIo): string | undef
   return NAMES.map((name) => resolve(io.cwd, name)).find((path) => existsSync(path))
 }
 
-/** What a configuration file exports. */
+/** The exports of a configuration file. */
 export interface Config {
-  /** What `createOnce()` returns. */
+  /** The object from `createOnce()`. */
   readonly once: Once<unknown>
   /** Options of `once.relay()` for the command `relay`, at least `broker`. */
   readonly relay?: RelayOptions | undefined

@@ -54,7 +54,7 @@ async function served(connectionString: string, cwd: string): Promise<EndingPool
   return pool
 }
 
-/** A command makes no database: the folder may be a slip of the pen. */
+/** A command never creates a database, because the folder name may be a typo. */
 async function embedded(folder: string): Promise<EndingPool> {
   if (!existsSync(join(folder, 'PG_VERSION'))) throw new UsageError(`${folder} has no embedded database in it`)
   const { pglite } = await import('../../adapters/stores/pglite/index.ts')

@@ -18,7 +18,7 @@ export interface CliIo {
   readonly signal: AbortSignal
 }
 
-/** What the command line ends with. */
+/** The exit codes. */
 export const EXIT = { done: 0, failed: 1, usage: 2 } as const
 
 /** Wrong arguments or configuration. The message says what to change; exit code 2. */

@@ -20,7 +20,7 @@ type Step = readonly [task: string, command: string]
 
 interface Table {
   readonly title: string
-  /** What to do, with the command for it. */
+  /** The next step, with its command. */
   readonly next: readonly Step[]
   readonly columns: readonly string[]
   readonly rows: readonly (readonly string[])[]
@@ -150,7 +150,7 @@ const UNITS = [
   ['min', 60_000],
 ] as const
 
-/** `38 s`, `12 min`, `3 h`: one unit is enough to see what is old. */
+/** `38 s`, `12 min`, `3 h`: one unit is enough to spot old entries. */
 function age(ms: number): string {
   const [unit, unitMs] = UNITS.find(([, length]) => ms >= 2 * length) ?? ['s', 1_000]
   return `${Math.round(ms / unitMs)} ${unit}`

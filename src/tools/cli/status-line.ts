@@ -1,10 +1,10 @@
 /**
- * Status line: the last line of a terminal, written over and over. Nothing is written where nobody watches.
+ * Status line: the last line of a terminal, written over and over. Nothing is written without a terminal.
  *
  * @module
  */
 
-/** What is needed of `process.stderr`. */
+/** The part of `process.stderr` that is used. */
 export interface Terminal {
   readonly isTTY?: boolean | undefined
   readonly columns?: number | undefined
@@ -12,7 +12,7 @@ export interface Terminal {
 }
 
 export interface StatusLine {
-  /** Undefined when the stream is no terminal. */
+  /** Undefined if the stream is not a terminal. */
   readonly show: ((text: string) => void) | undefined
   /** Before anything else is written. */
   clear(): void

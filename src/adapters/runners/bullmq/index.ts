@@ -2,8 +2,8 @@
  * The door `effectively-once/bullmq`: processors for BullMQ 5 and 6 whose jobs are done once.
  *
  * BullMQ renews a job's lock while its worker lives, and gives the job to another worker once the lock has run out. The
- * lease of `mode: 'run'` is no longer than the lock, so whoever gets the job next finds it free, or finds an owner that is
- * really at work.
+ * lease of `mode: 'run'` is no longer than the lock, so the next worker finds the operation free, or finds an owner
+ * that is still working.
  *
  * @module
  */
@@ -101,7 +101,7 @@ export function processor<Tx, Job extends BullJob>(
   }
 }
 
-/** BullMQ knows both by their names. */
+/** BullMQ recognises both errors by name. */
 class UnrecoverableError extends Error {
   override readonly name = 'UnrecoverableError'
 }

@@ -1,9 +1,9 @@
 /**
- * Deliver: what becomes of one delivery of a job, whatever runner made it.
+ * Deliver: handles one delivery of a job, in the same way for every runner.
  *
- * A runner delivers at least once: after a death, after a stall, after its expiry beside the attempt that still runs, and
- * when the same intent was enqueued twice. The key is the intent's, so the first delivery that ends well is the only one
- * that works; every other gets its outcome, and for the runner that is success. (B21, R37)
+ * A runner delivers at least once. It repeats a job after a crash or a stall, after its expiry (while the first attempt
+ * may still run), and if the same intent was enqueued twice. The key names the intent, so only the first successful
+ * delivery takes effect. All others get its outcome and succeed. (B21, R37)
  *
  * @module
  */
@@ -25,9 +25,9 @@ export type AtomicHandler<Tx, Job, Result> = (context: WorkContext<Tx>, job: Job
 export type LeasedHandler<Tx, Job, Result> = (op: Op<Tx>, job: Job) => Result
 export type AnyHandler<Tx, Job> = (context: WorkContext<Tx> & Op<Tx>, job: Job) => unknown
 
-/** What the runner allows this delivery. */
+/** The runner's limits for this delivery. */
 export interface Allowance {
-  /** Milliseconds until the runner gives the job to somebody else, whatever happens here; undefined = never. */
+  /** Milliseconds until the runner gives the job to another worker in any case; undefined = never. */
   readonly expiresInMs?: number | undefined
   /** How long a delivery waits for another owner before it gives up, milliseconds. 0 = not at all. */
   readonly waitMs: number
@@ -38,11 +38,11 @@ export interface Allowance {
 /**
  * - `done`: this delivery or an earlier one has done it.
  * - `rejected`: final, and the runner is to show it as failed (`whenRejected: 'fail'`).
- * - `again`: not now; another owner works on it, the store was away, or nobody knows yet whether one of its effects has happened.
- * - `poison`: no delivery can change it; `onPoison` was told.
+ * - `again`: not now; another owner works on it, the store was unavailable, or the result of an effect is unknown.
+ * - `poison`: no delivery can change it; `onPoison` was called.
  * - `stopped`: the runner has stopped it; its lease was given back.
  *
- * What the handler threw is thrown: a failed attempt, the runner's to count and to repeat.
+ * An error of the handler is thrown, so that the runner counts a failed attempt and retries.
  */
 export type Delivered =
   | { readonly kind: 'done'; readonly result: unknown; readonly replayed: boolean }
@@ -51,7 +51,7 @@ export type Delivered =
   | { readonly kind: 'poison'; readonly error: Poison }
   | { readonly kind: 'stopped'; readonly error: Error }
 
-/** Of its time a job leaves this much to report its end: a tenth, at most a second. */
+/** Time reserved for reporting the result to the runner: a tenth of the job's time, at most a second. */
 const MARGIN_MAX_MS = 1_000
 const RETRY = { minMs: 250, maxMs: 5_000 }
 /** How often a job comes back whose effect only a webhook or a person can decide, and the longest pause otherwise. */
@@ -74,7 +74,7 @@ export async function deliver<Tx, Job>(
     return delivered(outcome, guarded.whenRejected)
   } catch (error) {
     if (allowance.signal?.aborted === true) return { kind: 'stopped', error: reasonOf(allowance.signal) }
-    // An earlier delivery has done it; its result was told to that one alone.
+    // An earlier delivery completed the job, but its result is not stored.
     if (isNotKept(error) && !stop.entered) return { kind: 'done', result: undefined, replayed: true }
     const poison = isPoison(error) ? error : await poisonByLoss(once, guarded, job, error, stop.signal)
     if (poison !== undefined) {
@@ -103,8 +103,8 @@ async function poisonByLoss<Tx, Job>(
 }
 
 /**
- * The runner's attempts would be over long before a provider can tell what became of a call, and then nobody would go on with
- * the job, also when a webhook or a person had told it. So it comes back until it is known, and uses up none.
+ * The runner would use up its attempts long before the provider knows the result of the call. The job would then never
+ * continue, even after a webhook or a person resolved it. So it is retried without using up attempts.
  */
 function askAgainInMs({ cause }: OnceError): number {
   const dueInMs = cause instanceof Suspended ? cause.dueInMs : null
@@ -118,7 +118,10 @@ interface Limits {
   readonly deadlineMs: number | undefined
 }
 
-/** Milliseconds that a delivery may take in all, so that its end is reported before its runner gives the job to somebody else. */
+/**
+ * Milliseconds that a delivery may take in all, so that its end is reported before its runner gives the job to another
+ * worker.
+ */
 export function deadlineOf(expiresInMs: number): number {
   return Math.max(100, expiresInMs - Math.min(MARGIN_MAX_MS, expiresInMs / 10))
 }
@@ -171,7 +174,7 @@ type AnyContext<Tx> = WorkContext<Tx> & Op<Tx>
 
 function operationOf<Job>(guarded: Guarded<Job>, job: Job): Operation {
   const key = guarded.key(job)
-  // Told as every key that is missing: by identify(), which every operation passes.
+  // identify() reports the missing key, as it does for every operation.
   const payload = guarded.payload(job)
   return { scope: guarded.scope(job), key: key as string, payload: payload === undefined ? null : payload }
 }
@@ -218,7 +221,7 @@ class Stop {
     return this.#entered
   }
 
-  /** Runs `work` until it ends or is stopped: one that does not listen keeps nobody waiting. */
+  /** Runs `work` until it ends or is stopped. Work that ignores its signal is not waited for. */
   race<T>(work: () => T): Promise<Awaited<T>> {
     const { signal } = this
     this.#entered = true

@@ -1,10 +1,10 @@
 /**
  * Lost: jobs whose own statement takes the database down with it.
  *
- * To the job that is no failed attempt, for it was the database that went away, and so such a job would be repeated for ever.
- * What tells it from a job that only meets an outage is when the connection is lost: in an outage at most one delivery
- * loses one that it had, and the others get none. So only a connection that was lost at work is counted, for each job, in
- * the database, as soon as that is back and before the job is handed back. A delivery that loses nothing pays nothing.
+ * The runner does not count a lost connection as a failed attempt, so such a job would be retried for ever. An ordinary
+ * outage looks different: at most one delivery loses its connection, and the others never get one. So only connections
+ * lost during the work are counted. The count of each job is written to the database as soon as that is available
+ * again, and before the job is handed back. Other deliveries have no extra cost.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import { backoffMs, pause } from '../../../shared/waiting.ts'
 
 /** Deliveries of one job that may lose their connection at work. The last one makes it poison. */
 export const LOSSES_MAX = 10
-/** After which a loss is forgotten, milliseconds. */
+/** How long a loss is remembered, milliseconds. */
 const KEPT_MS = 86_400_000
 /** How long a delivery waits for the database to count its loss, milliseconds. */
 const BACK_MS = 60_000

@@ -23,8 +23,8 @@ export interface IntentOptions<Job> {
   /** Every value that changes the effect, as plain JSON data. Default: the job's data. */
   readonly payload?: ((job: Job) => unknown) | undefined
   /**
-   * What the runner gets if the handler returns `rejected()`. `complete` (default): the job is completed with the
-   * result `{ rejected }`. `fail`: the job fails for good.
+   * The job's result if the handler returns `rejected()`. `complete` (default): the job is completed with the result `{
+   * rejected }`. `fail`: the job fails for good.
    */
   readonly whenRejected?: 'complete' | 'fail' | undefined
 }
@@ -71,7 +71,7 @@ type Given<Job> = IntentOptions<Job> &
 
 /**
  * @param own - Options of this wrapper alone.
- * @param leaseMaxMs - After which the runner gives the job to somebody else: a longer lease would be in the way then.
+ * @param leaseMaxMs - When the runner gives the job to another worker, which a longer lease would block.
  * @throws {TypeError} an option that is unknown, missing or out of its bounds.
  */
 export function guarded<Job>(

@@ -1,5 +1,5 @@
 /**
- * Poison: what no later delivery of the same job can change, and what a later delivery alone can.
+ * Poison: separates the errors that a retry cannot solve from those that only need a retry.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { type ErrorCode, isOnceError, type OnceError } from '../../../shared/err
 /** The reason why a job must not be tried again. */
 export type Poison = OnceError
 
-/** Waits for a person, or is wrong for good. */
+/** These errors need a person, or are permanent. */
 const POISON: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'OPERATION_PARKED',
   'STEP_CHANGED',
@@ -21,7 +21,7 @@ const POISON: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'KEY_EXPIRED',
 ])
 
-/** Not this job's fault: it comes again, and no attempt should be used up where the runner has a way. */
+/** These errors are not the job's fault. It is retried without using up an attempt, if the runner allows that. */
 const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'OPERATION_IN_PROGRESS',
   'LEASE_LOST',

@@ -1,12 +1,13 @@
 /**
  * The door `effectively-once/graphile-worker`: tasks for Graphile Worker 0.16 and 0.17 whose jobs are done once.
  *
- * Graphile Worker locks a job for four hours and does not renew that: afterwards, or when somebody unlocks the jobs of a
- * dead worker, the job starts again. So a handler is stopped shortly before the four hours are over, and a lease is never
- * that long.
+ * Graphile Worker locks a job for four hours and does not renew that: afterwards, or if an operator unlocks the jobs of
+ * a dead worker, the job starts again. So a handler is stopped shortly before the four hours are over, and a lease is
+ * never that long.
  *
- * It counts every delivery, and a locked job cannot be handed back. So one that finds another owner at work is added once more,
- * with the attempts that it had, and ends. When it dies between the two there are two jobs, of which one finds the other's result.
+ * It counts every delivery, and a locked job cannot be handed back. So a job that finds another owner at work is added
+ * once more, with the attempts that it had, and ends. If the process crashes in between, there are two jobs, of which
+ * one finds the other's result.
  *
  * @module
  */
@@ -80,7 +81,7 @@ export interface TaskOptions<Job> extends IntentOptions<Job> {
   readonly waitMs?: number | undefined
 }
 
-/** After which Graphile Worker takes a lock for forgotten. */
+/** Graphile Worker treats a lock as abandoned after this time. */
 const LOCK_MS = 4 * 3_600_000
 const WAIT_AFTER_LEASE_MS = 5_000
 
@@ -143,7 +144,7 @@ export function task<Tx, Payload, Helpers extends TaskHelpers = TaskHelpers>(
   }
 }
 
-/** @param inMs - Counted from when the job was locked, by whichever clock that is: this machine's may be another one. */
+/** @param inMs - Counted from when the job was locked, by the runner's clock, which may differ from this machine's. */
 async function addAgain(helpers: TaskHelpers, inMs: number): Promise<void> {
   const { job } = helpers
   const queueName = await helpers.getQueueName()

@@ -69,9 +69,9 @@ export interface BossOptions<Job> extends IntentOptions<Job> {
   readonly schema?: string | undefined
 }
 
-/** A dead owner's lease is over within it. */
+/** A dead owner's lease ends within this margin. */
 const WAIT_AFTER_LEASE_MS = 5_000
-/** As pg-boss demands it. */
+/** The names that pg-boss accepts. */
 const SCHEMA = /^[A-Za-z_]\w*$/
 
 /**
@@ -145,7 +145,7 @@ export function workHandler<Tx, Job extends BossJob>(
   return async (jobs) => {
     const [first] = jobs
     if (first === undefined) return undefined
-    // Whoever is cancelled or completed here is left alone by the completion or failure that pg-boss sends for all.
+    // pg-boss then completes or fails the whole batch, but skips the jobs that were cancelled or completed here.
     if (jobs.length === 1) return resultOf(await one(first))
     const ended = await Promise.allSettled(
       jobs.map(async (job) => {

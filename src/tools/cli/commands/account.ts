@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import { type ActFlags, actOptions, tellAct } from '../act.ts'
+import { type ActFlags, actOptions, printAct } from '../act.ts'
 import type { CliIo } from '../io.ts'
 import { withOnce } from '../with-once.ts'
 
@@ -14,7 +14,11 @@ export function account(program: Command, io: CliIo): void {
   actOptions(program.command('account <provider-key>').description(what)).action(
     async (providerKey: string, flags: ActFlags) => {
       const { actor, reason } = flags
-      tellAct(await withOnce(flags, io, (once) => once.admin.accountFor({ providerKey }, { actor, reason })), flags, io)
+      printAct(
+        await withOnce(flags, io, (once) => once.admin.accountFor({ providerKey }, { actor, reason })),
+        flags,
+        io,
+      )
     },
   )
 }

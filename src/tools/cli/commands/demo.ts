@@ -31,7 +31,7 @@ export function demo(program: Command, io: CliIo): void {
     .action(async (flags: DemoFlags) => {
       const result = await run(flags, io)
       if (flags.json === true) io.out(JSON.stringify(result))
-      // The table has said what did not hold, and the last line belongs to the result.
+      // The table already shows the failures, and the last line is reserved for the result.
       if (!holds(result)) throw new ToldError()
     })
 }
@@ -62,7 +62,7 @@ async function run(flags: DemoFlags, io: CliIo): Promise<DemoResult> {
       settings,
       broker: memory === undefined ? 'rabbitmq' : 'memory',
       say,
-      // A story that was cut off starts nothing more: nobody would stop it.
+      // An aborted story starts nothing more, because the cleanup has already run.
       start: (name) => {
         io.signal.throwIfAborted()
         const child = startDemoChild(name, settings)
@@ -84,7 +84,7 @@ async function run(flags: DemoFlags, io: CliIo): Promise<DemoResult> {
   }
 }
 
-/** Rejects when the signal aborts: what was made is thrown away then too. */
+/** Rejects if the signal aborts, so that the cleanup runs then too. */
 function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     const end = () => reject(signal.reason as Error)

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import { type ActFlags, actOptions, tellAnswers } from '../act.ts'
+import { type ActFlags, actOptions, printAnswers } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { printList } from '../listing.ts'
 import { withOnce } from '../with-once.ts'
@@ -28,7 +28,7 @@ export function discard(program: Command, io: CliIo): void {
       if (flags.dryRun === true) return await preview(ids, inbox ? 'inbox' : 'outbox', flags, io)
       const reference = inbox ? { inbox: ids } : { outbox: ids }
       const answers = await withOnce(flags, io, (once) => once.admin.discardMessages(reference, { actor, reason }))
-      tellAnswers(answers, 'discarded', flags, io)
+      printAnswers(answers, 'discarded', flags, io)
     })
 }
 

@@ -122,7 +122,10 @@ async function write(result: DrillResult, flags: DrillFlags, io: CliIo): Promise
   }
 }
 
-/** The first Ctrl+C is answered at once: a private PostgreSQL hears it too, and then the process ends without more words. */
+/**
+ * The first Ctrl+C is answered at once: a private PostgreSQL gets it too, and then the process ends without further
+ * output.
+ */
 async function interruptible<T>(io: CliIo, run: () => Promise<T>): Promise<T> {
   const tell = (): void => io.err('Interrupted: no new window starts; removing temporary databases and queues')
   io.signal.addEventListener('abort', tell, { once: true })

@@ -1,5 +1,5 @@
 /**
- * `effectively-once list`: what needs attention.
+ * `effectively-once list`: shows operations and messages that need a person.
  *
  * @module
  */

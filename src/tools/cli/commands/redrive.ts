@@ -6,7 +6,7 @@
 
 import type { Command } from 'commander'
 import type { QuarantineReference } from '../../../domain/repair/quarantine.ts'
-import { type ActFlags, actOptions, tellAct, tellAnswers } from '../act.ts'
+import { type ActFlags, actOptions, printAct, printAnswers } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { withOnce } from '../with-once.ts'
 
@@ -27,14 +27,14 @@ export function redrive(program: Command, io: CliIo): void {
       const { actor, reason } = flags
       if (reference !== undefined) {
         const answers = await withOnce(flags, io, (once) => once.admin.redriveMessages(reference, { actor, reason }))
-        tellAnswers(answers, 'redriven', flags, io)
+        printAnswers(answers, 'redriven', flags, io)
         return
       }
       const [id, another] = ids
       if (id === undefined || another !== undefined) {
         throw new UsageError('redrive takes one operation at a time; for messages add --outbox or --inbox')
       }
-      tellAct(await withOnce(flags, io, (once) => once.admin.redrive({ id }, { actor, reason })), flags, io)
+      printAct(await withOnce(flags, io, (once) => once.admin.redrive({ id }, { actor, reason })), flags, io)
     })
 }
 

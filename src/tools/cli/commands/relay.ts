@@ -1,8 +1,8 @@
 /**
  * `effectively-once relay`: runs a relay until the process gets a signal.
  *
- * The first SIGINT or SIGTERM lets it publish what is pending, for at most `--drain-ms`; a second one ends the process.
- * Unpublished messages stay in the outbox for the next relay.
+ * The first SIGINT or SIGTERM lets it publish pending messages, for at most `--drain-ms`; a second one ends the
+ * process. Unpublished messages stay in the outbox for the next relay.
  *
  * @module
  */
@@ -58,7 +58,7 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
     onEvent: (event) => {
       options.onEvent?.(event)
       if (event.event === 'published') published += event.count
-      // The connection that the relay itself closes at its end is no news.
+      // The relay closes its own connection when it stops. That is not worth a line.
       if (stopping && event.event === 'disconnected') return
       if (flags.json === true) io.out(JSON.stringify(event))
       else if (event.event !== 'published') io.err(inWords(event))
@@ -71,7 +71,7 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
   try {
     if (flags.untilDrained === true) complete = await drainedBefore(io.signal, running)
     else await aborted(io.signal)
-    // Told to stop: what is committed by now still goes out, as far as there is time.
+    // After the signal, messages that are already committed are still published until the time is over.
     if (!complete && flags.drainMs > 0) complete = await drainedBefore(AbortSignal.timeout(flags.drainMs), running)
   } finally {
     stopping = true

@@ -1,5 +1,5 @@
 /**
- * `effectively-once resolve`: records what really happened in a call or operation with an unknown result.
+ * `effectively-once resolve`: records the real result of a call or operation whose result is unknown.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Command } from 'commander'
 import { found, notApplied } from '../../../domain/effect/options.ts'
 import type { ResolveReference } from '../../../domain/job/resolve.ts'
-import { type ActFlags, actOptions, tellAct } from '../act.ts'
+import { type ActFlags, actOptions, printAct } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { withOnce } from '../with-once.ts'
 
@@ -28,7 +28,7 @@ export function resolve(program: Command, io: CliIo): void {
       const reference = referenceOf(id, flags)
       const proof = proofOf(flags)
       const { actor, reason } = flags
-      tellAct(await withOnce(flags, io, (once) => once.admin.resolve(reference, proof, { actor, reason })), flags, io)
+      printAct(await withOnce(flags, io, (once) => once.admin.resolve(reference, proof, { actor, reason })), flags, io)
     })
 }
 

@@ -1,7 +1,8 @@
 /**
  * Bridge: lets a child process use the in-process broker of its parent, for the demo on a machine without RabbitMQ.
  *
- * The parent gives back to the queue what a child held when it ended, as a broker does when a connection is lost.
+ * The parent requeues the unacknowledged messages of a child that has ended, as a broker does when a connection is
+ * lost.
  *
  * @module
  */
@@ -92,7 +93,7 @@ export function bridgedBroker(): Broker {
         publish(message, settled) {
           tags += 1
           waiting.set(tags, settled)
-          tellParent({ kind: 'publish', tag: tags, message })
+          printParent({ kind: 'publish', tag: tags, message })
         },
         ready: async () => {},
         close: async () => {},
@@ -114,12 +115,12 @@ export function bridgedSource(queue: string): Source {
         tagOf.set(delivery, message.tag)
         options.onDelivery(delivery)
       })
-      tellParent({ kind: 'subscribe', queue, prefetch: options.prefetch })
+      printParent({ kind: 'subscribe', queue, prefetch: options.prefetch })
       return {
         state: { kind: 'open' },
         ack(deliveries) {
           const tags = deliveries.flatMap((delivery) => tagOf.get(delivery) ?? [])
-          tellParent({ kind: 'ack', tags })
+          printParent({ kind: 'ack', tags })
           return tags.length
         },
         release: () => 0,
@@ -132,6 +133,6 @@ export function bridgedSource(queue: string): Source {
   }
 }
 
-function tellParent(message: FromChild): void {
+function printParent(message: FromChild): void {
   process.send?.(message)
 }

@@ -1,5 +1,5 @@
 /**
- * Child: real processes of the demo, and the one line at a time that they tell their parent.
+ * Child: the processes of the demo, which report to their parent line by line.
  *
  * A child that is about to be killed writes its last line with a synchronous call, so that SIGKILL cannot swallow it.
  *
@@ -9,19 +9,19 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { writeSync } from 'node:fs'
 
-/** What a child tells. */
+/** A line from a child. */
 export type ChildLine =
   | { readonly kind: 'ready' }
-  /** The broker has confirmed this message; told before the relay can hear of it. */
+  /** The broker has confirmed this message; reported before the relay gets the confirm. */
   | { readonly kind: 'confirmed'; readonly messageId: string }
-  /** What the consumer did with a delivery. */
+  /** The consumer's result for a delivery. */
   | { readonly kind: 'consumed'; readonly messageId: string; readonly result: string }
   | { readonly kind: 'failed'; readonly message: string }
 
 /** File descriptor on which a child reports. */
 const REPORT_FD = 3
 
-/** Tells the parent, before anything else can happen. */
+/** Reports to the parent synchronously. */
 export function report(line: ChildLine): void {
   writeSync(REPORT_FD, `${JSON.stringify(line)}\n`)
 }
@@ -33,11 +33,11 @@ export function dieNow(): void {
 
 export interface Child {
   readonly process: ChildProcess
-  /** Everything told so far. */
+  /** All reports so far. */
   readonly lines: readonly ChildLine[]
   /** Resolves with the signal or exit code that ended it. */
   readonly ended: Promise<NodeJS.Signals | number | null>
-  /** Ends it within a second or two, whatever it is doing. */
+  /** Ends it within a second or two, even if it is busy. */
   stop(): Promise<void>
 }
 

@@ -18,7 +18,7 @@ const consumer = projectingConsumer({ ...world, source: dyingBeforeAck(world.sou
 await consumer.start()
 report({ kind: 'ready' })
 
-/** What is about to be acknowledged never is. */
+/** The process dies instead of acknowledging. */
 function dyingBeforeAck(source: Source): Source {
   return {
     name: source.name,

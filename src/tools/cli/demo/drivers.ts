@@ -22,7 +22,7 @@ export interface Drivers {
   readonly amqp: { connect(url: string): Promise<AmqpConnection> } | undefined
 }
 
-/** Loads the drivers that are needed; a missing one is said with the command that installs it. */
+/** Loads the drivers that are needed; the error for a missing one names the command that installs it. */
 export async function loadDrivers(withAmqp: boolean): Promise<Drivers> {
   return {
     pg: await load<Drivers['pg']>('pg'),

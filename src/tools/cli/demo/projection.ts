@@ -7,7 +7,7 @@
 import type { Consumer } from '../../../domain/inbox/options.ts'
 import type { World } from './world.ts'
 
-/** What became of one delivery. */
+/** The result of one delivery. */
 export interface Told {
   readonly messageId: string
   readonly result: string

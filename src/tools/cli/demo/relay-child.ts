@@ -13,7 +13,7 @@ const relay = world.once.relay({ broker: dyingAfterConfirm(world.broker), leaseM
 await relay.start()
 report({ kind: 'ready' })
 
-/** The first confirm is reported to the parent, and then this process is gone before the relay hears of it. */
+/** The first confirm is reported to the parent, and then this process dies before the relay gets it. */
 function dyingAfterConfirm(broker: Broker): Broker {
   return {
     name: broker.name,

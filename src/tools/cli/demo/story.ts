@@ -10,13 +10,13 @@ import { type Child, startChild } from './child.ts'
 import { projectingConsumer, type Told } from './projection.ts'
 import { CREDIT_LIMIT, LEASE_MS, ORDER_AUDITED, placeOrder, type World, type WorldSettings } from './world.ts'
 
-/** What the demo found; the JSON of `demo --json`. */
+/** The result of the demo; the JSON of `demo --json`. */
 export interface DemoResult {
   /** Orders of the customer who sent the same request three times at once. */
   readonly orders: number
   /** Times the broker confirmed that order's message: at least 2 after the killed relay. */
   readonly published: number
-  /** What the consumer reported for those deliveries, in order, the first two. */
+  /** The consumer's results for the first two of those deliveries, in order. */
   readonly applied: readonly string[]
   /** Projection rows of that order, after a consumer was killed between commit and acknowledgement too. */
   readonly projectionRows: number
@@ -32,7 +32,7 @@ export interface Stage {
   readonly broker: DemoResult['broker']
   /** Starts a child process that can reach the broker. */
   readonly start: (name: 'relay-child' | 'consumer-child') => Child
-  /** Starts what runs in this process; it is stopped when the story is cut off. */
+  /** Starts a part that runs in this process. It is stopped if the story is aborted. */
   readonly run: (part: { start(): Promise<void>; stop(): Promise<void> }) => Promise<void>
   readonly say: (line: string) => void
 }
@@ -138,7 +138,7 @@ async function consumerKilled(
     world.query(`select count(*)::int as n from "${settings.schema}".projection where order_id = $1`, [order.orderId])
   say(`   It ended with ${String(ended)}; projection rows: ${Number((await rows())[0]?.['n'])}.`)
   say('   Another consumer gets both messages again.')
-  // The child is killed after the commit and before it can tell; what it committed is what it applied.
+  // The child is killed after the commit and before its report, so a committed message counts as applied.
   if (told.length === 0 && Number((await rows())[0]?.['n']) === 1) {
     told.push({ messageId: order.messageId, result: 'applied' })
   }

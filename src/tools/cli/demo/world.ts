@@ -15,7 +15,7 @@ import type { Once } from '../../../once.ts'
 import { bridgedBroker, bridgedSource } from './bridge.ts'
 import { type Drivers, loadDrivers } from './drivers.ts'
 
-/** What every process of the demo needs to know. */
+/** The settings of every process of the demo. */
 export interface WorldSettings {
   readonly databaseUrl: string
   /** Schema of our tables and of the shop's; thrown away at the end. */
@@ -27,7 +27,7 @@ export interface WorldSettings {
   readonly queue: string
 }
 
-/** Topic of orders that somebody listens to. */
+/** Topic of orders that has a queue. */
 export const ORDER_CREATED = 'order.created.v1'
 /** Topic that no queue is bound to. */
 export const ORDER_AUDITED = 'order.audited.v1'
@@ -50,7 +50,7 @@ export interface OrderRequest {
   readonly topic?: string | undefined
 }
 
-/** Connects to what `settings` name; in the parent, `parentBroker` is the in-process broker itself. */
+/** Connects to the services in `settings`; in the parent, `parentBroker` is the in-process broker itself. */
 export async function openWorld(settings: WorldSettings, parentBroker?: MemoryBroker): Promise<World> {
   const { pg, amqp } = await loadDrivers(settings.amqpUrl !== undefined)
   const pool = new pg.Pool({ connectionString: settings.databaseUrl, pipeline: true, max: 8 })
@@ -90,7 +90,7 @@ interface RemovingConnection {
   close(): Promise<void>
 }
 
-/** Takes exchange and queues of the demo away again: the broker may be somebody's. */
+/** Deletes the exchange and queues of the demo, because the broker may be the user's own. */
 export async function removeTopology({ amqpUrl, exchange, queue }: WorldSettings): Promise<void> {
   if (amqpUrl === undefined) return
   const { amqp } = await loadDrivers(true)
@@ -108,7 +108,7 @@ export function demoBroker(queue: string): MemoryBroker {
   return broker
 }
 
-/** The shop's own tables. Nothing here is unique but the ids: what keeps an order single is the operation. */
+/** The shop's own tables. Nothing here is unique but the ids: only the operation prevents a second order. */
 export async function createShop(world: World, schema: string): Promise<void> {
   await world.query(
     `create table "${schema}".orders (id bigint generated always as identity primary key, customer text not null, amount int not null)`,
