@@ -12,7 +12,7 @@
  * @module
  */
 
-import { CANONICAL_DEPTH_MAX } from './canonical-value.ts'
+import { JSON_DEPTH_MAX } from '../shared/json-walk.ts'
 import { canonicalNumber } from './decimal.ts'
 import { quoted } from './json-string.ts'
 
@@ -123,9 +123,9 @@ class Scanner {
     this.#skipBlank()
     switch (this.#text.charCodeAt(this.#at)) {
       case OBJECT_OPEN:
-        return depth < CANONICAL_DEPTH_MAX ? this.#object(depth + 1) : this.#fail('depth')
+        return depth < JSON_DEPTH_MAX ? this.#object(depth + 1) : this.#fail('depth')
       case ARRAY_OPEN:
-        return depth < CANONICAL_DEPTH_MAX ? this.#array(depth + 1) : this.#fail('depth')
+        return depth < JSON_DEPTH_MAX ? this.#array(depth + 1) : this.#fail('depth')
       case QUOTE:
         return this.#string()?.json
       case LETTER_T:

@@ -20,15 +20,17 @@ export function isWellFormed(text: string): boolean {
 
 /** `text` between quotes, canonically escaped; undefined when it holds a lone surrogate. */
 export function quoted(text: string): string | undefined {
-  const { length } = text
-  if (length <= SHORT_CHARS_MAX) {
-    for (let at = 0; at < length; at++) {
-      const unit = text.charCodeAt(at)
-      if (unit < 0x20 || unit === 0x22 || unit === 0x5c || (unit >= 0xd800 && unit <= 0xdfff)) return escaped(text)
-    }
-    return `"${text}"`
+  return isVerbatim(text) ? `"${text}"` : escaped(text)
+}
+
+/** Whether `text` can stand between quotes as it is. */
+export function isVerbatim(text: string): boolean {
+  if (text.length > SHORT_CHARS_MAX) return !ESCAPED_OR_SURROGATE.test(text)
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at)
+    if (unit < 0x20 || unit === 0x22 || unit === 0x5c || (unit >= 0xd800 && unit <= 0xdfff)) return false
   }
-  return ESCAPED_OR_SURROGATE.test(text) ? escaped(text) : `"${text}"`
+  return true
 }
 
 // For well-formed text JSON.stringify escapes exactly what RFC 8785 asks for: quote, backslash, \b \t \n \f \r,

@@ -2,8 +2,9 @@
 
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { decodeOutcome, encodeOutcome, OUTCOME_DEPTH_MAX } from '../../src/domain/operation/outcome.ts'
+import { decodeOutcome, encodeOutcome } from '../../src/domain/operation/outcome.ts'
 import { type Once, rejected } from '../../src/index.ts'
+import { JSON_DEPTH_MAX } from '../../src/shared/json-walk.ts'
 import { fc } from '../seeded-fast-check.ts'
 import { type Guard, insertOrder, openGuard } from './guard.ts'
 
@@ -57,7 +58,7 @@ const REFUSED: readonly (readonly [string, unknown])[] = [
   ['an object with toJSON', { toJSON: () => 1 }],
   ['a list with members besides its items', matched],
   ['a list of a class of its own', new (class Rows extends Array<number> {})(1)],
-  ['nesting below the limit', deep(OUTCOME_DEPTH_MAX + 1)],
+  ['nesting below the limit', deep(JSON_DEPTH_MAX + 1)],
 ]
 
 describe('encodeOutcome', () => {
@@ -129,7 +130,7 @@ describe('encodeOutcome', () => {
   })
 
   test('nesting up to the limit is kept', () => {
-    expect(roundTrip(deep(OUTCOME_DEPTH_MAX))).toEqual(deep(OUTCOME_DEPTH_MAX))
+    expect(roundTrip(deep(JSON_DEPTH_MAX))).toEqual(deep(JSON_DEPTH_MAX))
   })
 })
 

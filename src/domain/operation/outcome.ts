@@ -12,6 +12,7 @@ import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job.ts'
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { parseExactly } from '../../shared/exact-json.ts'
+import { JSON_DEPTH_MAX, type JsonKey, JsonWalk, refusePart } from '../../shared/json-walk.ts'
 import { processWide } from '../../shared/process-wide.ts'
 
 /** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */
@@ -25,8 +26,6 @@ const TOLD_BYTES_MAX = 67_108_864
 
 /** Default of `outcomeBytesMax`: largest encoded outcome, UTF-8 bytes. */
 export const OUTCOME_BYTES_MAX = 262_144
-/** Deepest nesting of an outcome. */
-export const OUTCOME_DEPTH_MAX = 128
 
 /**
  * Encodes an outcome; null stands for "the work returned nothing".
@@ -35,7 +34,7 @@ export const OUTCOME_DEPTH_MAX = 128
  */
 export function encodeOutcome(value: unknown, bytesMax: number = OUTCOME_BYTES_MAX): string | null {
   if (value === undefined) return null
-  check(value, '', 0, [], { bytesLeft: bytesMax, bytesMax })
+  new OutcomeWalk(bytesMax).walk(value)
   const text = JSON.stringify(value)
   const bytes = Buffer.byteLength(text)
   if (bytes > bytesMax) tooLarge(bytesMax)
@@ -112,48 +111,60 @@ export function decodeOutcome(record: EncodedOutcome): unknown {
   }
 }
 
-/** What is left of the limit: a shared part is walked each time it appears, so the walk itself needs a bound. */
-interface Budget {
-  bytesLeft: number
-  readonly bytesMax: number
-}
+/** Accepts only values that JSON.parse gives back unchanged. */
+class OutcomeWalk extends JsonWalk {
+  readonly #bytesMax: number
+  /** A lower bound of the size so far. A shared part is walked each time it appears, so the walk itself needs a limit. */
+  #bytes = 0
+  readonly #parents: object[] = []
 
-function spend(budget: Budget, bytes: number): void {
-  budget.bytesLeft -= bytes
-  if (budget.bytesLeft < 0) tooLarge(budget.bytesMax)
-}
-
-function check(value: unknown, path: string, depth: number, above: readonly object[], budget: Budget): void {
-  spend(budget, typeof value === 'string' ? value.length + 2 : 1)
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return
-  if (typeof value === 'number') {
-    if (!Number.isFinite(value)) refuse(path, String(value))
-    return
+  constructor(bytesMax: number) {
+    super()
+    this.#bytesMax = bytesMax
   }
-  if (typeof value === 'object') return checkObject(value, path, depth, above, budget)
-  refuse(path, value === undefined ? 'undefined' : `a ${typeof value}`)
-}
 
-function checkObject(value: object, path: string, depth: number, above: readonly object[], budget: Budget): void {
-  if (depth >= OUTCOME_DEPTH_MAX) refuse(path, `nesting deeper than ${OUTCOME_DEPTH_MAX}`)
-  if (above.includes(value)) refuse(path, 'a cycle')
-  const inside = [...above, value]
-  if (Object.getOwnPropertySymbols(value).length > 0) refuse(path, 'a symbol as member name')
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (Array.isArray(value)) {
-    if (prototype !== Array.prototype) refuse(path, `a ${className(value)}`)
-    // A gap is not undefined: JSON makes both null.
-    for (let index = 0; index < value.length; index++)
-      check(value[index], `${path}[${index}]`, depth + 1, inside, budget)
-    if (Object.keys(value).length > value.length || 'toJSON' in value)
-      refuse(path, 'a list with members besides its items')
-    return
+  error(path: readonly JsonKey[], part: string): Error {
+    const at = path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${key.slice(0, 64)}`)).join('')
+    const fault = at === '' ? `is ${part}` : `contains ${part} at ${at.replace(/^\./, '')}`
+    return new OnceError('OUTCOME_NOT_REPRESENTABLE', `The result ${fault}, which JSON cannot keep unchanged`)
   }
-  if (prototype !== Object.prototype && prototype !== null) refuse(path, `a ${className(value)}`)
-  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') refuse(path, 'an object with toJSON')
-  for (const name of Object.keys(value)) {
-    spend(budget, name.length + 3)
-    check((value as Record<string, unknown>)[name], `${path}.${name.slice(0, 64)}`, depth + 1, inside, budget)
+
+  leaf(value: unknown): undefined {
+    this.#count(typeof value === 'string' ? value.length + 2 : 1)
+    if (typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)) return
+    refusePart(typeof value === 'number' || value === undefined ? String(value) : `a ${typeof value}`)
+  }
+
+  convert(value: object): object {
+    return value
+  }
+
+  enter(value: object, isTooDeep: boolean): void {
+    this.#count(1)
+    if (isTooDeep) refusePart(`nesting deeper than ${JSON_DEPTH_MAX}`)
+    if (this.#parents.includes(value)) refusePart('a cycle')
+    this.#parents.push(value)
+    if (Object.getOwnPropertySymbols(value).length > 0) refusePart('a symbol as member name')
+    const prototype: unknown = Object.getPrototypeOf(value)
+    const isList = Array.isArray(value)
+    const isPlain = isList ? prototype === Array.prototype : prototype === Object.prototype || prototype === null
+    if (!isPlain) refusePart(`a ${className(value)}`)
+    if (!isList && typeof (value as { toJSON?: unknown }).toJSON === 'function') refusePart('an object with toJSON')
+  }
+
+  override checkName(name: string): void {
+    this.#count(name.length + 3)
+  }
+
+  override leave(value: object): string {
+    this.#parents.pop()
+    const hasMembers = Array.isArray(value) && (Object.keys(value).length > value.length || 'toJSON' in value)
+    return hasMembers ? refusePart('a list with members besides its items') : ''
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes
+    if (this.#bytes > this.#bytesMax) tooLarge(this.#bytesMax)
   }
 }
 
@@ -163,11 +174,4 @@ function className(value: object): string {
 
 function tooLarge(bytesMax: number): never {
   throw new OnceError('OUTCOME_TOO_LARGE', `The result has more than ${bytesMax} bytes (outcomeBytesMax)`)
-}
-
-function refuse(path: string, what: string): never {
-  throw new OnceError(
-    'OUTCOME_NOT_REPRESENTABLE',
-    `The result ${path === '' ? `is ${what}` : `contains ${what} at ${path.replace(/^\./, '')}`}, which JSON cannot keep unchanged`,
-  )
 }

@@ -1,92 +1,68 @@
 /**
- * JSON payload: a value as the text that goes on the wire, or a TypeError that names the place.
+ * JSON payload: the text of a message's payload.
  *
- * What JSON.stringify would drop, shorten or confuse without a word is refused before it can reach anybody's queue:
- * a Map becomes `{}`, NaN becomes null, a BigInt throws without saying where. Members that are undefined are left
- * out and `toJSON` (Date, URL, decimals) is honoured, as everywhere in JavaScript. U+0000 leaves as an escape.
+ * A value that JSON.stringify would change silently is refused before it can reach a queue: a Map would become `{}`, and
+ * NaN null. As everywhere in JavaScript, undefined members are left out and `toJSON` is called.
  *
  * @module
  */
 
-/** Deepest nesting; also what stops a cycle. */
-export const PAYLOAD_DEPTH_MAX = 128
+import {
+  JSON_DEPTH_MAX,
+  type JsonKey,
+  JsonWalk,
+  jsonPath,
+  refusePart,
+  refuseUnwritable,
+} from '../../shared/json-walk.ts'
 
-const PATH_PARTS_SHOWN_MAX = 16
-const NAME_CHARS_SHOWN_MAX = 64
-
-/** JSON text of `value`. @throws {TypeError} naming the path, never the value. */
+/** @throws {TypeError} The message names the path, never the value. */
 export function jsonPayload(value: unknown): string {
   if (value === undefined) throw new TypeError('message.payload is missing; use null for an empty message')
-  check(value, undefined, [])
+  PAYLOAD.walk(value)
   const text = JSON.stringify(value) as string | undefined
-  return text ?? refuse([], undefined, 'has a toJSON that returns nothing')
+  if (text === undefined) throw PAYLOAD.error([], 'has a toJSON that returns nothing')
+  return text
 }
 
-/** Whether all that an object says is in its members: not a Map, and no class instance. */
+/** Whether an object keeps all its data in its members, unlike a Map or a class instance. */
 export function isPlain(object: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(object)
   // The prototype of another realm's plain object has no prototype of its own either.
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-function check(value: unknown, key: string | number | undefined, path: (string | number)[]): void {
-  switch (typeof value) {
-    case 'string':
-      if (!value.isWellFormed()) refuse(path, key, 'contains a lone surrogate')
-      return
-    case 'number':
-      if (!Number.isFinite(value)) refuse(path, key, 'is not a finite number')
-      return
-    case 'boolean':
-      return
-    case 'undefined':
-      if (typeof key === 'number') refuse(path, key, 'is undefined or a gap')
-      return
-    case 'bigint':
-      return refuse(path, key, 'is a BigInt; pass it as text')
-    case 'function':
-    case 'symbol':
-      return refuse(path, key, `is a ${typeof value}`)
-    case 'object':
-      if (value !== null) checkObject(value, key, path)
+class PayloadWalk extends JsonWalk {
+  error(path: readonly JsonKey[], why: string): Error {
+    return new TypeError(`message.payload at ${jsonPath(path)} ${why}`)
+  }
+
+  leaf(value: unknown): string | undefined {
+    if (typeof value !== 'string') refuseUnwritable(value)
+    else if (!value.isWellFormed()) refusePart('contains a lone surrogate')
+    return value === undefined ? undefined : ''
+  }
+
+  convert(value: object, key: JsonKey): unknown {
+    if (ArrayBuffer.isView(value)) refusePart('contains bytes; pass them as base64 text, or as the whole payload')
+    const { toJSON } = value as { readonly toJSON?: unknown }
+    if (typeof toJSON !== 'function') return value
+    const converted: unknown = Reflect.apply(toJSON, value, [String(key)])
+    return converted === null && value instanceof Date ? refusePart('is an invalid Date') : converted
+  }
+
+  enter(value: object, isTooDeep: boolean): void {
+    if (isTooDeep) refusePart(`is nested deeper than ${JSON_DEPTH_MAX}, or a cycle`)
+    if (!Array.isArray(value) && !isPlain(value)) refusePart('is not plain data (a Map, a Set or a class instance?)')
+  }
+
+  override checkName(name: string): void {
+    if (!name.isWellFormed()) refusePart('has a member name with a lone surrogate')
+  }
+
+  override addItem(_text: string, item: string | undefined): string {
+    return item ?? refusePart('is undefined or a gap')
   }
 }
 
-function checkObject(value: object, key: string | number | undefined, path: (string | number)[]): void {
-  if (ArrayBuffer.isView(value)) refuse(path, key, 'contains bytes; pass them as base64 text, or as the whole payload')
-  const { toJSON } = value as { readonly toJSON?: unknown }
-  const converted: unknown = typeof toJSON === 'function' ? Reflect.apply(toJSON, value, [String(key ?? '')]) : value
-  if (value instanceof Date && converted === null) refuse(path, key, 'is an invalid Date')
-  if (typeof converted !== 'object' || converted === null) return check(converted, key, path)
-  if (key !== undefined) path.push(key)
-  if (path.length >= PAYLOAD_DEPTH_MAX)
-    refuse(path, undefined, `is nested deeper than ${PAYLOAD_DEPTH_MAX}, or a cycle`)
-  if (Array.isArray(converted)) {
-    for (let index = 0; index < converted.length; index++) check(converted[index], index, path)
-  } else {
-    checkMembers(converted, path)
-  }
-  if (key !== undefined) path.pop()
-}
-
-function checkMembers(object: object, path: (string | number)[]): void {
-  if (!isPlain(object)) {
-    refuse(path, undefined, 'is not plain data (a Map, a Set or a class instance?)')
-  }
-  for (const name of Object.keys(object)) {
-    if (!name.isWellFormed()) refuse(path, undefined, 'has a member name with a lone surrogate')
-    check((object as Record<string, unknown>)[name], name, path)
-  }
-}
-
-function refuse(path: readonly (string | number)[], key: string | number | undefined, why: string): never {
-  const parts = key === undefined ? path : [...path, key]
-  const shown = parts.slice(0, PATH_PARTS_SHOWN_MAX).map(pathPart).join('')
-  throw new TypeError(`message.payload at $${shown}${parts.length > PATH_PARTS_SHOWN_MAX ? '...' : ''} ${why}`)
-}
-
-function pathPart(part: string | number): string {
-  if (typeof part === 'number') return `[${part}]`
-  if (/^[A-Za-z_$][\w$]{0,63}$/.test(part)) return `.${part}`
-  return `[${JSON.stringify(part.slice(0, NAME_CHARS_SHOWN_MAX))}]`
-}
+const PAYLOAD = /* @__PURE__ */ new PayloadWalk()
