@@ -141,7 +141,7 @@ export const leasedMutants: readonly Mutant[] = [
       "      and lease_until > pg_catalog.clock_timestamp();\n  if not found then\n    raise exception 'lease lost' using errcode = 'EO008';\n  end if;\n  return v_xid;",
       "      ;\n  if not found then\n    raise exception 'lease lost' using errcode = 'EO008';\n  end if;\n  return v_xid;",
       SUITE,
-      on('I5: the first statement of a step fails when the lease is over, and nothing of the work is kept'),
+      on('SC48, I1, I5: transaction of a step: after the lease, the first statement and the commit are refused'),
     ],
     'step-ends-without-lease': [
       '      and lease_until > pg_catalog.clock_timestamp()\n    for share;',

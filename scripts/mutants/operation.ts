@@ -126,7 +126,7 @@ export const operationMutants: readonly Mutant[] = [
       "    if v_expires_at > pg_catalog.clock_timestamp() then\n      raise exception 'recorded'",
       "    if false then\n      raise exception 'recorded'",
       SUITE,
-      on('I4: after completion a duplicate is recorded before its first statement can run'),
+      on('I1, I4: transaction of an operation: after a commit, the first statement and the commit are refused'),
     ],
     'gate-looks-up-as-of-before-the-lock': [
       'returns text language plpgsql volatile as $gate$',

@@ -17,8 +17,9 @@ import type {
   KeptDelivery,
   NewQuarantine,
   NewWaiting,
-  OpenInbox,
 } from '../inbox.ts'
+import { openInbox } from '../legacy.ts'
+import type { InboxTransaction } from '../transaction.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
 export const DAY_MS = 86_400_000
@@ -72,7 +73,7 @@ export interface InboxBench {
   /** Applies messages in one transaction, each with a write of its message id; the verdicts. */
   readonly apply: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<readonly InboxVerdict[]>
   /** Takes the marks and leaves the transaction open. */
-  readonly hold: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<OpenInbox<unknown>>
+  readonly hold: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<InboxTransaction<unknown>>
   /** The verdict on one run, without leaving anything. */
   readonly verdictOn: (run: InboxRun) => Promise<InboxVerdict | undefined>
   readonly claimDue: (options?: Partial<ClaimDueOptions>) => Promise<readonly ClaimedWaiting[]>
@@ -85,8 +86,8 @@ export async function withInbox(harness: StoreHarness, run: (bench: InboxBench) 
   const opened = await harness.open()
   const { inbox } = opened.store
   const hold = async (runs: readonly InboxRun[], options = OPTIONS) => {
-    const open = await inbox.open(runs, options)
-    await open.begin()
+    const open = await openInbox(inbox, runs, options)
+    await open.ask()
     return open
   }
   try {
@@ -96,17 +97,17 @@ export async function withInbox(harness: StoreHarness, run: (bench: InboxBench) 
       hold,
       async apply(runs, options) {
         const open = await hold(runs, options)
-        const verdicts = await open.begin()
+        const verdicts = await open.ask()
         for (const [index, { mark }] of runs.entries()) {
           if (verdicts[index] === 'new') await opened.write(open.tx, mark.messageId)
         }
-        const finished = await open.finish([])
-        assert.deepEqual(finished, verdicts.includes('new') ? 'committed' : verdicts)
+        const finished = await open.commit(undefined, [])
+        assert.deepEqual(finished, verdicts.includes('new') ? 'committed' : 'refused')
         return verdicts
       },
       async verdictOn(one) {
         const open = await hold([one])
-        const [verdict] = await open.begin()
+        const [verdict] = await open.ask()
         await open.rollback()
         return verdict
       },

@@ -1,9 +1,3 @@
-/**
- * Waiting and quarantine: what every inbox store must hold about messages that cannot be applied now.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
@@ -238,7 +232,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
           const claimed = single(await claimDue({ headsOnly: true }))
           assert.equal(claimed.mark.messageId, mark.messageId)
           const open = await hold([{ mark, claim: claimed.claim, stopKey: 'order-1' }])
-          assert.equal(await open.finish([]), 'committed')
+          assert.equal(await open.commit(undefined, []), 'committed')
         }
       }),
   },
@@ -278,7 +272,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal((await inbox.claimDelivery(otherContent(mark), deliveryOf(), by)).kind, 'mismatch')
         assert.ok(claimed.kind === 'claimed')
         const open = await hold([{ mark, claim: claimed.claim }])
-        assert.equal(await open.finish([]), 'committed')
+        assert.equal(await open.commit(undefined, []), 'committed')
         assert.equal((await inbox.claimDelivery(mark, deliveryOf(), by)).kind, 'duplicate')
         assert.equal((await inbox.claimDelivery(otherContent(mark), deliveryOf(), by)).kind, 'mismatch')
         const known = markOf()

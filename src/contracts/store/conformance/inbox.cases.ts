@@ -1,13 +1,8 @@
-/**
- * Marks: what every inbox store must hold about one transaction around one message or one batch.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
 import type { InboxMark, InboxRun, InboxVerdict } from '../inbox.ts'
+import { openInbox } from '../legacy.ts'
 import type { StoreHarness } from './harness.ts'
 import {
   CONSUMER,
@@ -20,106 +15,31 @@ import {
   waitingOf,
   withInbox,
 } from './inbox-setup.ts'
-import { rowOf } from './outbox-setup.ts'
+import { transactionCases } from './transaction.cases.ts'
+import { MESSAGE } from './transaction-kinds.ts'
 
 export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
-  {
-    name: 'I9, R30: mark and work commit together, and the message is recognised afterwards',
-    run: (harness) =>
-      withInbox(harness, async ({ inbox, apply, applied, verdictOn }) => {
-        const mark = markOf()
-        assert.deepEqual(await inbox.lookup([mark]), ['new'])
-        assert.deepEqual(await apply([{ mark }]), ['new'])
-        assert.equal(await applied(mark), 1)
-        assert.equal(await verdictOn({ mark }), 'duplicate')
-        assert.deepEqual(await inbox.lookup([mark]), ['duplicate'])
-        assert.deepEqual(await apply([{ mark }]), ['duplicate'])
-        assert.equal(await applied(mark), 1)
-      }),
-  },
-  {
-    name: 'I9: a rolled back transaction leaves neither mark nor work, and the message can be applied',
-    run: (harness) =>
-      withInbox(harness, async ({ opened, hold, apply, applied }) => {
-        const mark = markOf()
-        const open = await hold([{ mark }])
-        await opened.write(open.tx, mark.messageId)
-        assert.equal(await open.rollback(), 'rolledBack')
-        assert.equal(await applied(mark), 0)
-        assert.deepEqual(await apply([{ mark }]), ['new'])
-      }),
-  },
-  {
-    name: 'I9: without waiting for the marks, the first statement of a duplicate does nothing in the store',
-    run: (harness) =>
-      withInbox(harness, async ({ opened, inbox, apply, applied }) => {
-        const mark = markOf()
-        await apply([{ mark }])
-        const open = await inbox.open([{ mark }], { ...OPTIONS, marksFirst: false })
-        assert.equal(open.verdicts(), undefined)
-        await assert.rejects(Promise.resolve().then(() => opened.write(open.tx, mark.messageId)))
-        assert.deepEqual(await open.verdicts(), ['duplicate'])
-        assert.deepEqual(await open.finish([]), ['duplicate'])
-        assert.equal(await applied(mark), 1)
-      }),
-  },
+  ...transactionCases(MESSAGE),
   {
     name: 'I9: of many without waiting for the marks all run, or none when one was applied before',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, apply, applied, verdictOn }) => {
         const marks = [markOf(), markOf(), markOf()]
         const runs = marks.map((mark) => ({ mark }))
-        const refused = await inbox.open([...runs, { mark: await known(apply) }], { ...OPTIONS, marksFirst: false })
+        const refused = await openInbox(inbox, [...runs, { mark: await known(apply) }], {
+          ...OPTIONS,
+          marksFirst: false,
+        })
         await assert.rejects(Promise.resolve().then(() => opened.write(refused.tx, 'refused')))
-        assert.deepEqual(await refused.verdicts(), ['busy', 'busy', 'busy', 'busy'])
-        assert.deepEqual(await refused.finish([]), ['busy', 'busy', 'busy', 'busy'])
-        const open = await inbox.open(runs, { ...OPTIONS, marksFirst: false })
+        assert.deepEqual(await refused.ask(), ['busy', 'busy', 'busy', 'busy'])
+        assert.deepEqual(await refused.commit(undefined, []), 'refused')
+        const open = await openInbox(inbox, runs, { ...OPTIONS, marksFirst: false })
         for (const { messageId } of marks) await opened.write(open.tx, messageId)
-        assert.equal(await open.finish([]), 'committed')
+        assert.equal(await open.commit(undefined, []), 'committed')
         for (const mark of marks) {
           assert.equal(await applied(mark), 1)
           assert.equal(await verdictOn({ mark }), 'duplicate')
         }
-      }),
-  },
-  {
-    name: 'I9: a handler that writes nothing leaves its mark all the same',
-    run: (harness) =>
-      withInbox(harness, async ({ inbox, verdictOn }) => {
-        const mark = markOf()
-        const open = await inbox.open([{ mark }], { ...OPTIONS, marksFirst: false })
-        assert.equal(await open.finish([]), 'committed')
-        assert.equal(await verdictOn({ mark }), 'duplicate')
-      }),
-  },
-  {
-    name: 'I9: outputs commit with the mark, and a rollback leaves none',
-    run: (harness) =>
-      withInbox(harness, async ({ opened, hold }) => {
-        const kept = rowOf()
-        const committed = await hold([{ mark: markOf() }])
-        assert.equal(await committed.finish([kept]), 'committed')
-        const dropped = await hold([{ mark: markOf() }])
-        await dropped.rollback()
-        const { rows } = await opened.store.outbox.read(0, [], 10, 10_000)
-        assert.deepEqual(
-          rows.map((row) => row.id),
-          [kept.id],
-        )
-      }),
-  },
-  {
-    name: 'I9: many outputs of one transaction keep their order',
-    run: (harness) =>
-      withInbox(harness, async ({ opened, hold }) => {
-        const outputs = Array.from({ length: 20 }, () => rowOf('order-1'))
-        const open = await hold([{ mark: markOf() }, { mark: markOf() }])
-        assert.equal(await open.finish(outputs), 'committed')
-        const { rows } = await opened.store.outbox.read(0, [], 100, 1_000_000)
-        assert.deepEqual(
-          rows.map((row) => row.id),
-          outputs.map((row) => row.id),
-        )
       }),
   },
   {
@@ -214,23 +134,6 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I9: cutting a transaction off leaves no mark, and the message is free again',
-    run: (harness) =>
-      withInbox(harness, async ({ opened, hold, verdictOn, applied }) => {
-        const mark = markOf()
-        const open = await hold([{ mark }])
-        await opened.write(open.tx, mark.messageId)
-        open.abort(new Error('too long'))
-        let verdict = await verdictOn({ mark })
-        for (let round = 0; verdict === 'busy' && round < 500; round += 1) {
-          await new Promise((resolve) => setTimeout(resolve, 10))
-          verdict = await verdictOn({ mark })
-        }
-        assert.equal(verdict, 'new')
-        assert.equal(await applied(mark), 0)
-      }),
-  },
-  {
     name: 'B83, R30: of many at once one is new, and the others are never left without an answer',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, applied }) => {
@@ -240,8 +143,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
             // Batches wait for the other transaction's row, single messages are told that it is busy.
             const runs = index % 2 === 0 ? [{ mark }] : [{ mark }, { mark: markOf() }]
             for (;;) {
-              const open = await inbox.open(runs, { ...OPTIONS, isolation })
-              const verdicts = await open.begin()
+              const open = await openInbox(inbox, runs, { ...OPTIONS, isolation })
+              const verdicts = await open.ask()
               assert.equal(verdicts.length, runs.length)
               if (verdicts.includes('busy')) {
                 await open.rollback()
@@ -249,8 +152,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
                 continue
               }
               if (verdicts[0] === 'new') await opened.write(open.tx, mark.messageId)
-              const finished = await open.finish([])
-              if (finished === 'retry') continue
+              const finished = await open.commit(undefined, [])
+              if (finished === 'conflict') continue
               return verdicts[0]
             }
           })
@@ -268,8 +171,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         const marks = Array.from({ length: 30 }, () => markOf())
         const batch = async (runs: readonly { mark: (typeof marks)[number] }[]) => {
           for (;;) {
-            const open = await inbox.open(runs, OPTIONS)
-            const verdicts = await open.begin()
+            const open = await openInbox(inbox, runs, OPTIONS)
+            const verdicts = await open.ask()
             if (verdicts.includes('busy')) {
               await open.rollback()
               await new Promise((resolve) => setTimeout(resolve, 5))
@@ -278,8 +181,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
             for (const [index, { mark }] of runs.entries()) {
               if (verdicts[index] === 'new') await opened.write(open.tx, mark.messageId)
             }
-            const finished = await open.finish([])
-            if (finished !== 'retry') return
+            const finished = await open.commit(undefined, [])
+            if (finished !== 'conflict') return
           }
         }
         const forwards = marks.map((mark) => ({ mark }))
@@ -301,11 +204,11 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         const second = await claimSuspect()
         assert.ok(second !== undefined)
         assert.equal(second.suspect, true)
-        assert.equal(await open.finish([]), 'fenced')
+        assert.equal(await open.commit(undefined, []), 'fenced')
         assert.equal(await applied(mark), 0)
         const late = await hold([{ mark, claim: second.claim }])
         await opened.write(late.tx, mark.messageId)
-        assert.equal(await late.finish([]), 'committed')
+        assert.equal(await late.commit(undefined, []), 'committed')
         assert.deepEqual(await inbox.listWaiting({ limit: 10 }), [])
         assert.equal(await applied(mark), 1)
       }),
@@ -321,7 +224,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         await failing.rollback()
         assert.equal((await inbox.listWaiting({ limit: 10 })).length, 1)
         const open = await hold([{ mark, claim }])
-        assert.equal(await open.finish([]), 'committed')
+        assert.equal(await open.commit(undefined, []), 'committed')
         assert.equal((await inbox.listWaiting({ limit: 10 })).length, 0)
       }),
   },
@@ -344,8 +247,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.deepEqual(await apply(batch), ['behind', 'new', 'new'])
         const { claim } = single(await claimDue())
         const open = await hold([{ mark: head, claim, stopKey: 'order-1' }])
-        assert.deepEqual(await open.begin(), ['new'])
-        assert.equal(await open.finish([]), 'committed')
+        assert.deepEqual(await open.ask(), ['new'])
+        assert.equal(await open.commit(undefined, []), 'committed')
         assert.equal(await verdictOn({ mark: markOf(), stopKey: 'order-1' }), 'new')
       }),
   },
@@ -356,7 +259,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         const ask = async (entity: string, version: bigint, commit: boolean, consumer = CONSUMER) => {
           const open = await hold([{ mark: markOf() }])
           const newer = await open.ifNewer(consumer, entity, version)
-          if (commit) assert.equal(await open.finish([]), 'committed')
+          if (commit) assert.equal(await open.commit(undefined, []), 'committed')
           else await open.rollback()
           return newer
         }
@@ -380,18 +283,9 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         const second = await hold([{ mark: markOf() }])
         assert.equal(await first.ifNewer(CONSUMER, 'order-1', 7n), true)
         const late = second.ifNewer(CONSUMER, 'order-1', 6n)
-        assert.equal(await first.finish([]), 'committed')
+        assert.equal(await first.commit(undefined, []), 'committed')
         assert.equal(await late, false)
         await second.rollback()
-      }),
-  },
-  {
-    name: 'R34: the transaction tells the time of the store',
-    run: (harness) =>
-      withInbox(harness, async ({ hold }) => {
-        const open = await hold([{ mark: markOf() }])
-        assert.ok((await open.now()) instanceof Date)
-        await open.rollback()
       }),
   },
 ]

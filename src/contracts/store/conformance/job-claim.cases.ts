@@ -1,13 +1,8 @@
-/**
- * Who owns a leased operation: the first claim, the end of a lease, takeover, and what a former owner can still do.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
+import { openOperation } from '../legacy.ts'
 import { type Attempt, isFinished } from '../operation.ts'
 import type { StoreHarness } from './harness.ts'
 import {
@@ -133,9 +128,9 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
         const leased = jobOf()
         assert.equal(await jobs.complete(await claim(leased), recordOf(leased, leased.token)), 'stored')
         const attempt = attemptOn(randomUUID())
-        const operation = await opened.store.operations.open(attempt, { gated: true, idleTimeoutMs: 30_000 })
+        const operation = await openOperation(opened.store.operations, attempt, { gated: true, idleTimeoutMs: 30_000 })
         const { id, token } = attempt
-        assert.equal(await operation.finish(recordOf(jobOf({ id }), token), []), 'stored')
+        assert.equal(await operation.commit(recordOf(jobOf({ id }), token), []), 'committed')
         for (const job of [again(leased), jobOf({ id })]) {
           assert.deepEqual(await jobs.claim(job, LEASE_MS), { kind: 'exists' })
           assert.equal(await jobs.enqueue(job, 0), 'exists')
@@ -154,8 +149,11 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
         await claim(job)
         const { operations } = opened.store
         for (const payload of [{ amount: 1 }, { amount: 2 }]) {
-          const open = await operations.open(attemptOn(job.id, payload), { gated: true, idleTimeoutMs: 30_000 })
-          assert.equal(await open.decide(), 'recorded')
+          const open = await openOperation(operations, attemptOn(job.id, payload), {
+            gated: true,
+            idleTimeoutMs: 30_000,
+          })
+          assert.equal(await open.ask(), 'recorded')
           await open.rollback()
         }
         const found = await operations.lookup(job.id)
@@ -174,15 +172,18 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
     name: 'I1: a claim under a key on which a transaction works is busy, until the transaction has ended',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, claim }) => {
-        for (const end of ['finish', 'rollback'] as const) {
+        for (const end of ['commit', 'rollback'] as const) {
           const attempt = attemptOn(randomUUID())
-          const operation = await opened.store.operations.open(attempt, { gated: true, idleTimeoutMs: 30_000 })
+          const operation = await openOperation(opened.store.operations, attempt, {
+            gated: true,
+            idleTimeoutMs: 30_000,
+          })
           await opened.write(operation.tx, attempt.id)
           const job = jobOf({ id: attempt.id })
           assert.deepEqual(await jobs.claim(job, LEASE_MS), { kind: 'busy' })
           assert.equal(await jobs.enqueue(again(job), 0), 'busy')
-          if (end === 'finish') {
-            assert.equal(await operation.finish(recordOf(job, attempt.token), []), 'stored')
+          if (end === 'commit') {
+            assert.equal(await operation.commit(recordOf(job, attempt.token), []), 'committed')
             assert.deepEqual(await jobs.claim(job, LEASE_MS), { kind: 'exists' })
           } else {
             await operation.rollback()
@@ -197,15 +198,18 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       withJobs(harness, async ({ opened, jobs }) => {
         for (let round = 0; round < 5; round += 1) {
           const attempt = attemptOn(randomUUID())
-          const operation = await opened.store.operations.open(attempt, { gated: false, idleTimeoutMs: 30_000 })
+          const operation = await openOperation(opened.store.operations, attempt, {
+            gated: false,
+            idleTimeoutMs: 30_000,
+          })
           await opened.write(operation.tx, attempt.id)
           const job = jobOf({ id: attempt.id })
           const [claimed, finished] = await Promise.all([
             jobs.claim(job, LEASE_MS),
-            operation.finish(recordOf(job, attempt.token), []),
+            operation.commit(recordOf(job, attempt.token), []),
           ])
           const isLeased = claimed.kind === 'claimed'
-          assert.equal(finished, isLeased ? 'lost' : 'stored')
+          assert.equal(finished, isLeased ? 'exists' : 'committed')
           assert.equal(await opened.count(attempt.id), isLeased ? 0 : 1)
           const token = isLeased ? job.token : attempt.token
           assert.equal((await opened.store.operations.lookup(attempt.id))?.token, token)
@@ -220,7 +224,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
         const { jobs, opened, claimWithEffect } = bench
         const job = jobOf()
         const lease = await claimWithEffect({}, job)
-        assert.equal(await bench.runStep(lease, 'book'), 'stored')
+        assert.equal(await bench.runStep(lease, 'book'), 'committed')
         assert.equal(await jobs.complete(lease, recordOf(job, lease.token)), 'stored')
         assert.equal((await jobs.steps(job.id)).length, 2)
         await opened.advance(DAY_MS + 1)
@@ -228,7 +232,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
         const fence = await claimFresh(bench, next)
         assert.deepEqual([...(await jobs.steps(job.id))], [])
         assert.deepEqual([...(await jobs.history(job.id))], [])
-        assert.equal(await bench.runStep({ id: next.id, token: next.token, fence }, 'book'), 'stored')
+        assert.equal(await bench.runStep({ id: next.id, token: next.token, fence }, 'book'), 'committed')
         assert.equal(await opened.count('book'), 2)
       }),
   },

@@ -1,9 +1,3 @@
-/**
- * Jobs that wait: stored without an owner, due at their time, claimed by workers, given back, parked at a limit.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
@@ -180,7 +174,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.deepEqual([fence, token, claims, state], [lease.fence, lease.token, 1, 'processing'])
         assert.notEqual(lease.token, job.token)
         assert(found.leaseLeftMs !== null && found.leaseLeftMs > LEASE_MS)
-        assert.equal(await runStep(lease, 'book'), 'stored')
+        assert.equal(await runStep(lease, 'book'), 'committed')
         assert.equal(await jobs.complete(lease, recordOf(job, lease.token)), 'stored')
       }),
   },

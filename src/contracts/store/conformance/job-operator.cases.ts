@@ -1,9 +1,3 @@
-/**
- * What people and webhooks do to leased operations, and what they are shown. Acts that change something are audited.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
@@ -263,7 +257,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       withJobs(harness, async (bench) => {
         const { jobs, claimDue, expire, find, runStep } = bench
         const first = await bench.claim()
-        assert.equal(await runStep(first, 'book'), 'stored')
+        assert.equal(await runStep(first, 'book'), 'committed')
         for (let owners = 1; owners < CLAIMS_MAX; owners += 1) {
           await expire()
           assert.equal((await claimDue()).length, 1)

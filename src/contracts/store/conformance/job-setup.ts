@@ -1,9 +1,3 @@
-/**
- * What cases of leased operations begin with: a store, new jobs, leases, and short ways to lose one.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
@@ -19,6 +13,7 @@ import type {
   Release,
   StepRecord,
 } from '../job.ts'
+import { openStep } from '../legacy.ts'
 import type { NewRecord } from '../operation.ts'
 import type { OutboxRow } from '../outbox.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
@@ -143,12 +138,12 @@ function benchOf(opened: OpenStore<unknown>, jobs: JobStore<unknown>): JobBench 
     },
     step: async (id, name) => present((await jobs.steps(id)).find((step) => step.name === name)),
     async runStep(lease, name, outbox = []) {
-      const step = await jobs.openStep(lease, { idleTimeoutMs: IDLE_MS })
-      // A refused step's first statement fails; what `finish` says then is what counts.
+      const step = await openStep(jobs, lease, { idleTimeoutMs: IDLE_MS })
+      // A refused step's first statement fails; the result of `commit` counts.
       await Promise.resolve()
         .then(() => opened.write(step.tx, name))
         .catch(() => {})
-      const answer = await step.finish(stepOf(name), outbox)
+      const answer = await step.commit(stepOf(name), outbox)
       await step.rollback()
       return answer
     },

@@ -1,88 +1,25 @@
-/**
- * Steps of a leased operation: stored together with what they did, once, by the owner only.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
+import { openStep } from '../legacy.ts'
 import type { StoreHarness } from './harness.ts'
 import { effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
+import { transactionCases } from './transaction.cases.ts'
+import { STEP } from './transaction-kinds.ts'
 
 const OPTIONS = { idleTimeoutMs: 30_000 }
 
 export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
-  {
-    name: 'SC48, I1, I6: a step commits together with the writes and the messages of its work',
-    run: (harness) =>
-      withJobs(harness, async ({ jobs, opened, claim, messages }) => {
-        const lease = await claim()
-        const step = await jobs.openStep(lease, OPTIONS)
-        assert.equal(step.held(), undefined)
-        await opened.write(step.tx, 'book')
-        assert.equal(await step.held(), true)
-        assert.deepEqual([await opened.count('book'), await messages(), (await jobs.steps(lease.id)).length], [0, 0, 0])
-        assert.equal(await step.finish(stepOf('book', { position: 3, result: '{"a":1}' }), [messageOf()]), 'stored')
-        assert.deepEqual([await opened.count('book'), await messages()], [1, 1])
-        assert.deepEqual(
-          [...(await jobs.steps(lease.id))],
-          [{ ...stepOf('book', { position: 3, result: '{"a":1}' }), fence: lease.fence }],
-        )
-      }),
-  },
-  {
-    name: 'SC48: a step whose work sent nothing is stored too, with its messages',
-    run: (harness) =>
-      withJobs(harness, async ({ jobs, claim, messages }) => {
-        const lease = await claim()
-        const step = await jobs.openStep(lease, OPTIONS)
-        assert.equal(await step.finish(stepOf('nothing', { result: null }), [messageOf()]), 'stored')
-        assert.deepEqual([(await jobs.steps(lease.id))[0]?.result, await messages()], [null, 1])
-      }),
-  },
-  {
-    name: 'I1: a step that is rolled back leaves nothing, and may be run again',
-    run: (harness) =>
-      withJobs(harness, async ({ jobs, opened, claim, runStep }) => {
-        const lease = await claim()
-        for (const end of ['rollback', 'abort'] as const) {
-          const step = await jobs.openStep(lease, OPTIONS)
-          await opened.write(step.tx, 'book')
-          if (end === 'rollback') assert.equal(await step.rollback(), 'rolledBack')
-          else step.abort(new Error('out of time'))
-        }
-        assert.equal(await opened.count('book'), 0)
-        assert.equal((await jobs.steps(lease.id)).length, 0)
-        assert.equal(await runStep(lease, 'book'), 'stored')
-        assert.equal(await opened.count('book'), 1)
-      }),
-  },
-  {
-    name: 'a step tells the time of the store, and its handle is dead after its end',
-    run: (harness) =>
-      withJobs(harness, async ({ jobs, opened, claim }) => {
-        const lease = await claim()
-        const step = await jobs.openStep(lease, OPTIONS)
-        assert((await step.now()) instanceof Date)
-        assert.equal(await step.held(), true)
-        assert.equal(await step.finish(stepOf('clock'), []), 'stored')
-        await assert.rejects(
-          Promise.resolve().then(() => opened.write(step.tx, 'late')),
-          { code: 'NOT_A_TRANSACTION' },
-        )
-        assert.equal(await opened.count('late'), 0)
-      }),
-  },
+  ...transactionCases(STEP),
   {
     name: 'SC48: a step of a name that is there is not stored again, and its writes and messages are undone',
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claim, runStep, messages }) => {
         const lease = await claim()
-        assert.equal(await runStep(lease, 'book'), 'stored')
+        assert.equal(await runStep(lease, 'book'), 'committed')
         assert.equal(await runStep(lease, 'book', [messageOf()]), 'exists')
-        const late = await jobs.openStep(lease, OPTIONS)
+        const late = await openStep(jobs, lease, OPTIONS)
         await opened.write(late.tx, 'late')
-        assert.equal(await late.finish(stepOf('book'), []), 'exists')
+        assert.equal(await late.commit(stepOf('book'), []), 'exists')
         await assert.rejects(Promise.resolve().then(() => opened.write(late.tx, 'late')))
         assert.equal(await opened.count('late'), 0)
         assert.equal(await jobs.writeStep(lease, stepOf('book', { type: 'memo', result: '"other"' })), 'exists')
@@ -93,30 +30,22 @@ export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
+    name: 'SC48: a step without a result is stored with null',
+    run: (harness) =>
+      withJobs(harness, async ({ jobs, claim }) => {
+        const lease = await claim()
+        const step = await openStep(jobs, lease, OPTIONS)
+        assert.equal(await step.commit(stepOf('nothing', { result: null }), []), 'committed')
+        assert.equal((await jobs.steps(lease.id))[0]?.result, null)
+      }),
+  },
+  {
     name: 'steps of one name belong to their own operations',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claim, runStep }) => {
         const [one, other] = [await claim(), await claim()]
-        assert.deepEqual([await runStep(one, 'book'), await runStep(other, 'book')], ['stored', 'stored'])
+        assert.deepEqual([await runStep(one, 'book'), await runStep(other, 'book')], ['committed', 'committed'])
         assert.equal((await jobs.steps(one.id)).length, 1)
-      }),
-  },
-  {
-    name: 'I5: the first statement of a step fails when the lease is over, and nothing of the work is kept',
-    needs: 'clock',
-    run: (harness) =>
-      withJobs(harness, async ({ jobs, opened, claim, expire }) => {
-        const lease = await claim()
-        await expire()
-        const step = await jobs.openStep(lease, OPTIONS)
-        await assert.rejects(Promise.resolve().then(() => opened.write(step.tx, 'late')))
-        assert.equal(await step.held(), false)
-        assert.equal(await step.finish(stepOf('late'), [messageOf()]), 'fenced')
-        await step.rollback()
-        const idle = await jobs.openStep(lease, OPTIONS)
-        assert.equal(await idle.finish(stepOf('late'), [messageOf()]), 'fenced')
-        await idle.rollback()
-        assert.deepEqual([await opened.count('late'), (await jobs.steps(lease.id)).length], [0, 0])
       }),
   },
   {
@@ -126,17 +55,17 @@ export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
       withJobs(harness, async ({ jobs, opened, claim, expire, successor, runStep, messages }) => {
         for (const replaced of [false, true]) {
           const lease = await claim()
-          const step = await jobs.openStep(lease, OPTIONS)
+          const step = await openStep(jobs, lease, OPTIONS)
           await opened.write(step.tx, 'late')
           await expire()
           const next = replaced ? await successor(lease.id) : undefined
-          assert.equal(await step.finish(stepOf('book'), [messageOf()]), 'fenced')
+          assert.equal(await step.commit(stepOf('book'), [messageOf()]), 'fenced')
           await step.rollback()
           assert.deepEqual(
             [await opened.count('late'), await messages(), (await jobs.steps(lease.id)).length],
             [0, 0, 0],
           )
-          assert.equal(await runStep(next ?? (await successor(lease.id)), 'book'), 'stored')
+          assert.equal(await runStep(next ?? (await successor(lease.id)), 'book'), 'committed')
         }
       }),
   },
@@ -146,14 +75,14 @@ export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claim, takeOver }) => {
         const lease = await claim()
-        const step = await jobs.openStep(lease, OPTIONS)
+        const step = await openStep(jobs, lease, OPTIONS)
         await opened.write(step.tx, 'book')
         for (let round = 0; round < 3; round += 1) {
           await opened.advance(20_000)
           assert.deepEqual(await jobs.renew([{ lease, leaseMs: 30_000 }]), ['renewed'])
           assert.equal(await takeOver(lease.id), 'busy')
         }
-        assert.equal(await step.finish(stepOf('book'), []), 'stored')
+        assert.equal(await step.commit(stepOf('book'), []), 'committed')
         assert.equal(await opened.count('book'), 1)
       }),
   },
@@ -165,7 +94,7 @@ export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
         for (let round = 0; round < 10; round += 1) {
           const name = `book ${round}`
           const lease = await claim()
-          const step = await jobs.openStep(lease, OPTIONS)
+          const step = await openStep(jobs, lease, OPTIONS)
           await opened.write(step.tx, name)
           const takeover = async () => {
             await expire()
@@ -177,10 +106,10 @@ export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
             }
             throw new Error('nobody could take the operation over')
           }
-          const [answer, seen] = await Promise.all([step.finish(stepOf(name), []), takeover()])
+          const [answer, seen] = await Promise.all([step.commit(stepOf(name), []), takeover()])
           await step.rollback()
-          const stored = answer === 'stored' ? 1 : 0
-          assert.equal(answer, stored === 1 ? 'stored' : 'fenced')
+          const stored = answer === 'committed' ? 1 : 0
+          assert.equal(answer, stored === 1 ? 'committed' : 'fenced')
           assert.deepEqual([seen.steps.length, seen.writes, await opened.count(name)], [stored, stored, stored])
         }
       }),

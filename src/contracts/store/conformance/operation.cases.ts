@@ -1,22 +1,19 @@
-/**
- * What every operation store must hold, whatever it is built on.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
+import { openOperation } from '../legacy.ts'
 import {
   type Attempt,
   isFinished,
   type NewRecord,
-  type OpenOperation,
   type OpenOptions,
   type OperationRecord,
+  type OperationTransaction,
 } from '../operation.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
+import { transactionCases } from './transaction.cases.ts'
+import { OPERATION, WITHOUT_KEY } from './transaction-kinds.ts'
 
 const OPTIONS: OpenOptions = { gated: true, idleTimeoutMs: 30_000 }
 const UNGATED: OpenOptions = { gated: false, idleTimeoutMs: 30_000 }
@@ -53,72 +50,26 @@ async function begun(
   attempt: Attempt,
   name: string,
   options: OpenOptions = OPTIONS,
-): Promise<OpenOperation<unknown>> {
-  const operation = await opened.store.operations.open(attempt, options)
+): Promise<OperationTransaction<unknown>> {
+  const operation = await openOperation(opened.store.operations, attempt, options)
   await opened.write(operation.tx, name)
   return operation
 }
 
 /** The verdict on an attempt whose first statement was sent; the attempt is rolled back unless it is claimed. */
 async function verdictOn(opened: OpenStore<unknown>, attempt: Attempt, name: string): Promise<string | undefined> {
-  const operation = await opened.store.operations.open(attempt, OPTIONS)
+  const operation = await openOperation(opened.store.operations, attempt, OPTIONS)
   await Promise.resolve()
     .then(() => opened.write(operation.tx, name))
     .catch(() => {})
-  const verdict = await operation.verdict()
+  const verdict = await operation.ask()
   await operation.rollback()
   return verdict
 }
 
 export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
-  {
-    name: 'I1: record and work commit together, and the record is found afterwards',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const attempt = attemptOn(randomUUID())
-        const operation = await begun(opened, attempt, 'order')
-        assert.equal(await opened.count('order'), 0)
-        assert.equal(await operation.finish(recordOf(attempt, '{"a":1}'), []), 'stored')
-        assert.equal(await opened.count('order'), 1)
-        const record = await recorded(opened, attempt.id)
-        assert.equal(record?.outcome, '{"a":1}')
-        assert.equal(record?.token, attempt.token)
-        assert.deepEqual([...(record?.fingerprint.value ?? [])], [...attempt.fingerprint.value])
-      }),
-  },
-  {
-    name: 'I1: a rolled back attempt leaves neither record nor work',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const attempt = attemptOn(randomUUID())
-        const operation = await begun(opened, attempt, 'order')
-        await operation.rollback()
-        assert.equal(await opened.count('order'), 0)
-        assert.equal(await opened.store.operations.lookup(attempt.id), undefined)
-      }),
-  },
-  {
-    name: 'I6: messages commit with the record and vanish with a rollback',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const message = {
-          id: randomUUID(),
-          lane: 0,
-          topic: 'order.created.v1',
-          orderingKey: null,
-          payload: '{}',
-          encoding: 'text' as const,
-          contentType: 'application/json',
-          headers: '{}',
-        }
-        const lost = attemptOn(randomUUID())
-        await (await begun(opened, lost, 'order')).rollback()
-        assert.equal((await opened.store.outbox.read(0, [], 10, 1_000_000)).rows.length, 0)
-        const kept = attemptOn(randomUUID())
-        assert.equal(await (await begun(opened, kept, 'order')).finish(recordOf(kept), [message]), 'stored')
-        assert.equal((await opened.store.outbox.read(0, [], 10, 1_000_000)).rows.length, 1)
-      }),
-  },
+  ...transactionCases(OPERATION),
+  ...transactionCases(WITHOUT_KEY),
   {
     name: 'I4: while one attempt works, the same payload is busy and runs nothing',
     run: (harness) =>
@@ -126,7 +77,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const attempt = attemptOn(randomUUID())
         const operation = await begun(opened, attempt, 'order')
         assert.equal(await verdictOn(opened, attemptOn(attempt.id), 'duplicate'), 'busy')
-        assert.equal(await operation.finish(recordOf(attempt), []), 'stored')
+        assert.equal(await operation.commit(recordOf(attempt), []), 'committed')
         assert.equal(await opened.count('duplicate'), 0)
       }),
   },
@@ -142,31 +93,6 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I4: after completion a duplicate is recorded before its first statement can run',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const attempt = attemptOn(randomUUID())
-        const operation = await begun(opened, attempt, 'order')
-        await operation.finish(recordOf(attempt), [])
-        assert.equal(await verdictOn(opened, attemptOn(attempt.id), 'duplicate'), 'recorded')
-        assert.equal(await opened.count('duplicate'), 0)
-      }),
-  },
-  {
-    name: 'R09: a work without statements is recorded in one trip, and its duplicate is refused there',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const attempt = attemptOn(randomUUID())
-        const first = await opened.store.operations.open(attempt, OPTIONS)
-        assert.equal(first.verdict(), undefined)
-        assert.equal(await first.finish(recordOf(attempt), []), 'stored')
-        const again = attemptOn(attempt.id)
-        const second = await opened.store.operations.open(again, OPTIONS)
-        assert.equal(await second.finish(recordOf(again), []), 'recorded')
-        await second.rollback()
-      }),
-  },
-  {
     name: 'R07: two ungated attempts on one key: the constraint lets one commit and undoes the work of the other',
     run: (harness) =>
       withStore(harness, async (opened) => {
@@ -174,8 +100,8 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const other = { ...b, id: a.id }
         const first = await begun(opened, a, 'order', UNGATED)
         const second = await begun(opened, other, 'order', UNGATED)
-        assert.equal(await first.finish(recordOf(a), []), 'stored')
-        assert.equal(await second.finish(recordOf(other), []), 'lost')
+        assert.equal(await first.commit(recordOf(a), []), 'committed')
+        assert.equal(await second.commit(recordOf(other), []), 'exists')
         assert.equal(await opened.count('order'), 1)
         assert.equal((await opened.store.operations.lookup(a.id))?.token, a.token)
       }),
@@ -188,17 +114,17 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const results = await Promise.all(
           Array.from({ length: 8 }, async () => {
             const attempt = attemptOn(id)
-            const operation = await opened.store.operations.open(attempt, OPTIONS)
+            const operation = await openOperation(opened.store.operations, attempt, OPTIONS)
             try {
               await opened.write(operation.tx, 'order')
             } catch {
               await operation.rollback()
               return 'refused'
             }
-            return await operation.finish(recordOf(attempt), [])
+            return await operation.commit(recordOf(attempt), [])
           }),
         )
-        assert.equal(results.filter((result) => result === 'stored').length, 1)
+        assert.equal(results.filter((result) => result === 'committed').length, 1)
         assert.equal(await opened.count('order'), 1)
       }),
   },
@@ -208,12 +134,12 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
     run: (harness) =>
       withStore(harness, async (opened) => {
         const first = attemptOn(randomUUID())
-        await (await begun(opened, first, 'order')).finish(recordOf(first), [])
+        await (await begun(opened, first, 'order')).commit(recordOf(first), [])
         await opened.advance(DAY_MS + 1)
         assert.equal(await opened.store.operations.lookup(first.id), undefined)
         const second = attemptOn(first.id, 'another payload')
         const operation = await begun(opened, second, 'order')
-        assert.equal(await operation.finish(recordOf(second, '"second"'), []), 'stored')
+        assert.equal(await operation.commit(recordOf(second, '"second"'), []), 'committed')
         assert.equal(await opened.count('order'), 2)
         assert.equal((await recorded(opened, first.id))?.outcome, '"second"')
       }),
@@ -224,7 +150,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
     run: (harness) =>
       withStore(harness, async (opened) => {
         const attempt = attemptOn(randomUUID())
-        await (await begun(opened, attempt, 'order')).finish(recordOf(attempt), [])
+        await (await begun(opened, attempt, 'order')).commit(recordOf(attempt), [])
         await opened.advance(DAY_MS - 60_000)
         assert.notEqual(await opened.store.operations.lookup(attempt.id), undefined)
         assert.equal(await verdictOn(opened, attemptOn(attempt.id), 'duplicate'), 'recorded')
@@ -242,9 +168,9 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const bytes = Uint8Array.from({ length: 256 }, (_, index) => index)
         const [worked, idle, without] = [attemptOn(randomUUID()), attemptOn(randomUUID()), attemptOn(randomUUID())]
         const kept = { response: bytes, responseRetentionMs: DAY_MS / 2 }
-        await (await begun(opened, worked, 'order')).finish({ ...recordOf(worked), ...kept }, [])
-        await (await operations.open(idle, OPTIONS)).finish({ ...recordOf(idle), ...kept }, [])
-        await (await begun(opened, without, 'order')).finish(recordOf(without), [])
+        await (await begun(opened, worked, 'order')).commit({ ...recordOf(worked), ...kept }, [])
+        await (await openOperation(operations, idle, OPTIONS)).commit({ ...recordOf(idle), ...kept }, [])
+        await (await begun(opened, without, 'order')).commit(recordOf(without), [])
         assert.deepEqual(Buffer.from((await recorded(opened, worked.id))?.response ?? []), Buffer.from(bytes))
         assert.deepEqual(Buffer.from((await recorded(opened, idle.id))?.response ?? []), Buffer.from(bytes))
         assert.equal((await recorded(opened, without.id))?.response, undefined)
@@ -261,19 +187,19 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
       withStore(harness, async (opened) => {
         const { operations } = opened.store
         const attempt = attemptOn(randomUUID(), { amount: 1 })
-        const first = await operations.open(attempt, OPTIONS)
-        assert.equal(await first.decide(), 'claimed')
+        const first = await openOperation(operations, attempt, OPTIONS)
+        assert.equal(await first.ask(), 'claimed')
         const verdicts = []
         for (const payload of [{ amount: 1 }, { amount: 2 }]) {
-          const other = await operations.open(attemptOn(attempt.id, payload), OPTIONS)
-          verdicts.push(await other.decide())
+          const other = await openOperation(operations, attemptOn(attempt.id, payload), OPTIONS)
+          verdicts.push(await other.ask())
           await other.rollback()
         }
         assert.deepEqual(verdicts, ['busy', 'otherPayload'])
         await opened.write(first.tx, 'order')
-        assert.equal(await first.finish(recordOf(attempt), []), 'stored')
-        const late = await operations.open(attemptOn(attempt.id, { amount: 1 }), OPTIONS)
-        assert.equal(await late.decide(), 'recorded')
+        assert.equal(await first.commit(recordOf(attempt), []), 'committed')
+        const late = await openOperation(operations, attemptOn(attempt.id, { amount: 1 }), OPTIONS)
+        assert.equal(await late.ask(), 'recorded')
         await late.rollback()
       }),
   },
@@ -282,33 +208,17 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
     run: (harness) =>
       withStore(harness, async (opened) => {
         const { operations } = opened.store
-        for (const end of ['finish', 'rollback'] as const) {
+        for (const end of ['commit', 'rollback'] as const) {
           const attempt = attemptOn(randomUUID())
           assert.equal(await operations.running(attempt.id), false)
-          const operation = await operations.open(attempt, OPTIONS)
-          assert.equal(await operation.decide(), 'claimed')
+          const operation = await openOperation(operations, attempt, OPTIONS)
+          assert.equal(await operation.ask(), 'claimed')
           assert.equal(await operations.running(attempt.id), true)
           assert.equal(await operations.running(randomUUID()), false)
-          if (end === 'finish') await operation.finish(recordOf(attempt), [])
+          if (end === 'commit') await operation.commit(recordOf(attempt), [])
           else await operation.rollback()
           assert.equal(await operations.running(attempt.id), false)
         }
-      }),
-  },
-  {
-    name: 'work without a record commits alone',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const { operations } = opened.store
-        const attempt = attemptOn(randomUUID())
-        const operation = await begun(opened, attempt, 'order', UNGATED)
-        assert.equal(await operation.finish(undefined, []), 'stored')
-        await operation.rollback()
-        const idle = await operations.open(attemptOn(randomUUID()), UNGATED)
-        assert.equal(await idle.finish(undefined, []), 'stored')
-        await idle.rollback()
-        assert.equal(await opened.count('order'), 1)
-        assert.equal(await operations.lookup(attempt.id), undefined)
       }),
   },
   {
@@ -318,7 +228,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const { operations } = opened.store
         const attempt = attemptOn(randomUUID())
         assert.equal(await operations.verifyCommit(attempt, 1_000), 'notCommitted')
-        await (await begun(opened, attempt, 'order')).finish(recordOf(attempt), [])
+        await (await begun(opened, attempt, 'order')).commit(recordOf(attempt), [])
         assert.equal(await operations.verifyCommit(attempt, 1_000), 'committed')
         assert.equal(await operations.verifyCommit(attemptOn(attempt.id), 1_000), 'other')
       }),
@@ -377,20 +287,6 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
           await idle.close()
         }
         await opened.transaction((tx) => opened.store.operations.assertTransaction(tx))
-      }),
-  },
-  {
-    name: 'a handle is dead after its transaction has ended',
-    run: (harness) =>
-      withStore(harness, async (opened) => {
-        const attempt = attemptOn(randomUUID())
-        const operation = await begun(opened, attempt, 'order')
-        await operation.finish(recordOf(attempt), [])
-        await assert.rejects(
-          Promise.resolve().then(() => opened.write(operation.tx, 'late')),
-          { code: 'NOT_A_TRANSACTION' },
-        )
-        assert.equal(await opened.count('late'), 0)
       }),
   },
   {

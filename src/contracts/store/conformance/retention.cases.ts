@@ -1,13 +1,8 @@
-/**
- * What every operation store must hold about removing what is past its time.
- *
- * @module
- */
-
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
+import { openOperation } from '../legacy.ts'
 import { type Attempt, isFinished, type NewRecord, type OpenOptions, type PurgedOperations } from '../operation.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
@@ -38,8 +33,8 @@ async function withRecords(harness: StoreHarness, run: (setup: Setup) => Promise
       opened,
       record: async (life) => {
         const attempt = attemptOn(randomUUID())
-        const opening = await operations.open(attempt, OPTIONS)
-        assert.equal(await opening.finish(recordOf(attempt, life), []), 'stored')
+        const opening = await openOperation(operations, attempt, OPTIONS)
+        assert.equal(await opening.commit(recordOf(attempt, life), []), 'committed')
         return attempt.id
       },
       purge: ({ limit = 10, after } = {}) => operations.purge({ graceMs: MINUTE_MS, limit, after }),
@@ -101,8 +96,8 @@ export const retentionCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.deepEqual(await purge(), { removed: 1, erased: 1, after: undefined })
         assert.deepEqual(await found(ids), ['bare', 'whole', 'bare', 'gone'])
         assert.deepEqual(await purge(), { removed: 0, erased: 0, after: undefined })
-        const duplicate = await opened.store.operations.open(attemptOn(ids[0] ?? ''), OPTIONS)
-        assert.equal(await duplicate.decide(), 'recorded')
+        const duplicate = await openOperation(opened.store.operations, attemptOn(ids[0] ?? ''), OPTIONS)
+        assert.equal(await duplicate.ask(), 'recorded')
         await duplicate.rollback()
         await opened.advance(9 * DAY_MS)
         assert.deepEqual(await purge(), { removed: 3, erased: 0, after: undefined })
@@ -139,16 +134,16 @@ export const retentionCases: readonly ConformanceCase<StoreHarness>[] = [
         const { operations } = opened.store
         const id = await record({ retentionMs: DAY_MS })
         await opened.advance(2 * DAY_MS)
-        const given = await operations.open(attemptOn(id), OPTIONS)
-        assert.equal(await given.decide(), 'claimed')
+        const given = await openOperation(operations, attemptOn(id), OPTIONS)
+        assert.equal(await given.ask(), 'claimed')
         assert.deepEqual(await purge(), { removed: 0, erased: 0, after: undefined })
         await given.rollback()
         const retry = attemptOn(id)
-        const opening = await operations.open(retry, OPTIONS)
-        assert.equal(await opening.decide(), 'claimed')
+        const opening = await openOperation(operations, retry, OPTIONS)
+        assert.equal(await opening.ask(), 'claimed')
         assert.deepEqual(await purge(), { removed: 0, erased: 0, after: undefined })
         await opened.write(opening.tx, 'order')
-        assert.equal(await opening.finish(recordOf(retry, { retentionMs: DAY_MS }), []), 'stored')
+        assert.equal(await opening.commit(recordOf(retry, { retentionMs: DAY_MS }), []), 'committed')
         assert.deepEqual(await purge(), { removed: 0, erased: 0, after: undefined })
         assert.deepEqual(await found([id]), ['bare'])
         assert.equal((await operations.lookup(id))?.token, retry.token)
