@@ -6,9 +6,10 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
 import { memory } from '../src/adapters/stores/memory/index.ts'
 import { deliveryOf, markOf, waitingOf } from '../src/contracts/store/conformance/inbox-setup.ts'
-import { Due, type DueHost } from '../src/domain/inbox/due-claimer.ts'
+import { type ClaimHolder, Poller } from '../src/domain/inbox/poller.ts'
 import { createOnce, type RelayEvent, type SchedulerEvent, type WorkerEvent } from '../src/index.ts'
 import { OnceError } from '../src/shared/errors.ts'
+import { Loop } from '../src/shared/loop.ts'
 import { lookAgainMs } from '../src/shared/waiting.ts'
 import { eventually } from './eventually.ts'
 
@@ -178,7 +179,7 @@ test('claims whose renewal failed are renewed before the lease ends, and a faile
   const renewals: number[] = []
   const purges: number[] = []
   const refused = new Error('the store is away')
-  const host = {
+  const settings = {
     consumer: 'billing',
     leaseMs,
     pollMs: 1_000,
@@ -187,17 +188,16 @@ test('claims whose renewal failed are renewed before the lease ends, and a faile
     graceMs: 0,
     purgeEveryMs,
     purgeMax: 10,
-    owner: 'me',
-    room: () => 0,
-    except: () => [],
-    take: () => {},
-    suspects: () => {},
-    purged: () => {},
-    failed: () => {},
-  } satisfies Partial<DueHost>
+  }
+  const holder: ClaimHolder = {
+    claimRoom: () => 0,
+    claimOptions: () => ({ ...settings, owner: 'me', except: [] }),
+    addClaimed: () => {},
+    claims: () => [{ id: 'a', owner: 'me', attempts: 1 }],
+    loseClaims: () => {},
+  }
   const store = {
     claimDue: () => Promise.reject(refused),
-    claimSuspect: () => Promise.reject(refused),
     renew: () => {
       renewals.push(performance.now())
       return Promise.reject(refused)
@@ -207,14 +207,17 @@ test('claims whose renewal failed are renewed before the lease ends, and a faile
       return Promise.reject(refused)
     },
   }
-  const due = new Due(store, host as unknown as DueHost)
-  due.hold({ mark: { id: 'a' }, claim: {} } as unknown as Parameters<Due['hold']>[0])
-  due.start()
+  const loop = new Loop('consumer')
+  const poller = new Poller(settings, { store, loop, holder, purged: () => {}, storeFailed: () => {} })
+  await loop.start(
+    async () => {},
+    () => poller.run(),
+  )
   await vi.advanceTimersByTimeAsync(leaseMs / 2)
   expect(renewals.length).toBeGreaterThanOrEqual(3)
   await vi.advanceTimersByTimeAsync(purgeEveryMs * 1.25)
   expect(purges.length).toBeGreaterThanOrEqual(3)
-  const stopped = due.stop()
+  const stopped = loop.stop()
   await vi.advanceTimersByTimeAsync(leaseMs)
   await stopped
 })

@@ -149,31 +149,29 @@ export const messageMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/inbox/dispatcher.ts', {
     'acknowledged-before-the-commit': [
-      '    const disposition = await this.#runner.one(',
-      '    if (item.delivery !== undefined) this.#acks.add([item.delivery])\n    const disposition = await this.#runner.one(',
+      '    return this.#processor.one(',
+      '    if (envelope.delivery !== undefined) this.#acknowledge([envelope.delivery])\n    return this.#processor.one(',
       CONSUMER,
       'R31, SC43: nothing is acknowledged before the commit',
     ],
     'redelivery-runs-before-it-is-written-down': [
-      'if (item.claim === undefined) {',
-      'if (item.claim === null) {',
+      'if (envelope.claim === undefined) {',
+      'if (envelope.claim === null) {',
       CONSUMER,
       'I15: redelivered messages run alone, each written down before it runs',
     ],
   }),
   ...inFile('src/domain/inbox/local-queue.ts', {
     'message-that-is-let-go-holds-up-its-next-delivery': [
-      '      this.letGo([item])\n    }\n    return undefined',
+      '      this.#release(envelope)\n    }\n    return undefined',
       '    }\n    return undefined',
       'test/inbox/local-queue.test.ts',
       'R31: a message whose channel is lost while it waits for another try holds up no later delivery of it',
     ],
-  }),
-  ...inFile('src/domain/inbox/key-queue.ts', {
     'claimed-messages-in-batches': [
-      'const alone = this.#isAlone(item)',
-      'const alone = false && this.#isAlone(item)',
-      'test/inbox/key-queue.test.ts',
+      'const alone = envelope.claim !== undefined',
+      'const alone = false',
+      'test/inbox/local-queue.test.ts',
       'I8: two takers never hold one key, and each key comes out in the order of arrival',
     ],
   }),

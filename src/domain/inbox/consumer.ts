@@ -1,24 +1,24 @@
 /**
- * Consumer: its life. It starts, pauses while the store cannot be asked, tells how it is, and stops.
- *
- * A message's way through it is in ./dispatcher.ts.
+ * Consumer: starts and stops a dispatcher and a poller, pauses them while the store is unavailable, and reports its health.
+ * No message passes through this file; see ./dispatcher.ts.
  *
  * @module
  */
 
-import { setMaxListeners } from 'node:events'
 import type { ConnectionState, Subscription } from '../../contracts/broker/contract.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { tell } from '../../shared/listener.ts'
+import { Loop } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { kindOfError } from './envelope.ts'
 import type { ConsumerReport } from './events.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
+import { Poller } from './poller.ts'
 import type { ConsumerSettings } from './settings.ts'
 
-/** Between two looks of a drain while the store cannot be asked, at least. */
+/** Shortest pause between two looks of `drain` while the store is unavailable. */
 const DRAIN_PAUSE_MS = 20
 const BUSY_PAUSE_MS = 100
 const CLOSE_BOUND_MS = 10_000
@@ -26,55 +26,54 @@ const CLOSE_BOUND_MS = 10_000
 export class ConsumerShell<Tx> implements Consumer {
   readonly #settings: ConsumerSettings<Tx>
   readonly #store: ConsumerHost<Tx>['store']
-  readonly #flow: Dispatcher<Tx>
-  /** Aborts waits of our own. */
-  readonly #stopping = new AbortController()
+  readonly #loop = new Loop('consumer')
+  readonly #dispatcher: Dispatcher<Tx>
+  readonly #poller: Poller
+  /** The state that `health` and events report. It is finer than the state of the loop. */
   #state: ConsumerHealth['state'] = 'idle'
   #reason: string | undefined
   #warning: string | undefined
   #subscription: Subscription | undefined
-  /** Of `stop`, which ends once however often it is called. */
-  #ended: Promise<void> | undefined
+  #polling: Promise<void> | undefined
 
   constructor(settings: ConsumerSettings<Tx>, host: ConsumerHost<Tx>) {
-    // Each of `concurrency` works may wait with it, which is no leak.
-    setMaxListeners(0, this.#stopping.signal)
     this.#settings = settings
     this.#store = host.store
-    this.#flow = new Dispatcher(settings, host, {
+    const storeFailed = (error: unknown) => this.#onStoreFailed(error)
+    this.#dispatcher = new Dispatcher(settings, host, {
       emit: (event) => this.#emit(event),
-      acknowledge: (deliveries) => this.#subscription?.ack(deliveries) ?? 0,
-      trouble: (error) => this.#onTrouble(error),
-      stopping: this.#stopping.signal,
+      storeFailed,
+      pollSoon: () => this.wake(),
+      stopping: this.#loop.signal,
+    })
+    this.#poller = new Poller(settings.due, {
+      store: host.store,
+      loop: this.#loop,
+      holder: this.#dispatcher,
+      purged: (count) => this.#emit({ event: 'purged', consumer: settings.name, count }),
+      storeFailed,
     })
   }
 
   async start(signal?: AbortSignal): Promise<void> {
-    if (this.#state !== 'idle')
-      throw new TypeError('this consumer was already started; create a new one with once.consumer()')
     signalOption('the signal of consumer.start', signal)
     signal?.throwIfAborted()
-    this.#become('starting')
+    const abort = AbortSignal.any([this.#loop.signal, ...(signal === undefined ? [] : [signal])])
     try {
-      const abort = AbortSignal.any([this.#stopping.signal, ...(signal === undefined ? [] : [signal])])
-      await this.#untilTheStoreIsThere(abort)
-      this.#subscription = await this.#settings.source.subscribe(
-        {
-          prefetch: this.#settings.prefetch,
-          onDelivery: (delivery) => this.#flow.deliver(delivery),
-          onState: (state) => this.#onState(state),
-          onLost: (deliveries) => this.#flow.lose(deliveries),
-        },
-        abort,
-      )
-    } catch (error) {
-      if (!this.#stopping.signal.aborted) this.#become('idle')
-      throw error
+      await this.#loop.open(() => this.#connect(abort))
+    } finally {
+      if (this.#loop.state === 'idle') this.#become('idle')
     }
-    // Stopped meanwhile: nobody else knows of the subscription, and it would keep its messages.
-    if (this.#stopping.signal.aborted) return await closed(this.#subscription)
-    this.#onState(this.#subscription.state)
-    this.#flow.start()
+  }
+
+  async #connect(signal: AbortSignal): Promise<void> {
+    this.#become('starting')
+    await this.#waitForStore(signal)
+    this.#subscription = await this.#dispatcher.subscribe((state) => this.#onBrokerState(state), signal)
+    // A `stop` in the meantime has not seen this subscription, which would keep its messages.
+    if (this.#loop.signal.aborted) return await closeSubscription(this.#subscription)
+    this.#onBrokerState(this.#subscription.state)
+    this.#polling = this.#poller.run()
   }
 
   async drain(options?: ConsumerDrainOptions | AbortSignal): Promise<void> {
@@ -82,39 +81,38 @@ export class ConsumerShell<Tx> implements Consumer {
     const quietMs = integerOption('quietMs', given, { min: 0, max: 3_600_000, default: 100 })
     while (this.#state !== 'stopped') {
       await this.#becomesIdle(signal)
-      const before = this.#flow.lastSettledMs
-      const claimed = await this.#flow.fetchDue()
+      const before = this.#dispatcher.load().lastSettledMs
+      const claimed = await this.#poller.claimNow()
       await pause(claimed === undefined ? Math.max(quietMs, DRAIN_PAUSE_MS) : quietMs, signal)
       signal?.throwIfAborted()
-      if (claimed === 0 && this.#flow.isIdle && before === this.#flow.lastSettledMs) return
+      const { isIdle, lastSettledMs } = this.#dispatcher.load()
+      if (claimed === 0 && isIdle && before === lastSettledMs) return
     }
   }
 
   async stop(...given: readonly never[]): Promise<void> {
     refuseBound('consumer.stop', given, 'set stopTimeoutMs of once.consumer instead')
     if (this.#state === 'idle') this.#state = 'stopped'
-    if (this.#state !== 'stopped') this.#ended ??= this.#end()
-    await this.#ended
+    await this.#loop.stop(() => this.#end())
   }
 
   async #end(): Promise<void> {
     this.#become('stopping')
-    this.#stopping.abort()
     const subscription = this.#subscription
-    await bounded(Promise.allSettled([subscription?.stop(), this.#flow.stopFetching()]), CLOSE_BOUND_MS)
-    await this.#flow.end(this.#settings.stopTimeoutMs)
-    await closed(subscription)
+    await bounded(Promise.allSettled([subscription?.stop(), this.#polling]), CLOSE_BOUND_MS)
+    await this.#dispatcher.stop(this.#settings.stopTimeoutMs)
+    await closeSubscription(subscription)
     this.#become('stopped')
-    this.#flow.close()
+    this.#dispatcher.flush()
   }
 
   /** Looks for waiting messages now instead of at the next poll. */
   wake(): void {
-    this.#flow.wake()
+    this.#loop.wake.ring()
   }
 
   health(): ConsumerHealth {
-    const { queued, running, lastSettledMs } = this.#flow
+    const { queued, running, lastSettledMs } = this.#dispatcher.load()
     return {
       state: this.#state,
       reason: this.#reason,
@@ -126,38 +124,38 @@ export class ConsumerShell<Tx> implements Consumer {
   }
 
   async #becomesIdle(signal?: AbortSignal): Promise<void> {
-    while (!this.#flow.isIdle && this.#state !== 'stopped') {
+    while (!this.#dispatcher.load().isIdle && this.#state !== 'stopped') {
       signal?.throwIfAborted()
-      await this.#flow.maybeIdle(signal)
+      await this.#dispatcher.nextIdle(signal)
     }
   }
 
-  // ---- when the broker or the store cannot be reached
+  // ---- outages of the broker or the store
 
-  #onState(state: ConnectionState): void {
-    if (this.#stopping.signal.aborted) return
+  #onBrokerState(state: ConnectionState): void {
+    if (this.#loop.signal.aborted) return
     if (state.kind === 'open') {
       this.#warning = state.warning
-      if (!this.#flow.isHeld) this.#become('running')
-    } else if (!this.#flow.isHeld) {
+      if (!this.#dispatcher.isSuspended) this.#become('running')
+    } else if (!this.#dispatcher.isSuspended) {
       this.#become('disconnected', state.reason)
     }
   }
 
-  #onTrouble(error: unknown): void {
-    if (this.#flow.isHeld || this.#stopping.signal.aborted) return
-    this.#flow.hold()
+  #onStoreFailed(error: unknown): void {
+    if (this.#dispatcher.isSuspended || this.#loop.signal.aborted) return
+    this.#dispatcher.suspend()
     if (error instanceof OnceError && error.code === 'TOO_BUSY') {
-      void pause(BUSY_PAUSE_MS, this.#stopping.signal).then(() => this.#goOn())
+      void pause(BUSY_PAUSE_MS, this.#loop.signal).then(() => this.#resume())
       return
     }
-    this.#become('paused', `the store cannot be asked (${kindOfError(error)})`)
-    void this.#untilTheStoreAnswers()
+    this.#becomePaused(error)
+    void this.#pauseUntilStoreIsBack()
   }
 
-  /** Nothing is taken, nothing is acknowledged, and nothing is counted meanwhile. (B67) */
-  async #untilTheStoreAnswers(): Promise<void> {
-    const { signal } = this.#stopping
+  /** No message starts during the pause, so an outage uses up no attempts. (B67) */
+  async #pauseUntilStoreIsBack(): Promise<void> {
+    const { signal } = this.#loop
     await this.#subscription?.pause().catch(() => {})
     for (let round = 1; !signal.aborted; round += 1) {
       await pause(lookAgainMs(round, this.#settings.due.pollMs), signal)
@@ -166,21 +164,22 @@ export class ConsumerShell<Tx> implements Consumer {
         await this.#probe()
         break
       } catch (error) {
-        this.#become('paused', `the store cannot be asked (${kindOfError(error)})`)
+        this.#becomePaused(error)
       }
     }
     if (signal.aborted) return
     await this.#subscription?.resume().catch(() => {})
-    this.#goOn()
+    this.#resume()
   }
 
-  #goOn(): void {
-    this.#flow.goOn()
-    if (this.#subscription !== undefined) this.#onState(this.#subscription.state)
+  #resume(): void {
+    this.#dispatcher.resume()
+    this.wake()
+    if (this.#subscription !== undefined) this.#onBrokerState(this.#subscription.state)
   }
 
-  /** A database without our tables, or a standby, is told to whoever starts, not in the log of a paused consumer. */
-  async #untilTheStoreIsThere(signal: AbortSignal): Promise<void> {
+  /** Errors that waiting cannot solve, such as missing tables, make `start` fail instead of pausing the consumer. */
+  async #waitForStore(signal: AbortSignal): Promise<void> {
     for (let round = 1; ; round += 1) {
       try {
         await this.#probe()
@@ -188,7 +187,7 @@ export class ConsumerShell<Tx> implements Consumer {
       } catch (error) {
         signal.throwIfAborted()
         if (!isOnceError(error) || !error.retryable) throw error
-        this.#become('paused', `the store cannot be asked (${kindOfError(error)})`)
+        this.#becomePaused(error)
       }
       await pause(lookAgainMs(round, this.#settings.due.pollMs), signal)
       signal.throwIfAborted()
@@ -197,6 +196,10 @@ export class ConsumerShell<Tx> implements Consumer {
 
   async #probe(): Promise<void> {
     await this.#store.lookup([this.#settings.probe])
+  }
+
+  #becomePaused(error: unknown): void {
+    this.#become('paused', `the store cannot be asked (${kindOfError(error)})`)
   }
 
   #become(state: ConsumerHealth['state'], reason?: string): void {
@@ -211,6 +214,6 @@ export class ConsumerShell<Tx> implements Consumer {
   }
 }
 
-async function closed(subscription: Subscription | undefined): Promise<void> {
+async function closeSubscription(subscription: Subscription | undefined): Promise<void> {
   if (subscription !== undefined) await bounded(Promise.allSettled([subscription.close()]), CLOSE_BOUND_MS)
 }

@@ -1,72 +1,71 @@
 /**
- * Dispatcher: the way of a message from its delivery to its acknowledgement. (I9, R30, R31)
+ * Dispatcher: takes a message from its delivery to its acknowledgement. (I9, R30, R31)
  *
- * Here it is decided what starts next, and done what an ended message asks for. What happens in between is in ./processor.ts
- * and ./attempt.ts. ./local-queue.ts keeps the books of what is in hand; ./due-claimer.ts fetches what waits in the store.
+ * A delivery goes into the local queue, `next` decides when it starts, and the processor runs its transaction. It is
+ * acknowledged only after the processor has returned `done`. The methods are in that order.
  *
  * @module
  */
 
-import type { Delivery } from '../../contracts/broker/contract.ts'
+import type { ConnectionState, Delivery, Subscription } from '../../contracts/broker/contract.ts'
+import type { ClaimDueOptions, ClaimedDue, InboxStore, WaitingClaim } from '../../contracts/store/inbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
-import { AckBuffer } from './ack-buffer.ts'
-import { ConsumerStop, type Work } from './attempt.ts'
+import { ConsumerStop } from './attempt.ts'
 import { BatchProcessor } from './batch.ts'
-import { Due } from './due-claimer.ts'
-import { type Envelope, examine, type Refusal } from './envelope.ts'
+import { type Envelope, envelopeOfClaimed, examine, type Refusal } from './envelope.ts'
 import type { ConsumerReport } from './events.ts'
 import { LocalQueue } from './local-queue.ts'
 import { MessageEvents } from './message-events.ts'
+import { type DispatchState, LINGER_MS, next } from './next.ts'
 import type { ConsumerHost } from './options.ts'
+import type { ClaimHolder } from './poller.ts'
 import { type Disposition, Processor } from './processor.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface DispatcherHost {
   readonly emit: (event: ConsumerReport) => void
-  /** Tells the broker; returns how many were in time. */
-  readonly acknowledge: (deliveries: readonly Delivery[]) => number
-  /** The store cannot be asked: `hold` until it can. */
-  readonly trouble: (error: unknown) => void
-  /** Aborts when the consumer is stopped. */
+  /** The store is unavailable. The host calls `suspend`, and `resume` when the store is back. */
+  readonly storeFailed: (error: unknown) => void
+  /** Asks for a look at the waiting rows before the next poll. */
+  readonly pollSoon: () => void
   readonly stopping: AbortSignal
 }
 
-/** Redelivered messages looked up together. */
-const RECOGNISE_MAX = 500
+/** Redelivered messages in one look-up. */
+const LOOKUP_MAX = 500
+/** Unusable deliveries in one write to quarantine. */
 const REFUSE_MAX = 100
-/** Acknowledgements that are held back together are at most this share of the prefetch. */
-const ACK_SHARE = 8
-/** Longest time that a batch beside a running one, or just after one, waits to become full, milliseconds. */
-const LINGER_MS = 5
-/** For work that was cut off to end. */
-const CUT_BOUND_MS = 10_000
-const NO_DELIVERIES: readonly Delivery[] = []
+/** Acknowledgements are collected for this long, or until they make up this share of the prefetch. */
+const ACK_DELAY_MS = 5
+const ACK_SHARE = 1 / 8
+/** How long `stop` waits for aborted work to end. */
+const ABORT_BOUND_MS = 10_000
 
-export class Dispatcher<Tx> {
+export class Dispatcher<Tx> implements ClaimHolder {
   readonly #settings: ConsumerSettings<Tx>
-  readonly #store: ConsumerHost<Tx>['store']
+  readonly #store: InboxStore<Tx>
   readonly #host: DispatcherHost
   readonly #owner: string = randomUUID()
   readonly #attempts = new ConsumerStop()
-  readonly #runner: Processor<Tx>
+  readonly #processor: Processor<Tx>
   readonly #batches: BatchProcessor<Tx>
-  readonly #hand: LocalQueue
-  readonly #due: Due
-  readonly #acks: AckBuffer
+  readonly #queue = new LocalQueue()
+  #subscription: Subscription | undefined
   #refusals: Refusal[] = []
-  /** There are due rows whose consumer vanished. */
-  #suspectsDue = false
+  readonly #acks: Delivery[] = []
   #running = 0
-  /** One message is handled alone: nothing else starts. */
-  #alone = false
-  #held = false
-  #pumping = false
-  /** Runs while a batch that is not full is held back; then it starts as it is. */
-  #linger: NodeJS.Timeout | undefined
+  #isRefusing = false
+  #isRunningSuspects = false
+  #storeHasSuspects = false
+  #isSuspended = false
+  #isScheduled = false
   #lingered = false
   #lastSettledMs: number | undefined
-  readonly #idle = new Set<() => void>()
+  #lingerTimer: NodeJS.Timeout | undefined
+  #ackTimer: NodeJS.Timeout | undefined
+  readonly #pauseTimers = new Set<NodeJS.Timeout>()
+  readonly #idleWaiters = new Set<() => void>()
 
   constructor(settings: ConsumerSettings<Tx>, consumer: ConsumerHost<Tx>, host: DispatcherHost) {
     this.#settings = settings
@@ -74,351 +73,328 @@ export class Dispatcher<Tx> {
     this.#host = host
     const tell = new MessageEvents(settings.onEvent === undefined ? undefined : host.emit)
     const runner = new Processor(consumer, settings.run, tell, this.#attempts)
-    this.#runner = runner
+    this.#processor = runner
     const { pollMs } = settings.run
     this.#batches = new BatchProcessor({ store: consumer.store, runner, tell, consumer: settings.name, pollMs })
-    this.#acks = new AckBuffer(Math.ceil(settings.prefetch / ACK_SHARE), (deliveries) => this.#acknowledge(deliveries))
-    this.#hand = new LocalQueue({ changed: () => this.#schedule(), unheld: (item) => this.#due.letGo(item) })
-    this.#due = new Due(consumer.store, {
-      ...settings.due,
-      owner: this.#owner,
-      room: () => (this.#held || this.#alone ? 0 : settings.concurrency),
-      except: () => this.#hand.marks(),
-      take: (items) => this.#hand.arrive(items),
-      suspects: () => {
-        this.#suspectsDue = true
-        this.#schedule()
-      },
-      purged: (count) => host.emit({ event: 'purged', consumer: settings.name, count }),
-      failed: (error) => host.trouble(error),
-      item: settings.item,
-    })
   }
 
-  get running(): number {
-    return this.#running
+  // ---- from the delivery to the acknowledgement
+
+  async subscribe(onState: (state: ConnectionState) => void, signal: AbortSignal): Promise<Subscription> {
+    const { source, prefetch } = this.#settings
+    const onDelivery = (delivery: Delivery) => this.#receive(delivery)
+    const onLost = (deliveries: readonly Delivery[]) => this.#loseDeliveries(deliveries)
+    this.#subscription = await source.subscribe({ prefetch, onDelivery, onLost, onState }, signal)
+    return this.#subscription
   }
 
-  /** Messages in hand that are not being worked on. */
-  get queued(): number {
-    return this.#hand.waiting + this.#refusals.length
-  }
-
-  /** By the monotonic clock; undefined = none yet. */
-  get lastSettledMs(): number | undefined {
-    return this.#lastSettledMs
-  }
-
-  get isIdle(): boolean {
-    return this.#running === 0 && this.queued === 0 && !this.#suspectsDue
-  }
-
-  /** Whether nothing starts because the store cannot be asked. */
-  get isHeld(): boolean {
-    return this.#held
-  }
-
-  /** Starts to fetch what waits in the store. */
-  start(): void {
-    this.#due.start()
-  }
-
-  wake(): void {
-    this.#due.wake()
-  }
-
-  /** Fetches what is due now; returns how many, or undefined when the store was not asked. */
-  async fetchDue(): Promise<number | undefined> {
-    return await this.#due.now()
-  }
-
-  // ---- what comes in
-
-  deliver(delivery: Delivery): void {
+  #receive(delivery: Delivery): void {
     const examined = examine(delivery, this.#settings.item)
-    if ('reason' in examined) {
-      this.#refusals.push(examined)
-      this.#schedule()
-    } else {
-      this.#hand.deliver(delivery, examined)
-    }
-  }
-
-  /** Their channel is gone: the broker delivers them again. */
-  lose(deliveries: readonly Delivery[]): void {
-    const started = this.#hand.lose(deliveries)
-    const lost = new Set(deliveries)
-    this.#refusals = this.#refusals.filter((refusal) => !lost.has(refusal.delivery))
-    if (deliveries.length > 0) {
-      this.#host.emit({ event: 'lost', consumer: this.#settings.name, count: deliveries.length, started })
-    }
+    if ('reason' in examined) this.#refusals.push(examined)
+    else this.#queue.add(examined)
     this.#schedule()
   }
 
-  /** Nothing starts until `goOn`. */
-  hold(): void {
-    this.#held = true
-  }
-
-  goOn(): void {
-    this.#held = false
-    this.#schedule()
-    this.#due.wake()
-  }
-
-  // ---- what starts
-
-  /** Starts work after the current turn, so that what arrives together is taken together. */
+  /** Dispatches after this turn of the event loop, so messages that arrive together join one batch. */
   #schedule(): void {
-    if (this.#pumping) return
-    this.#pumping = true
+    if (this.#isScheduled) return
+    this.#isScheduled = true
     setImmediate(() => {
-      this.#pumping = false
-      this.#pump()
+      this.#isScheduled = false
+      this.#dispatch()
+      if (this.#running === 0) this.flush()
     })
   }
 
-  #pump(): void {
-    if (this.#alone) return
-    if (!this.#mayRun()) return this.#tellIdle()
-    const { concurrency } = this.#settings
-    if (this.#refusals.length > 0 && this.#running < concurrency) this.#start(this.#refuse())
-    if (this.#hand.hasSuspects || this.#suspectsDue) {
-      // Alone: when the process dies now, it is known which message did it.
-      if (this.#running === 0) this.#start(this.#runSuspects())
-      return
-    }
-    while (this.#running < concurrency) {
-      const resumed = this.#hand.takeResumed()
-      if (resumed !== undefined) {
-        this.#start(this.#runOne(resumed))
-        continue
+  #dispatch(): void {
+    for (;;) {
+      switch (next(this.#state())) {
+        case 'take':
+          this.#endLinger()
+          this.#process(this.#queue.take(this.#settings.batch?.max ?? 1))
+          break
+        case 'resume':
+          this.#process(this.#queue.takeResumed())
+          break
+        case 'refuse':
+          this.#occupySlot(this.#refuse())
+          break
+        case 'suspects':
+          this.#occupySlot(this.#runSuspects())
+          break
+        case 'linger':
+          return this.#linger()
+        case 'wait':
+          return
       }
-      if (this.#holdsBack()) break
-      const items = this.#takeNext()
-      if (items.length === 0) break
-      this.#start(this.#run(items))
     }
-    this.#tellIdle()
   }
 
-  #mayRun(): boolean {
-    return !this.#held && !this.#host.stopping.aborted
+  #state(): DispatchState {
+    const { batch, prefetch, concurrency } = this.#settings
+    return {
+      blocked: this.#isRunningSuspects || !this.#mayStart(),
+      running: this.#running,
+      concurrency,
+      hasRefusals: this.#refusals.length > 0 && !this.#isRefusing,
+      hasSuspects: this.#queue.hasSuspects || this.#storeHasSuspects,
+      hasResumed: this.#queue.hasResumed,
+      queued: this.#queue.queued,
+      waitingForKey: this.#queue.waitingForKey,
+      batchSize: Math.min(batch?.max ?? 1, Math.ceil(prefetch / concurrency)),
+      lingered: this.#lingered,
+      sinceSettledMs: performance.now() - (this.#lastSettledMs ?? 0),
+    }
   }
 
-  #start(work: Promise<void>): void {
+  #process(envelopes: readonly Envelope[]): void {
+    const { batch } = this.#settings
+    const [first] = envelopes
+    if (first === undefined) return
+    if (batch === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first))
+    const ended = this.#batches.run(envelopes, batch.work)
+    this.#occupySlot(ended.then((dispositions) => this.#finish(envelopes, (envelope) => dispositions.get(envelope))))
+  }
+
+  #processOne(envelope: Envelope): Promise<void> {
+    const work = this.#settings.batch?.work ?? this.#settings.workFor(envelope.message.type)
+    return this.#processor.one(envelope, work).then((disposition) => this.#finish([envelope], () => disposition))
+  }
+
+  #occupySlot(work: Promise<void>): void {
     this.#running += 1
-    void work.finally(() => {
+    const free = () => {
       this.#running -= 1
       this.#schedule()
+    }
+    // Not `finally`, which makes three more promises for each message.
+    void work.then(free, (error: unknown) => {
+      free()
+      throw error
     })
   }
 
-  /**
-   * Beside a running batch, or just after one, a batch that is not full waits a little: deliveries come in the pieces in
-   * which they were acknowledged, and a COMMIT for a few messages costs as much as one for many.
-   */
-  #holdsBack(): boolean {
-    const { batch, prefetch, concurrency } = this.#settings
-    const { queued } = this.#hand
-    if (batch === undefined || this.#lingered || queued === 0) return false
-    if (this.#running === 0 && performance.now() - (this.#lastSettledMs ?? 0) > LINGER_MS) return false
-    if (queued >= Math.min(batch.max, Math.ceil(prefetch / concurrency))) return false
-    this.#linger ??= setTimeout(() => {
-      this.#lingered = true
-      this.#pump()
-    }, LINGER_MS)
-    return true
-  }
-
-  #takeNext(): readonly Envelope[] {
-    clearTimeout(this.#linger)
-    this.#linger = undefined
-    this.#lingered = false
-    return this.#hand.take(this.#settings.batch?.max ?? 1)
-  }
-
-  async #run(items: readonly Envelope[]): Promise<void> {
-    const { batch } = this.#settings
-    const [only] = items
-    if (only === undefined) return
-    if (batch === undefined || items.length === 1) return await this.#runOne(only)
-    this.#finish(items, await this.#batches.run(items, batch.work))
-  }
-
-  async #runOne(item: Envelope): Promise<void> {
-    const disposition = await this.#runner.one(item, this.#workFor(item))
-    this.#finish([item], new Map([[item, disposition]]))
-  }
-
-  #workFor(item: Envelope): Work<Tx> | undefined {
-    return this.#settings.batch?.work ?? this.#settings.workFor(item.message.type)
-  }
-
-  /** Deliveries that can never be handled go to quarantine. */
-  async #refuse(): Promise<void> {
-    const refusals = this.#refusals.splice(0, REFUSE_MAX)
-    const dispositions = await this.#runner.refuse(refusals)
-    const done = refusals.filter((refusal) => dispositions.get(refusal)?.kind === 'done')
-    this.#acks.add(done.map((refusal) => refusal.delivery))
-    if (done.length > 0) this.#lastSettledMs = performance.now()
-    for (const [refusal, disposition] of dispositions) {
-      if (disposition.kind === 'done') continue
-      this.#refusals.push(refusal)
-      if (disposition.kind === 'trouble') this.#host.trouble(disposition.error)
-      else await pause(disposition.kind === 'again' ? disposition.afterMs : 0, this.#host.stopping)
-    }
-  }
-
-  /** Messages that may have ended a process: one by one, with nothing beside them. (I15) */
-  async #runSuspects(): Promise<void> {
-    this.#alone = true
-    try {
-      while (this.#hand.hasSuspects && this.#mayRun()) {
-        await this.#recogniseSuspects()
-        for (let count = 0; count < RECOGNISE_MAX && this.#mayRun(); count += 1) {
-          const item = this.#hand.takeSuspect()
-          if (item === undefined) break
-          await this.#runSuspect(item)
-        }
-      }
-      while (this.#suspectsDue && this.#mayRun()) {
-        const item = await this.#due.suspect()
-        if (item === undefined) this.#suspectsDue = false
-        else await this.#runSuspect(item)
-      }
-    } finally {
-      this.#alone = false
-      // Nothing was fetched meanwhile.
-      this.#due.wake()
-    }
-  }
-
-  /** Most messages that come again were applied before (their acknowledgement was lost): one trip for many. */
-  async #recogniseSuspects(): Promise<void> {
-    const suspects = this.#hand.unclaimedSuspects(RECOGNISE_MAX)
-    if (suspects.length < 2) return
-    const known = await this.#runner.recognise(suspects)
-    const settled = suspects.filter((item) => known.get(item)?.kind === 'done')
-    this.#hand.dropSuspects(settled)
-    this.#finish(settled, known)
-    for (const disposition of known.values()) if (disposition.kind === 'trouble') this.#host.trouble(disposition.error)
-  }
-
-  async #runSuspect(item: Envelope): Promise<void> {
-    this.#hand.startAlone(item)
-    if (item.claim === undefined) {
-      const refused = await this.#runner.claim(item, this.#owner, this.#settings.due.leaseMs)
-      if (refused !== undefined) return this.#finish([item], new Map([[item, refused]]))
-    }
-    this.#due.hold(item)
-    await this.#runOne(item)
-  }
-
-  // ---- what becomes of it
-
-  #finish(items: readonly Envelope[], dispositions: ReadonlyMap<Envelope, Disposition>): void {
+  #finish(envelopes: readonly Envelope[], dispositionOf: (envelope: Envelope) => Disposition | undefined): void {
     const done: Envelope[] = []
-    const kept: Envelope[] = []
-    let trouble: unknown
-    for (const item of items) {
-      const disposition = dispositions.get(item)
-      switch (disposition?.kind) {
-        case 'done':
-          done.push(item)
-          break
-        case 'again':
-          if (disposition.reclaim === true) this.#hand.unclaim(item)
-          this.#hand.pause(item, disposition.afterMs)
-          break
-        case 'trouble':
-          trouble = disposition.error
-          kept.push(item)
-          break
-        case 'stopped':
-        case undefined:
-          kept.push(item)
-          break
-      }
+    const unfinished: Envelope[] = []
+    let storeError: unknown
+    for (const envelope of envelopes) {
+      const disposition = dispositionOf(envelope)
+      if (disposition?.kind === 'done') done.push(envelope)
+      else if (disposition?.kind === 'again') this.#tryAgain(envelope, disposition)
+      else unfinished.push(envelope)
+      if (disposition?.kind === 'trouble') storeError = disposition.error
     }
-    if (done.length > 0) this.#settled(done)
-    if (kept.length > 0) this.#hand.putBack(kept)
-    if (trouble !== undefined) this.#host.trouble(trouble)
+    if (done.length > 0) this.#acknowledge(this.#queue.settle(done))
+    // The next waiting row of its key may run now.
+    if (done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
+    if (unfinished.length > 0) this.#queue.putBack(unfinished)
+    if (storeError !== undefined) this.#host.storeFailed(storeError)
   }
 
-  #settled(items: readonly Envelope[]): void {
-    this.#lastSettledMs = performance.now()
-    this.#acks.add(items.flatMap(({ delivery, lost }) => (delivery === undefined || lost ? NO_DELIVERIES : delivery)))
-    const claimed = items.filter((item) => item.claim !== undefined)
-    for (const item of claimed) this.#due.letGo(item)
-    this.#hand.settled(items)
-    // What stood behind it in the waiting table may be next.
-    if (claimed.length > 0) this.#due.wake()
-  }
-
-  /** After the commit; what comes too late comes again and is recognised. */
+  /** Many acknowledgements cost the broker as much as one. A crash during the delay only causes duplicates. */
   #acknowledge(deliveries: readonly Delivery[]): void {
-    const late = deliveries.length - this.#host.acknowledge(deliveries)
+    this.#lastSettledMs = performance.now()
+    for (const delivery of deliveries) this.#acks.push(delivery)
+    if (this.#acks.length >= this.#settings.prefetch * ACK_SHARE) this.#sendAcks()
+    else if (deliveries.length > 0) this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ACK_DELAY_MS)
+  }
+
+  #sendAcks(): void {
+    clearTimeout(this.#ackTimer)
+    this.#ackTimer = undefined
+    const deliveries = this.#acks.splice(0)
+    if (deliveries.length === 0) return
+    const late = deliveries.length - (this.#subscription?.ack(deliveries) ?? 0)
     if (late > 0) this.#host.emit({ event: 'lateAck', consumer: this.#settings.name, count: late })
   }
 
-  // ---- the end
+  // ---- detours
 
-  /** Fetches nothing more. */
-  async stopFetching(): Promise<void> {
-    await this.#due.stop()
+  #linger(): void {
+    this.#lingerTimer ??= setTimeout(() => {
+      this.#lingered = true
+      this.#schedule()
+    }, LINGER_MS)
   }
 
-  /** Lets what runs end within `graceMs`, then cuts it off; hands everything else back. */
-  async end(graceMs: number): Promise<void> {
-    const untouched = this.#handBack()
-    const ended = await bounded(this.#runningEnds(), graceMs)
-    if (ended.kind === 'timeout') {
-      this.#attempts.stop()
-      await bounded(this.#runningEnds(), CUT_BOUND_MS)
+  #endLinger(): void {
+    clearTimeout(this.#lingerTimer)
+    this.#lingerTimer = undefined
+    this.#lingered = false
+  }
+
+  #tryAgain(envelope: Envelope, { afterMs, reclaim }: Extract<Disposition, { kind: 'again' }>): void {
+    if (reclaim === true) this.#queue.dropClaim(envelope)
+    this.#queue.pause(envelope)
+    const timer = setTimeout(() => {
+      this.#pauseTimers.delete(timer)
+      this.#queue.resume(envelope)
+      this.#schedule()
+    }, afterMs)
+    this.#pauseTimers.add(timer)
+  }
+
+  #loseDeliveries(deliveries: readonly Delivery[]): void {
+    const started = this.#queue.loseDeliveries(deliveries)
+    const lost = new Set(deliveries)
+    this.#refusals = this.#refusals.filter((refusal) => !lost.has(refusal.delivery))
+    if (lost.size > 0) this.#host.emit({ event: 'lost', consumer: this.#settings.name, count: lost.size, started })
+    this.#schedule()
+  }
+
+  /** Uses one slot at most, so deliveries that the store rejects cannot take the slots of good messages. */
+  async #refuse(): Promise<void> {
+    this.#isRefusing = true
+    let pauseMs = 0
+    for (const [refusal, disposition] of await this.#processor.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
+      if (disposition.kind === 'done') this.#acknowledge([refusal.delivery])
+      else this.#refusals.push(refusal)
+      if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
+      if (disposition.kind === 'again') pauseMs = disposition.afterMs
     }
-    const items = [...untouched, ...this.#handBack()]
-    const claims = items.flatMap((item) => (item.claim === undefined ? [] : [item.claim]))
+    if (pauseMs > 0) await pause(pauseMs, this.#host.stopping)
+    this.#isRefusing = false
+  }
+
+  /** Runs the suspects in memory, then those in the store. Each has its attempt counted before it runs. (I15) */
+  async #runSuspects(): Promise<void> {
+    this.#isRunningSuspects = true
+    try {
+      while (this.#queue.hasSuspects && this.#mayStart()) {
+        await this.#settleDuplicates()
+        for (let count = 0; count < LOOKUP_MAX && this.#mayStart(); count += 1) {
+          const envelope = this.#queue.takeSuspect()
+          if (envelope === undefined) break
+          await this.#runSuspect(envelope)
+        }
+      }
+      while (this.#storeHasSuspects && this.#mayStart()) await this.#runStoredSuspect()
+    } finally {
+      this.#isRunningSuspects = false
+      // The poller has claimed nothing meanwhile.
+      this.#host.pollSoon()
+    }
+  }
+
+  /** Most redelivered messages have only lost their acknowledgement. One look-up finds many of those. */
+  async #settleDuplicates(): Promise<void> {
+    const suspects = this.#queue.peekSuspects(LOOKUP_MAX)
+    if (suspects.length < 2) return
+    try {
+      const duplicates = await this.#processor.findDuplicates(suspects)
+      this.#queue.removeSuspects(duplicates)
+      this.#finish(duplicates, () => ({ kind: 'done' }))
+    } catch (error) {
+      this.#host.storeFailed(error)
+    }
+  }
+
+  async #runStoredSuspect(): Promise<void> {
+    const row = await this.#store.claimSuspect(this.claimOptions()).catch(this.#host.storeFailed)
+    if (row === undefined) this.#storeHasSuspects = false
+    else await this.#processOne(this.#queue.startSuspect(envelopeOfClaimed(row, this.#settings.item)))
+  }
+
+  async #runSuspect(envelope: Envelope): Promise<void> {
+    if (envelope.claim === undefined) {
+      const answer = await this.#processor.claim(envelope, this.#owner, this.#settings.due.leaseMs)
+      if (answer.kind !== 'claimed') return this.#finish([envelope], () => answer)
+      this.#queue.setClaim(envelope, answer.claim)
+    }
+    await this.#processOne(envelope)
+  }
+
+  // ---- called by the poller
+
+  claimOptions(): Omit<ClaimDueOptions, 'limit'> {
+    const { consumer, leaseMs, types, headsOnly } = this.#settings.due
+    return { consumer, owner: this.#owner, leaseMs, types, headsOnly, except: this.#queue.startedIds() }
+  }
+
+  claimRoom(): number {
+    return this.#isRunningSuspects || !this.#mayStart() ? 0 : this.#settings.concurrency - this.claims().length
+  }
+
+  claims(): readonly WaitingClaim[] {
+    return this.#queue.claims()
+  }
+
+  addClaimed({ claimed, suspects }: ClaimedDue): void {
+    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings.item))
+    this.#storeHasSuspects ||= suspects
+    this.#schedule()
+  }
+
+  loseClaims(claims: readonly WaitingClaim[]): void {
+    this.#queue.loseClaims(claims)
+  }
+
+  // ---- called by the consumer
+
+  /** `lastSettledMs` is monotonic time, and undefined before the first message. */
+  load(): { running: number; queued: number; isIdle: boolean; lastSettledMs: number | undefined } {
+    const queued = this.#queue.size + this.#refusals.length
+    const isIdle = this.#running === 0 && queued === 0 && !this.#storeHasSuspects
+    return { running: this.#running, queued, isIdle, lastSettledMs: this.#lastSettledMs }
+  }
+
+  get isSuspended(): boolean {
+    return this.#isSuspended
+  }
+
+  /** No work starts until `resume`. */
+  suspend(): void {
+    this.#isSuspended = true
+  }
+
+  resume(): void {
+    this.#isSuspended = false
+    this.#schedule()
+  }
+
+  /** Gives running work `graceMs` to end, then aborts it. Claims of unfinished messages go back to the store. */
+  async stop(graceMs: number): Promise<void> {
+    const notStarted = this.#clear()
+    if ((await bounded(this.#runningEnds(), graceMs)).kind === 'timeout') {
+      this.#attempts.stop()
+      await bounded(this.#runningEnds(), ABORT_BOUND_MS)
+    }
+    const claims = [...notStarted, ...this.#clear()].flatMap((envelope) => envelope.claim ?? [])
     await this.#store.release(claims, 0).catch(() => {})
-    this.#acks.flush()
+    this.#sendAcks()
   }
 
-  /** Whoever waits for it to become idle need not wait any longer. */
-  close(): void {
-    this.#hand.forget()
-    this.#acks.flush()
-    this.#wakeIdle()
-  }
-
-  #handBack(): readonly Envelope[] {
-    this.#refusals = []
-    return this.#hand.clear()
-  }
-
-  async #runningEnds(): Promise<void> {
-    while (this.#running > 0) await new Promise<void>((resolve) => this.#idle.add(resolve))
-  }
-
-  /** Resolves when it may have become idle, or `signal` aborts. */
-  async maybeIdle(signal?: AbortSignal): Promise<void> {
+  /** Resolves the next time that no work is running, or when `signal` aborts. */
+  async nextIdle(signal?: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => {
-      const look = () => {
-        signal?.removeEventListener('abort', look)
+      const wake = () => {
+        this.#idleWaiters.delete(wake)
+        signal?.removeEventListener('abort', wake)
         resolve()
       }
-      this.#idle.add(look)
-      signal?.addEventListener('abort', look)
+      this.#idleWaiters.add(wake)
+      signal?.addEventListener('abort', wake)
     })
   }
 
-  #tellIdle(): void {
-    if (this.#running > 0) return
-    this.#acks.flush()
-    this.#wakeIdle()
+  /** Sends the collected acknowledgements, and wakes the callers of `nextIdle`. */
+  flush(): void {
+    this.#sendAcks()
+    for (const wake of this.#idleWaiters) wake()
   }
 
-  #wakeIdle(): void {
-    for (const resolve of this.#idle) resolve()
-    this.#idle.clear()
+  #mayStart(): boolean {
+    return !this.#isSuspended && !this.#host.stopping.aborted
+  }
+
+  #clear(): readonly Envelope[] {
+    for (const timer of this.#pauseTimers) clearTimeout(timer)
+    this.#refusals = []
+    return this.#queue.clear()
+  }
+
+  async #runningEnds(): Promise<void> {
+    while (this.#running > 0) await this.nextIdle()
   }
 }

@@ -30,20 +30,21 @@ export interface Envelope {
   readonly delivery: Delivery | undefined
   /** As it is stored when it cannot be applied now. */
   readonly kept: () => KeptDelivery
+  /** An operator has allowed it to run although its mark has expired. */
+  readonly override: boolean
+
+  // Changed only by the local queue.
   /** Set while the message is a claimed row of the waiting table. */
   claim: WaitingClaim | undefined
-  readonly override: boolean
-  /** It may have ended a process: handled alone, its claim written first. */
+  /** It may have crashed a process, so it is claimed first and runs alone. */
   suspect: boolean
-  /** Its channel is gone: the broker delivers it again, and only a claim of ours lets it start. */
-  lost: boolean
-  /** A renewal has found no row of its claim: it must not start under it. */
-  claimLost: boolean
-  /** Wait for the store's verdict before the handler starts. */
+
+  // Changed only while it is processed.
+  /** The handler waits for the store's verdict. */
   marksFirst: boolean
-  /** Times it met the same message being worked on elsewhere. */
+  /** How often another transaction was working on the same message. */
   busy: number
-  /** Times the connection was lost while it was handled. */
+  /** How often the connection was lost while it ran. */
   losses: number
 }
 
@@ -100,8 +101,6 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
       claim: undefined,
       override: false,
       suspect: delivery.redelivered,
-      lost: false,
-      claimLost: false,
       marksFirst: delivery.redelivered,
       busy: 0,
       losses: 0,
@@ -132,8 +131,6 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
     claim,
     override: claimed.override,
     suspect: claimed.suspect,
-    lost: false,
-    claimLost: false,
     marksFirst: true,
     busy: 0,
     losses: 0,

@@ -1,236 +1,251 @@
 /**
- * LocalQueue: the messages that a consumer holds, and which of them may start.
+ * Local queue: the messages that a consumer holds in memory. It has no I/O, timers or callbacks, and only the dispatcher
+ * calls it.
  *
- * Each is in one place: it waits for its turn, it waits to be handled alone, it has started, or it pauses before the next
- * try. Of several deliveries of one message one is started; the others follow when it has been let go.
+ * ```text
+ * add -> in line, or suspect -> take -> started -> settle
+ *                                          |-> pause -> resume -> started again
+ *                                          '-> putBack -> first in line
+ * ```
+ *
+ * A started message holds its ordering key and its id. Other messages with either of them wait until it is released.
  *
  * @module
  */
 
 import type { Delivery } from '../../contracts/broker/contract.ts'
+import type { WaitingClaim } from '../../contracts/store/inbox.ts'
 import type { Envelope } from './envelope.ts'
-import { KeyQueue } from './key-queue.ts'
 
-export interface HandHost {
-  /** Something may be able to start. */
-  readonly changed: () => void
-  /** The claim of an item is no longer ours to renew. */
-  readonly unheld: (item: Envelope) => void
-}
-
-const NOBODY: readonly Envelope[] = []
+const NO_COPIES: readonly Envelope[] = []
 
 export class LocalQueue {
-  readonly #host: HandHost
-  /** A claimed message runs in a transaction of its own, also beside batches. */
-  readonly #queue = new KeyQueue<Envelope>((item) => item.claim !== undefined)
-  /** To be handled alone: redelivered by the broker, or claimed by a consumer that vanished. */
-  readonly #suspects: Envelope[] = []
-  /** Tried before and still holding their keys; next in line. */
+  /** The line is two stacks, because `shift` is slow on long arrays. The last element of `#front` is next. */
+  #front: Envelope[] = []
+  #back: Envelope[] = []
+  #suspects: Envelope[] = []
+  readonly #paused = new Set<Envelope>()
   readonly #resumed: Envelope[] = []
-  readonly #pauses = new Map<Envelope, NodeJS.Timeout>()
-  /** What has started, by mark, and later deliveries of the same message. */
+  /** Ordering keys of started messages, and the messages that wait for each. */
+  readonly #keys = new Map<string, Envelope[]>()
+  #waitingForKey = 0
+  /** Mark ids of started messages, and later deliveries of the same message. */
   readonly #started = new Map<string, readonly Envelope[]>()
-  #followers = 0
   /** Deliveries that can still be acknowledged. */
   readonly #deliveries = new Map<Delivery, Envelope>()
+  /** Claims to renew, by mark id. */
+  readonly #claims = new Map<string, WaitingClaim>()
+  readonly #lostClaims = new WeakSet<WaitingClaim>()
 
-  constructor(host: HandHost) {
-    this.#host = host
+  /** Messages in line, including those that wait for their key. */
+  get queued(): number {
+    return this.#front.length + this.#back.length + this.#waitingForKey
   }
 
-  /** Messages that wait for their turn. */
-  get queued(): number {
-    return this.#queue.size
+  get waitingForKey(): number {
+    return this.#waitingForKey
   }
 
   get hasSuspects(): boolean {
     return this.#suspects.length > 0
   }
 
-  /** Messages that are here and not being worked on. */
-  get waiting(): number {
-    return this.#queue.size + this.#suspects.length + this.#resumed.length + this.#pauses.size + this.#followers
+  get hasResumed(): boolean {
+    return this.#resumed.length > 0
   }
 
-  /** Marks of what has started. */
-  marks(): readonly string[] {
+  /** All messages that are not running. */
+  get size(): number {
+    const copies = [...this.#started.values()].flat().length
+    return this.queued + this.#suspects.length + this.#paused.size + this.#resumed.length + copies
+  }
+
+  startedIds(): readonly string[] {
     return [...this.#started.keys()]
   }
 
-  deliver(delivery: Delivery, item: Envelope): void {
-    this.#deliveries.set(delivery, item)
-    this.arrive([item])
+  claims(): readonly WaitingClaim[] {
+    return [...this.#claims.values()]
   }
 
-  arrive(items: readonly Envelope[]): void {
-    for (const item of items) {
-      if (item.suspect) this.#suspects.push(item)
-      else this.#queue.push(item)
-    }
-    this.#host.changed()
+  add(envelope: Envelope): void {
+    if (envelope.delivery !== undefined) this.#deliveries.set(envelope.delivery, envelope)
+    if (envelope.claim !== undefined) this.setClaim(envelope, envelope.claim)
+    this.#enqueue(envelope)
   }
 
-  /** Deliveries whose channel is gone. @returns how many of them had started. */
-  lose(deliveries: readonly Delivery[]): number {
-    let started = 0
-    for (const delivery of deliveries) {
-      const item = this.#deliveries.get(delivery)
-      if (item === undefined) continue
-      this.#deliveries.delete(delivery)
-      item.lost = true
-      if (this.#started.has(item.mark.id)) started += 1
-    }
-    return started
-  }
-
-  /** One that was tried before, and whose pause is over. */
-  takeResumed(): Envelope | undefined {
-    return this.#resumed.shift()
-  }
-
-  /** Up to `count` messages that may start now; none when nobody may. */
+  /** Starts up to `count` messages for one transaction. Several of one key may start together, in their order. (I8) */
   take(count: number): readonly Envelope[] {
-    for (;;) {
-      const taken = this.#queue.take(count)
-      if (taken.length === 0) return NOBODY
-      const items: Envelope[] = []
-      let aside: Envelope[] | undefined
-      for (const item of taken) {
-        if (this.#mayStart(item)) items.push(item)
-        else (aside ??= []).push(item)
+    const taken: Envelope[] = []
+    while (taken.length < count) {
+      if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), []]
+      const envelope = this.#front.pop()
+      if (envelope === undefined) break
+      if (this.#waitsForKey(envelope)) continue
+      // A claimed message needs a transaction of its own.
+      const alone = envelope.claim !== undefined
+      if (alone && taken.length > 0) {
+        this.#front.push(envelope)
+        break
       }
-      if (aside !== undefined) {
-        const keys = new Set(items.map((item) => item.key))
-        this.#queue.done(aside.filter((item) => !keys.has(item.key)))
-      }
-      if (items.length > 0) return items
+      if (!this.#start(envelope)) continue
+      taken.push(envelope)
+      if (alone) break
+    }
+    for (const { key } of taken) if (key !== undefined) this.#keys.set(key, [])
+    return taken
+  }
+
+  /** Removes messages whose outcome is committed. @returns the deliveries to acknowledge. */
+  settle(envelopes: readonly Envelope[]): readonly Delivery[] {
+    const deliveries: Delivery[] = []
+    for (const envelope of envelopes) {
+      const { delivery } = envelope
+      if (delivery !== undefined && this.#deliveries.delete(delivery)) deliveries.push(delivery)
+      this.#stopRenewing(envelope)
+      this.#release(envelope)
+    }
+    return deliveries
+  }
+
+  /** Puts started messages first in line again, in their order. */
+  putBack(envelopes: readonly Envelope[]): void {
+    for (const envelope of envelopes) this.#release(envelope)
+    for (const envelope of envelopes.toReversed()) {
+      if (envelope.suspect) this.#suspects.unshift(envelope)
+      else this.#front.push(envelope)
     }
   }
 
-  /** Up to `count` suspects that nobody has claimed, to be looked up together; they stay where they are. */
-  unclaimedSuspects(count: number): readonly Envelope[] {
-    return this.#suspects.slice(0, count).filter((item) => item.claim === undefined && !item.lost)
+  /** The message keeps its key and its id during the pause. */
+  pause(envelope: Envelope): void {
+    this.#paused.add(envelope)
   }
 
-  /** Takes out suspects that need not be handled. */
-  dropSuspects(items: readonly Envelope[]): void {
-    const gone = new Set(items)
-    this.#suspects.splice(0, this.#suspects.length, ...this.#suspects.filter((item) => !gone.has(item)))
+  resume(envelope: Envelope): void {
+    this.#paused.delete(envelope)
+    if (!this.#isOurs(envelope)) this.#release(envelope)
+    else if (envelope.suspect) this.#suspects.push(envelope)
+    else this.#resumed.push(envelope)
   }
 
-  /** The next message to be handled alone. */
+  takeResumed(): readonly Envelope[] {
+    return this.#resumed.splice(0, 1)
+  }
+
+  // ---- suspects
+
   takeSuspect(): Envelope | undefined {
-    for (let item = this.#suspects.shift(); item !== undefined; item = this.#suspects.shift()) {
-      if (this.#isOurs(item)) return item
-      // It may have started before; whoever stands behind it must not wait for it.
-      this.letGo([item])
+    for (let envelope = this.#suspects.shift(); envelope !== undefined; envelope = this.#suspects.shift()) {
+      if (this.#isOurs(envelope)) return this.startSuspect(envelope)
+      // It may have started before a pause, and then others are waiting for it.
+      this.#release(envelope)
     }
     return undefined
   }
 
-  startAlone(item: Envelope): void {
-    const { id } = item.mark
-    if (!this.#started.has(id)) this.#started.set(id, NOBODY)
+  /** Also takes a suspect straight from the store: its attempt is counted already, so no other may run before it. */
+  startSuspect(envelope: Envelope): Envelope {
+    if (envelope.claim !== undefined) this.setClaim(envelope, envelope.claim)
+    if (!this.#started.has(envelope.mark.id)) this.#started.set(envelope.mark.id, NO_COPIES)
+    return envelope
   }
 
-  /** It is settled: its delivery is on the way to be acknowledged. */
-  settled(items: readonly Envelope[]): void {
-    for (const { delivery } of items) if (delivery !== undefined) this.#deliveries.delete(delivery)
-    this.letGo(items)
+  /** The unclaimed ones among the next `count` suspects. They stay in the queue. */
+  peekSuspects(count: number): readonly Envelope[] {
+    return this.#suspects.slice(0, count).filter((envelope) => envelope.claim === undefined && this.#isOurs(envelope))
   }
 
-  letGo(items: readonly Envelope[]): void {
-    this.#followUp(items)
-    this.#queue.done(items)
+  removeSuspects(envelopes: readonly Envelope[]): void {
+    const removed = new Set(envelopes)
+    this.#suspects = this.#suspects.filter((envelope) => !removed.has(envelope))
   }
 
-  /** Puts started items back, in front. */
-  putBack(items: readonly Envelope[]): void {
-    const alone = items.filter((item) => item.suspect)
-    this.#followUp(items)
-    this.#suspects.unshift(...alone)
-    this.#queue.done(alone)
-    this.#queue.giveBack(items.filter((item) => !item.suspect))
+  // ---- claims and lost deliveries
+
+  setClaim(envelope: Envelope, claim: WaitingClaim): void {
+    envelope.claim = claim
+    envelope.message.attempt = claim.attempts
+    this.#claims.set(claim.id, claim)
   }
 
-  /** It is tried again after a pause, and keeps its key meanwhile. */
-  pause(item: Envelope, ms: number): void {
-    const timer = setTimeout(() => {
-      this.#pauses.delete(item)
-      if (item.lost && item.claim === undefined) this.letGo([item])
-      else if (item.suspect) this.#suspects.push(item)
-      else this.#resumed.push(item)
-      this.#host.changed()
-    }, ms)
-    this.#pauses.set(item, timer)
+  /** If the message still has its delivery, it runs as a suspect, which claims it again. */
+  dropClaim(envelope: Envelope): void {
+    this.#stopRenewing(envelope)
+    envelope.claim = undefined
+    envelope.suspect = true
   }
 
-  /** Its claim is gone; its delivery may be there. */
-  unclaim(item: Envelope): void {
-    this.#host.unheld(item)
-    item.claim = undefined
-    item.claimLost = false
-    item.suspect = true
-    item.lost = item.delivery === undefined || !this.#deliveries.has(item.delivery)
+  /** No message starts under these claims. One that is running already fails at its COMMIT. */
+  loseClaims(claims: readonly WaitingClaim[]): void {
+    for (const claim of claims) this.#lostClaims.add(claim)
   }
 
-  /** Takes out everything that is not being worked on. */
+  /** Their channel is gone, so the broker delivers them again. @returns how many of them had started. */
+  loseDeliveries(deliveries: readonly Delivery[]): number {
+    let started = 0
+    for (const delivery of deliveries) {
+      const envelope = this.#deliveries.get(delivery)
+      this.#deliveries.delete(delivery)
+      if (envelope !== undefined && this.#started.has(envelope.mark.id)) started += 1
+    }
+    return started
+  }
+
+  /** Removes and returns all messages that are not running. */
   clear(): readonly Envelope[] {
-    for (const timer of this.#pauses.values()) clearTimeout(timer)
-    const items = [
-      ...this.#queue.clear(),
-      ...this.#suspects.splice(0),
-      ...this.#resumed.splice(0),
-      ...this.#pauses.keys(),
-      ...[...this.#started.values()].flat(),
-    ]
-    this.#pauses.clear()
-    for (const id of this.#started.keys()) this.#started.set(id, NOBODY)
-    this.#followers = 0
-    return items
+    const lists = [this.#front, this.#back, this.#suspects, this.#resumed, ...this.#keys.values()]
+    const removed = [...lists.map((list) => list.splice(0)), ...this.#paused, ...this.#started.values()].flat()
+    this.#paused.clear()
+    this.#waitingForKey = 0
+    for (const id of this.#started.keys()) this.#started.set(id, NO_COPIES)
+    for (const { delivery } of removed) if (delivery !== undefined) this.#deliveries.delete(delivery)
+    return removed
   }
 
-  /** Nothing of it can be acknowledged any more. */
-  forget(): void {
-    this.#deliveries.clear()
-    this.#started.clear()
+  #enqueue(envelope: Envelope): void {
+    if (envelope.suspect) this.#suspects.push(envelope)
+    else this.#back.push(envelope)
   }
 
-  /** Marks the item as started, or puts it behind the one that is. */
-  #mayStart(item: Envelope): boolean {
-    if (!this.#isOurs(item)) return false
-    if (item.suspect) {
-      // Its claim was lost and its delivery was not: alone, and claimed anew.
-      this.#suspects.push(item)
-      this.#host.changed()
+  #waitsForKey(envelope: Envelope): boolean {
+    const waiting = envelope.key === undefined ? undefined : this.#keys.get(envelope.key)
+    if (waiting === undefined) return false
+    waiting.push(envelope)
+    this.#waitingForKey += 1
+    return true
+  }
+
+  /** False if the message is no longer ours, has become a suspect, or must wait for an earlier delivery of itself. */
+  #start(envelope: Envelope): boolean {
+    if (!this.#isOurs(envelope)) return false
+    if (envelope.suspect) {
+      this.#suspects.push(envelope)
       return false
     }
-    const { id } = item.mark
-    const followers = this.#started.get(id)
-    if (followers === undefined) {
-      this.#started.set(id, NOBODY)
-      return true
-    }
-    this.#started.set(id, [...followers, item])
-    this.#followers += 1
-    return false
+    const copies = this.#started.get(envelope.mark.id)
+    this.#started.set(envelope.mark.id, copies === undefined ? NO_COPIES : [...copies, envelope])
+    return copies === undefined
   }
 
-  /** Whether it is to be worked on here: by its claim, or else by its delivery. */
-  #isOurs(item: Envelope): boolean {
-    if (item.claim !== undefined && item.claimLost) this.unclaim(item)
-    return item.claim !== undefined || !item.lost
+  /** A message may only run here while it has a claim or a delivery. Drops a claim that was lost. */
+  #isOurs(envelope: Envelope): boolean {
+    if (envelope.claim !== undefined && this.#lostClaims.has(envelope.claim)) this.dropClaim(envelope)
+    return envelope.claim !== undefined || (envelope.delivery !== undefined && this.#deliveries.has(envelope.delivery))
   }
 
-  /** Later deliveries of the same messages may go on. */
-  #followUp(items: readonly Envelope[]): void {
-    for (const { mark } of items) {
-      const followers = this.#started.get(mark.id)
-      this.#started.delete(mark.id)
-      if (followers === undefined || followers.length === 0) continue
-      this.#followers -= followers.length
-      this.arrive(followers)
-    }
+  #stopRenewing({ claim }: Envelope): void {
+    if (claim !== undefined && this.#claims.get(claim.id) === claim) this.#claims.delete(claim.id)
+  }
+
+  /** Frees the id and the key. Messages that waited for the key go first, so later ones cannot overtake them. */
+  #release({ mark, key }: Envelope): void {
+    for (const copy of this.#started.get(mark.id) ?? NO_COPIES) this.#enqueue(copy)
+    this.#started.delete(mark.id)
+    if (key === undefined) return
+    const waiting = this.#keys.get(key) ?? []
+    this.#keys.delete(key)
+    this.#waitingForKey -= waiting.length
+    for (const envelope of waiting.reverse()) this.#front.push(envelope)
   }
 }

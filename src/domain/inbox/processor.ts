@@ -5,7 +5,13 @@
  * @module
  */
 
-import type { InboxQuarantineReason, InboxVerdict, NewQuarantine, NewWaiting } from '../../contracts/store/inbox.ts'
+import type {
+  DeliveryClaim,
+  InboxQuarantineReason,
+  InboxVerdict,
+  NewQuarantine,
+  NewWaiting,
+} from '../../contracts/store/inbox.ts'
 import { describeError } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { pause } from '../../shared/waiting.ts'
@@ -116,18 +122,17 @@ export class Processor<Tx> {
     return dispositions
   }
 
-  /**
-   * A redelivered message is written down before it runs, so that a message that ends its process is counted when
-   * claimed (I15). undefined = it is claimed and may run.
-   */
-  async claim(item: Envelope, owner: string, leaseMs: number): Promise<Disposition | undefined> {
+  /** Stores a redelivered message before it runs, so its attempt is counted even if it crashes the process. (I15) */
+  async claim(
+    item: Envelope,
+    owner: string,
+    leaseMs: number,
+  ): Promise<Disposition | Extract<DeliveryClaim, { kind: 'claimed' }>> {
     return await this.#guarded(item, async () => {
       const answer = await this.#host.store.claimDelivery(item.mark, item.kept(), { owner, leaseMs })
       switch (answer.kind) {
         case 'claimed':
-          item.claim = answer.claim
-          item.message.attempt = answer.claim.attempts
-          return undefined
+          return answer
         case 'stored':
         case 'quarantined':
           return DONE
@@ -140,23 +145,15 @@ export class Processor<Tx> {
     })
   }
 
-  /** Which of these were applied before; the others are for `claim`. Saves a trip each when many come again. */
-  async recognise(items: readonly Envelope[]): Promise<Map<Envelope, Disposition>> {
-    const dispositions = new Map<Envelope, Disposition>()
-    try {
-      const verdicts = await this.#host.store.lookup(items.map((item) => item.mark))
-      items.forEach((item, index) => {
-        if (verdicts[index] !== 'duplicate') return
-        this.#tell.met('duplicate', item)
-        dispositions.set(item, DONE)
-      })
-    } catch (error) {
-      for (const item of items) dispositions.set(item, { kind: 'trouble', error })
-    }
-    return dispositions
+  /** Returns and reports the messages that were applied before. @throws the error of the store. */
+  async findDuplicates(items: readonly Envelope[]): Promise<readonly Envelope[]> {
+    const verdicts = await this.#host.store.lookup(items.map((item) => item.mark))
+    const duplicates = items.filter((_, index) => verdicts[index] === 'duplicate')
+    for (const item of duplicates) this.#tell.met('duplicate', item)
+    return duplicates
   }
 
-  async #guarded<T extends Disposition | undefined>(item: Envelope, act: () => Promise<T>): Promise<T | Disposition> {
+  async #guarded<T>(item: Envelope, act: () => Promise<T>): Promise<T | Disposition> {
     try {
       return await act()
     } catch (error) {
