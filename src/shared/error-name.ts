@@ -24,7 +24,7 @@ export function inOwnWords<E extends Error>(error: E): E {
 export function nameOfError(error: unknown): string {
   if (isOnceError(error)) return error.code
   if (!(error instanceof Error)) return typeof error
-  const code = textOf(error, 'code')
+  const code = memberText(error, 'code')
   return stored(code === '' ? error.name : `${error.name} ${code}`)
 }
 
@@ -32,7 +32,7 @@ export function nameOfError(error: unknown): string {
 export function describeError(error: unknown): string {
   if (isOnceError(error) || !(error instanceof Error)) return nameOfError(error)
   if (OWN_WORDS in error) return stored(`${error.name}: ${error.message}`)
-  const about = ABOUT.map((part) => [part, textOf(error, part)]).filter(([, name]) => name !== '')
+  const about = ABOUT.map((part) => [part, memberText(error, part)]).filter(([, name]) => name !== '')
   return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + placeOf(error))
 }
 
@@ -41,7 +41,7 @@ export function stored(text: string): string {
   return text.replaceAll('\0', '').slice(0, CHARS_MAX).toWellFormed()
 }
 
-function textOf(error: Error, member: string): string {
+function memberText(error: Error, member: string): string {
   const value: unknown = Reflect.get(error, member)
   return typeof value === 'string' ? value : ''
 }

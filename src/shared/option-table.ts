@@ -29,7 +29,7 @@ export interface Rule<Value> {
   readonly deprecated?: true
 }
 
-/** Checked options with their defaults. `Unset` names the options that have no default. */
+/** Checked options with their defaults. `Unset` names the options that have no default; `backoff` gets both halves. */
 export type Settings<Options, Unset = never> = {
   readonly [Name in Extract<keyof Options, Unset>]: Options[Name]
 } & {
@@ -96,7 +96,7 @@ export class OptionTable<Options, Unset extends keyof Options = never> {
 
   /**
    * Refuses unknown options and returns a reader for each row that does not depend on others. For the hottest call:
-   * `read` looks options up by computed names, which takes three times as long.
+   * `read` looks options up by computed names, which takes twice as long.
    */
   readers(where: string, options: Options & object): Readers<Settings<Options, Unset>> {
     this.#layout ??= layoutOf(this.rows() as Rows<Values>)

@@ -318,8 +318,19 @@ class Transaction<Tx, W> {
 }
 
 function readOptions(options: TransactionOptions): TransactionSettings {
-  const settings = TRANSACTION_OPTIONS.read('once.transaction', options)
-  return Object.assign(settings, { gated: !settings.optimistic, eager: false, workKind: 'callback' as const })
+  const read = TRANSACTION_OPTIONS.readers('once.transaction', options)
+  return {
+    whenInProgress: read.whenInProgress(options.whenInProgress),
+    waitMs: read.waitMs(options.waitMs),
+    isolation: read.isolation(options.isolation),
+    timeoutMs: read.timeoutMs(options.timeoutMs),
+    attemptsMax: read.attemptsMax(options.attemptsMax),
+    retentionMs: read.retentionMs(options.retentionMs),
+    signal: read.signal(options.signal),
+    gated: !read.optimistic(options.optimistic),
+    eager: false,
+    workKind: 'callback',
+  }
 }
 
 /** Read by the first transaction, and not by an import. */

@@ -41,7 +41,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo): void {
     outboxTable(listed.outbox),
     inboxTable(listed.inbox),
   ].filter(({ rows }) => rows.length > 0)
-  io.out(tables.length === 0 ? 'Nothing needs attention.' : tables.map(textOf).join('\n\n'))
+  io.out(tables.length === 0 ? 'Nothing needs attention.' : tables.map(tableText).join('\n\n'))
 }
 
 const RESOLVE: Step = [
@@ -120,7 +120,7 @@ function inboxTable(deliveries: Quarantined['inbox']): Table {
   }
 }
 
-function textOf({ title, next, columns, rows }: Table): string {
+function tableText({ title, next, columns, rows }: Table): string {
   const lines = [columns, ...rows.map((row) => row.map(printable))]
   const widths = columns.map((_, column) => Math.max(...lines.map((cells) => cells[column]?.length ?? 0)))
   const aligned = lines.map((cells) =>

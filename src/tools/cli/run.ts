@@ -29,7 +29,7 @@ export async function run(words: readonly string[], version: string, io: CliIo):
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.done : EXIT.usage
     if (error instanceof ToldError) return EXIT.failed
-    tell(error, words.includes('--json'), io)
+    printError(error, words.includes('--json'), io)
     return error instanceof UsageError || error instanceof TypeError ? EXIT.usage : EXIT.failed
   }
 }
@@ -41,7 +41,7 @@ function inherit(parent: Command): void {
   }
 }
 
-function tell(error: unknown, json: boolean, io: CliIo): void {
+function printError(error: unknown, json: boolean, io: CliIo): void {
   const message = error instanceof Error ? error.message : String(error)
   if (isOnceError(error)) {
     const { code, retryable, hint, docs } = error

@@ -73,7 +73,7 @@ export async function deliver<Tx, Job>(
     const outcome = await perform(once, guarded, handler, job, { ...limits, waitMs: allowance.waitMs }, stop)
     return delivered(outcome, guarded.whenRejected)
   } catch (error) {
-    if (allowance.signal?.aborted === true) return { kind: 'stopped', error: reasonOf(allowance.signal) }
+    if (allowance.signal?.aborted === true) return { kind: 'stopped', error: abortReason(allowance.signal) }
     // An earlier delivery completed the job, but its result is not stored.
     if (isNotKept(error) && !stop.entered) return { kind: 'done', result: undefined, replayed: true }
     const poison = isPoison(error) ? error : await poisonByLoss(once, guarded, job, error, stop.signal)
@@ -186,7 +186,7 @@ function delivered(outcome: Outcome<unknown, unknown>, whenRejected: 'complete' 
   return { kind: 'done', result: { rejected: outcome.rejection }, replayed }
 }
 
-function reasonOf(signal: AbortSignal): Error {
+function abortReason(signal: AbortSignal): Error {
   return signal.reason instanceof Error ? signal.reason : new Error(`the runner stopped the job: ${signal.reason}`)
 }
 

@@ -127,8 +127,8 @@ async function write(result: DrillResult, flags: DrillFlags, io: CliIo): Promise
  * output.
  */
 async function interruptible<T>(io: CliIo, run: () => Promise<T>): Promise<T> {
-  const tell = (): void => io.err('Interrupted: no new window starts; removing temporary databases and queues')
-  io.signal.addEventListener('abort', tell, { once: true })
+  const announce = (): void => io.err('Interrupted: no new window starts; removing temporary databases and queues')
+  io.signal.addEventListener('abort', announce, { once: true })
   try {
     return await run()
   } catch (error) {
@@ -136,7 +136,7 @@ async function interruptible<T>(io: CliIo, run: () => Promise<T>): Promise<T> {
     if (error instanceof DrillRefused) throw new UsageError(error.message, { cause: error })
     throw error
   } finally {
-    io.signal.removeEventListener('abort', tell)
+    io.signal.removeEventListener('abort', announce)
   }
 }
 

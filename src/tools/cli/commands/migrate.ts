@@ -26,7 +26,7 @@ export function migrate(program: Command, io: CliIo): void {
     .option('--dry-run', 'print the SQL that would run, change nothing')
     .option('--json', 'print one line of JSON')
     .addHelpText('after', '\nWithout a configuration file, the command uses the database in DATABASE_URL.')
-    .action(async (flags: MigrateFlags) => tell(await report(flags, io), flags, io))
+    .action(async (flags: MigrateFlags) => printMigration(await report(flags, io), flags, io))
 }
 
 async function report(flags: MigrateFlags, io: CliIo): Promise<MigrationReport> {
@@ -45,7 +45,7 @@ async function report(flags: MigrateFlags, io: CliIo): Promise<MigrationReport> 
   return once.migrate(options)
 }
 
-function tell(report: MigrationReport, flags: MigrateFlags, io: CliIo): void {
+function printMigration(report: MigrationReport, flags: MigrateFlags, io: CliIo): void {
   const { schema, before, after, steps } = report
   if (flags.json === true) {
     const shown =

@@ -27,11 +27,11 @@ export function purge(program: Command, io: CliIo): void {
     .action(async (flags: PurgeFlags) => {
       const { batchRows, restMs, timeMs, historyMs } = flags
       const options = { batchRows, restMs, timeMs, historyMs, signal: io.signal }
-      tell(await withOnce(flags, io, (once) => once.admin.purge(options)), flags, io)
+      printPurge(await withOnce(flags, io, (once) => once.admin.purge(options)), flags, io)
     })
 }
 
-function tell(report: PurgeReport, flags: PurgeFlags, io: CliIo): void {
+function printPurge(report: PurgeReport, flags: PurgeFlags, io: CliIo): void {
   if (flags.json === true) {
     io.out(JSON.stringify(report))
     return

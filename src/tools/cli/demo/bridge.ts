@@ -41,13 +41,13 @@ export function serveChild(child: ChildProcess, broker: MemoryBroker): void {
   const held = new Map<number, Delivery>()
   let subscription: Subscription | undefined
   let tags = 0
-  const tell = (message: FromParent) => {
+  const sendToChild = (message: FromParent) => {
     if (child.connected) child.send(message, () => {})
   }
   child.on('message', (raw) => {
     const message = raw as FromChild
     if (message.kind === 'publish') {
-      publisher.publish(message.message, (result) => tell({ kind: 'settled', tag: message.tag, result }))
+      publisher.publish(message.message, (result) => sendToChild({ kind: 'settled', tag: message.tag, result }))
     } else if (message.kind === 'ack') {
       const deliveries = message.tags.flatMap((tag) => held.get(tag) ?? [])
       for (const tag of message.tags) held.delete(tag)
@@ -57,7 +57,7 @@ export function serveChild(child: ChildProcess, broker: MemoryBroker): void {
         tags += 1
         held.set(tags, delivery)
         const { body, ...rest } = delivery
-        tell({ kind: 'delivery', tag: tags, delivery: rest, body: Buffer.from(body).toString('base64') })
+        sendToChild({ kind: 'delivery', tag: tags, delivery: rest, body: Buffer.from(body).toString('base64') })
       }
       void broker
         .source(message.queue)

@@ -16,7 +16,7 @@ export interface Told {
 /** Name under which deliveries are deduplicated. */
 const CONSUMER = 'demo-projection'
 
-export function projectingConsumer(world: World, schema: string, tell: (told: Told) => void): Consumer {
+export function projectingConsumer(world: World, schema: string, onConsumed: (told: Told) => void): Consumer {
   return world.once.consumer({
     name: CONSUMER,
     source: world.source,
@@ -30,7 +30,8 @@ export function projectingConsumer(world: World, schema: string, tell: (told: To
       })
     },
     onEvent: (event) => {
-      if (event.event === 'applied' || event.event === 'duplicate') tell({ messageId: event.id, result: event.event })
+      if (event.event === 'applied' || event.event === 'duplicate')
+        onConsumed({ messageId: event.id, result: event.event })
     },
   })
 }
