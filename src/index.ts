@@ -113,7 +113,6 @@ export { canonicalJson } from './fingerprint/canonical-value.ts'
 export {
   type Fingerprint,
   type FingerprintMode,
-  type FingerprintSecrets,
   fingerprint,
 } from './fingerprint/fingerprint.ts'
 export {
@@ -128,3 +127,4 @@ export type { Warning } from './shared/reporter.ts'
 
 /** A defined kind of job, as `once.define` returns it. `Result` is the handler's result, or a promise of it. */
 export type Kind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Result>>
+export type { FingerprintSecrets } from './fingerprint/stored.ts'

@@ -111,7 +111,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R13, SC14: 409 is final: stored and replayed, its writes rolled back'),
     ],
   }),
-  ...inFile('src/http/flows/atomic.ts', {
+  ...inFile('src/http/request/key-time.ts', {
     'key-from-before-the-retention-runs': [
       'if ((await now()).getTime() - madeAt > windowMs) {',
       'if (false) {',
@@ -119,7 +119,7 @@ export const httpMutants: readonly Mutant[] = [
       on('a time-ordered key from before the retention is refused where the route checks that'),
     ],
   }),
-  ...inFile('src/http/guard.ts', {
+  ...inFile('src/http/request/attempt.ts', {
     'route-left-out-of-the-scope': [
       'route === undefined ? tenant : [...tenant, route]',
       'tenant',

@@ -13,15 +13,6 @@ import { integerOption } from '../shared/options.ts'
 import { canonicalText } from './canonical-text.ts'
 import { canonicalJson, canonicalParsedJson } from './canonical-value.ts'
 
-export {
-  type FingerprintMatch,
-  type FingerprintSecrets,
-  matchesStored,
-  type StoredFingerprint,
-  storedFingerprint,
-  validateFingerprintSecrets,
-} from './stored.ts'
-
 /**
  * What the fingerprint was made from.
  * - `canonical`: content in a form in which spelling does not matter, usually canonical JSON.

@@ -62,7 +62,7 @@ export interface Exchange<Tx, Req> {
  *   application's error handler instead, if the framework has one and can still reach it.
  * - `gone`: nobody is there to be answered, and nothing was started.
  */
-export type Answer =
+export type GuardAnswer =
   | { readonly kind: 'unguarded'; readonly ended?: (status: number, headers: HeaderList) => void }
   | { readonly kind: 'handler'; readonly recorded: boolean }
   | Instead
@@ -80,6 +80,6 @@ export interface Raised {
   readonly headers: HeaderList
 }
 
-export function instead(response: WholeResponse): Answer {
+export function instead(response: WholeResponse): GuardAnswer {
   return { kind: 'instead', response }
 }

@@ -22,8 +22,9 @@ import { type Policy, readPolicy } from './policy.ts'
 import { isMissing } from './request/intent.ts'
 import { readableFor } from './response/coding.ts'
 import { jsonResponse, lookAgain, plainProblem, problemOf } from './response/problem.ts'
-import { inTime, responseMetaOf, type StoredAnswerRules, storedAnswer } from './response/replay.ts'
+import { responseMetaOf, type StoredAnswerRules, storedAnswer } from './response/replay.ts'
 import { groupedHeaders, type HeaderList, type WholeResponse } from './response/response.ts'
+import { awaitHook } from './routes/hooks.ts'
 import { type Routes, routesOf } from './routes/registry.ts'
 
 /** Give the same values as to the routes whose operations are asked for. */
@@ -69,7 +70,7 @@ export class StatusResource<Tx, Req> {
   }
 
   async #answer(request: Req, path: string): Promise<WholeResponse> {
-    const tenant = await inTime(this.policy, this.policy.scopeOf(request))
+    const tenant = await awaitHook(this.policy, this.policy.scopeOf(request))
     const ref = lastSegment(path)
     const id = await (await this.#routes.references()).idOf(ref)
     if (id === undefined || isMissing(tenant)) return notFound(ref, id)

@@ -1,13 +1,12 @@
 import { createHmac } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
+import { fingerprint, fingerprintParsed } from '../../src/fingerprint/fingerprint.ts'
 import {
   type FingerprintSecrets,
-  fingerprint,
-  fingerprintParsed,
   matchesStored,
   storedFingerprint,
   validateFingerprintSecrets,
-} from '../../src/fingerprint/fingerprint.ts'
+} from '../../src/fingerprint/stored.ts'
 
 const oldKey = Buffer.alloc(32, 1)
 const newKey = Buffer.alloc(16, 2)

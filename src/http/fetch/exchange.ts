@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Answer, Exchange, HandlerContext, Raised, RequestBody } from '../exchange.ts'
+import type { Exchange, GuardAnswer, HandlerContext, Raised, RequestBody } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
 import { addPiece } from '../request/pieces.ts'
 import {
@@ -93,7 +93,7 @@ export async function guardFetch<Tx, Req>(
       return captured.produced
     },
   }
-  const answer: Answer = await guard.handle(facts)
+  const answer: GuardAnswer = await guard.handle(facts)
   switch (answer.kind) {
     case 'unguarded': {
       let response: Response | undefined

@@ -11,26 +11,22 @@
 import { type Attempt, type FoundRecord, isFinished } from '../../contracts/store/operation.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle } from '../../domain/operation/transaction.ts'
-import { runUnrecorded } from '../../domain/operation/unrecorded.ts'
 import type { WorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { type Answer, type Exchange, instead } from '../exchange.ts'
+import { type Exchange, type GuardAnswer, instead } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
-import { awaitLateWrites, checkWrites } from '../handler/unprotected-writes.ts'
+import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { routeOf } from '../request/intent.ts'
-import { keyTimeMs } from '../request/key-time.ts'
-import { endingOf, fateOf } from '../response/outcome.ts'
+import { refuseExpiredKey } from '../request/key-time.ts'
+import { endingOfResponse } from '../response/outcome.ts'
 import { acceptedResponse } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
-import type { Produced } from '../response/response.ts'
+import { headOf } from '../response/response.ts'
 import type { References } from '../routes/references.ts'
 
 /** Thrown by our own work to roll back without storing anything; never seen outside. */
 const RELEASE = new Error('released')
-
-/** Above this share of the key's lifetime the process clock is not trusted to say that a key is young enough. */
-const SUSPECT_SHARE = 0.5
 
 /** Requests that look first after a replay was met. */
 const LOOK_FIRST = 256
@@ -52,7 +48,7 @@ export class AtomicFlow<Tx, Req> {
     attempt: Attempt,
     key: string | undefined,
     references: References,
-  ): Promise<Answer> {
+  ): Promise<GuardAnswer> {
     if (this.#looksFirst(attempt)) {
       const record = await this.#lookedUp(attempt)
       if (record !== undefined && isFinished(record))
@@ -77,23 +73,6 @@ export class AtomicFlow<Tx, Req> {
       }
       throw error
     }
-  }
-
-  /** A request without a key: the handler gets a transaction all the same, and no record is left. */
-  async answerUnrecorded(exchange: Exchange<Tx, Req>): Promise<Answer> {
-    const work = async (context: WorkContext<Tx>) => {
-      const handed = new AtomicContext(context)
-      // Nothing is stored, so the response may have any size and form.
-      const status = statusOf(await exchange.run(handed, true))
-      if (fateOf(status, this.#policy) !== 'commit') {
-        await awaitLateWrites(this.#engine, routeOf(this.#policy, exchange), status)
-        return false
-      }
-      checkWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, status)
-      return true
-    }
-    await runUnrecorded(this.#engine, work, this.#policy.transaction)
-    return { kind: 'handler', recorded: false }
   }
 
   /**
@@ -127,33 +106,20 @@ export class AtomicFlow<Tx, Req> {
           'STORE_UNAVAILABLE',
           'The database was lost after the handler had started, so it cannot run again in this request',
         )
-      if (key !== undefined && this.#policy.checkKeyTime) await this.#refuseOldKey(key, () => context.now())
+      if (key !== undefined && this.#policy.checkKeyTime) {
+        await refuseExpiredKey(key, this.#policy.transaction.retentionMs, () => context.now())
+      }
       started = true
       // A key of the server comes again with the customer's next equal order, so the handler must not pass it on to a provider.
       const handed = key === undefined ? new AtomicContext(context) : new AtomicContext(context, key, id, references)
       const produced = await exchange.run(handed, this.#policy.passUnstorable)
-      const ending = endingOf(produced, id, this.#policy)
-      if (ending?.state === 'succeeded') {
-        checkWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, statusOf(produced))
-      } else {
-        await awaitLateWrites(this.#engine, routeOf(this.#policy, exchange), statusOf(produced))
-      }
+      const ending = endingOfResponse(produced, id, this.#policy)
+      const route = routeOf(this.#policy, exchange)
+      const { status } = headOf(produced)
+      if (ending?.state === 'succeeded') reportUnprotectedWrites(this.#engine, this.#policy, route, handed, status)
+      else await awaitLateWrites(this.#engine, route, status)
       if (ending === undefined) throw RELEASE
       return ending
     }
   }
-
-  /** No record was found. For a key from before the window that means nothing. The store's clock decides (I14). */
-  async #refuseOldKey(key: string, now: () => Promise<Date>): Promise<void> {
-    const madeAt = keyTimeMs(key)
-    const windowMs = this.#policy.transaction.retentionMs
-    if (madeAt === undefined || Date.now() - madeAt < windowMs * SUSPECT_SHARE) return
-    if ((await now()).getTime() - madeAt > windowMs) {
-      throw new OnceError('KEY_EXPIRED', 'The key is older than `retentionMs`, so its record may have been deleted')
-    }
-  }
-}
-
-function statusOf(produced: Produced): number {
-  return produced.kind === 'whole' ? produced.response.status : produced.status
 }

@@ -13,9 +13,9 @@ import type { RunSettings } from '../../domain/job/settings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { type Answer, type Exchange, type HandlerContext, instead } from '../exchange.ts'
+import { type Exchange, type GuardAnswer, type HandlerContext, instead } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { endingOf, notStorable } from '../response/outcome.ts'
+import { endingOfResponse, notStorable } from '../response/outcome.ts'
 import { acceptedResponse, problemOf } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
 import { type HeaderList, headerOf, type Produced, sharedHeaders, type WholeResponse } from '../response/response.ts'
@@ -33,7 +33,12 @@ export class LeasedFlow<Tx, Req> {
     if (policy.ring !== undefined) rememberRing(engine, policy.ring)
   }
 
-  async answer(exchange: Exchange<Tx, Req>, attempt: Attempt, key: string, references: References): Promise<Answer> {
+  async answer(
+    exchange: Exchange<Tx, Req>,
+    attempt: Attempt,
+    key: string,
+    references: References,
+  ): Promise<GuardAnswer> {
     const ref = references.of(attempt.id)
     let produced: Produced | undefined
     let suspended = false
@@ -47,7 +52,7 @@ export class LeasedFlow<Tx, Req> {
           throw error
         },
       )
-      const ending = endingOf(produced, attempt.id, this.#policy)
+      const ending = endingOfResponse(produced, attempt.id, this.#policy)
       if (ending === undefined) throw new NotFinal()
       if (produced.kind === 'unstorable' && this.#policy.tellsUnstorable) {
         this.#policy.onError(notStorable(produced.reason), exchange.request)
@@ -71,7 +76,7 @@ export class LeasedFlow<Tx, Req> {
   }
 
   /** The operation is open: the handler's own 5xx goes out, or what keeps the operation open. */
-  #notFinished(ref: string, error: unknown, produced: Produced | undefined, repeated: boolean): Answer {
+  #notFinished(ref: string, error: unknown, produced: Produced | undefined, repeated: boolean): GuardAnswer {
     const own = produced?.kind === 'whole' ? produced.response : undefined
     if (error instanceof NotFinal)
       return own === undefined || own.status < 500 ? { kind: 'handler', recorded: false } : retryLater(own)
@@ -110,7 +115,7 @@ function noAnswerYet(cause: unknown): OnceError {
 }
 
 /** The handler's own failure: the same request goes on behind its last finished step. */
-function retryLater(own: WholeResponse): Answer {
+function retryLater(own: WholeResponse): GuardAnswer {
   if (headerOf(own.headers, 'retry-after') !== undefined) return { kind: 'handler', recorded: false }
   const shared = sharedHeaders(own.headers)
   const headers: HeaderList = [...own.headers.filter((header) => !shared.includes(header)), ['retry-after', '1']]

@@ -11,16 +11,16 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import type { RouteCounts } from '../../domain/operation/route-counts.ts'
 import { processWide } from '../../shared/process-wide.ts'
-import type { Answer, Exchange } from '../exchange.ts'
+import type { Exchange, GuardAnswer } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
-import { fingerprintOf, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/intent.ts'
+import { fingerprintOfRequest, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/intent.ts'
 import { parseKey } from '../request/key.ts'
 import { fateOf } from '../response/outcome.ts'
 import { PLAIN_CODES } from '../response/problem.ts'
-import { inTime } from '../response/replay.ts'
 import { type HeaderList, headerOf } from '../response/response.ts'
 import { countRefusal, reportCount } from '../routes/counts.ts'
+import { awaitHook } from '../routes/hooks.ts'
 
 /** Operations that one process remembers; the oldest is forgotten first. */
 const OBSERVED_MAX = 50_000
@@ -35,7 +35,7 @@ interface Observed {
 
 const observed = /* @__PURE__ */ processWide('observed', () => new WeakMap<object, Map<string, Observed>>())
 
-const PASS: Answer = { kind: 'unguarded' }
+const PASS: GuardAnswer = { kind: 'unguarded' }
 
 export class Observer<Req> {
   readonly #engine: Engine<unknown>
@@ -51,7 +51,7 @@ export class Observer<Req> {
   }
 
   /** Always lets the handler run. */
-  async observe(exchange: Exchange<unknown, Req>, counts: RouteCounts): Promise<Answer> {
+  async observe(exchange: Exchange<unknown, Req>, counts: RouteCounts): Promise<GuardAnswer> {
     try {
       const { key, error } = parseKey(exchange.keyLines, this.#policy.strictKeys)
       if (key !== undefined) return await this.#withKey(exchange, counts, key)
@@ -64,16 +64,20 @@ export class Observer<Req> {
     }
   }
 
-  async #withKey(exchange: Exchange<unknown, Req>, counts: RouteCounts, key: string): Promise<Answer> {
+  async #withKey(exchange: Exchange<unknown, Req>, counts: RouteCounts, key: string): Promise<GuardAnswer> {
     const policy = this.#policy
-    const tenant = tenantOf(policy, exchange, await inTime(policy, policy.scopeOf(exchange.request)))
+    const tenant = tenantOf(policy, exchange, await awaitHook(policy, policy.scopeOf(exchange.request)))
     const body = await exchange.peekBody(policy.bodyBytesMax)
     if (body === 'gone') return PASS
     if (body === 'too-large') return this.#wouldRefuse(counts, PLAIN_CODES[413])
-    return this.#compare(policy, exchange, counts, { tenant, key, fingerprint: fingerprintOf(policy, exchange, body) })
+    return this.#compare(policy, exchange, counts, {
+      tenant,
+      key,
+      fingerprint: fingerprintOfRequest(policy, exchange, body),
+    })
   }
 
-  async #withoutKey(exchange: Exchange<unknown, Req>, counts: RouteCounts): Promise<Answer> {
+  async #withoutKey(exchange: Exchange<unknown, Req>, counts: RouteCounts): Promise<GuardAnswer> {
     const { doubleSubmitMs } = this.#policy
     if (doubleSubmitMs === undefined) return this.#unrecorded(counts)
     const policy = doubleSubmitPolicy(this.#policy, doubleSubmitMs)
@@ -82,7 +86,7 @@ export class Observer<Req> {
   }
 
   /** A request that would leave no record has the time limit all the same. */
-  #unrecorded(counts: RouteCounts): Answer {
+  #unrecorded(counts: RouteCounts): GuardAnswer {
     const untilMs = performance.now() + this.#policy.transaction.timeoutMs
     const ended = (_status: number, headers: HeaderList): void => {
       if (isLate(untilMs, headers)) this.#wouldRefuse(counts, 'TOO_BUSY')
@@ -90,7 +94,7 @@ export class Observer<Req> {
     return { kind: 'unguarded', ended }
   }
 
-  #compare(policy: Policy<Req>, exchange: Exchange<unknown, Req>, counts: RouteCounts, intent: Intent): Answer {
+  #compare(policy: Policy<Req>, exchange: Exchange<unknown, Req>, counts: RouteCounts, intent: Intent): GuardAnswer {
     const { tenant, key, fingerprint } = intent
     const { id } = identify(policy.uniqueWithin === 'tenant' ? tenant : [...tenant, operationOf(policy, exchange)], key)
     const payload = Buffer.from(fingerprint.value).toString('base64')
@@ -127,13 +131,13 @@ export class Observer<Req> {
     }
   }
 
-  #wouldRefuse(counts: RouteCounts, code: string): Answer {
+  #wouldRefuse(counts: RouteCounts, code: string): GuardAnswer {
     const text = `would have been refused with ${code}. They ran, because the route has observe: true.`
     reportCount(this.#engine, counts, { code: 'would-refuse', count: countRefusal(counts, code), text })
     return PASS
   }
 
-  #wouldReplay(counts: RouteCounts): Answer {
+  #wouldReplay(counts: RouteCounts): GuardAnswer {
     counts.replayed += 1
     const text = 'were repeats and ran again. Remove observe: true to give them the first response instead.'
     reportCount(this.#engine, counts, { code: 'would-replay', count: counts.replayed, text })

@@ -10,7 +10,7 @@ import { workInTransaction } from '../../domain/transaction/running.ts'
 import type { Policy } from '../policy.ts'
 import type { AtomicContext } from './atomic-context.ts'
 
-const BESIDE = {
+const OTHER_POOL = {
   unguarded:
     'used the plain pool of the store, whose writes commit by themselves and are repeated by a retry: ' +
     'write const pool = guardedPool(new pg.Pool(...)) and use only that pool',
@@ -20,7 +20,7 @@ const BESIDE = {
 }
 
 /** Reports a route whose handler has used another pool, or has not written in its transaction. Called before the commit. */
-export function checkWrites<Tx>(
+export function reportUnprotectedWrites<Tx>(
   engine: Engine<Tx>,
   policy: Pick<Policy<unknown>, 'writesNothing'>,
   route: string,
@@ -29,9 +29,9 @@ export function checkWrites<Tx>(
 ): void {
   if (policy.writesNothing) return
   const { operations } = engine.store
-  const beside = operations.usedBeside?.(context.tx)
-  if (beside !== undefined) {
-    const message = `${route} ${BESIDE[beside]}, or run the query with outside() if this is intended`
+  const otherPool = operations.usedBeside?.(context.tx)
+  if (otherPool !== undefined) {
+    const message = `${route} ${OTHER_POOL[otherPool]}, or run the query with outside() if this is intended`
     engine.reporter.report('pool-beside-transaction', message, route)
     return
   }

@@ -6,10 +6,10 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Answer, Exchange, HandlerContext, Raised } from '../exchange.ts'
+import type { Exchange, GuardAnswer, HandlerContext, Raised } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
 import { failureProblem } from '../response/problem.ts'
-import { refusalOf } from '../response/refusal.ts'
+import { formattedRefusal } from '../response/refusal.ts'
 import { NO_BODY, type Produced, RECORDED, type WholeResponse } from '../response/response.ts'
 import { knownBody, type ParsedRequest, peekBody, readBody } from './body.ts'
 import { HeldResponse } from './held-response.ts'
@@ -80,13 +80,17 @@ async function guarded<Tx, Req>(
       return held.produced
     },
   }
-  let answer: Answer
+  let answer: GuardAnswer
   try {
     answer = await guard.handle(facts)
   } catch (error) {
     if (held === undefined) throw error
     onError(error, exchange.request)
-    answer = refusalOf(guard.policy, exchange.request, failureProblem(problems, 'The request was not processed.'))
+    answer = formattedRefusal(
+      guard.policy,
+      exchange.request,
+      failureProblem(problems, 'The request was not processed.'),
+    )
   }
   switch (answer.kind) {
     case 'unguarded': {

@@ -20,7 +20,7 @@ import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse
 import { catchUpOnCuts, putOffCuts, watchConnection } from './connection.ts'
 import { HangUp } from './hang-up.ts'
 import { type Holder, layOver, layOverHeaders, type Trailers } from './overlay.ts'
-import { type HeaderEntry, headerEntries, headerList, reasonOf, setReason, writeHeaders } from './whole.ts'
+import { type HeaderEntry, headerEntries, headerList, reasonPhraseOf, setReasonPhrase, writeHeaders } from './whole.ts'
 import { bodyArguments, checkLength, checkTrailers, hasBody, headIsWritten, noChunk, takeHead } from './written.ts'
 
 /**
@@ -103,7 +103,7 @@ export class HeldResponse implements Holder {
     if (mark !== undefined && !response.headersSent) response.setHeader(mark, 'true')
     if (this.hasHead) {
       response.statusCode = this.#status
-      setReason(response, this.#reason)
+      setReasonPhrase(response, this.#reason)
     }
     if (!this.hasEnded) {
       for (const chunk of this.#chunks) Reflect.apply(this.#native.write, response, [chunk])
@@ -126,7 +126,7 @@ export class HeldResponse implements Holder {
     this.#resetHeaders()
     writeHeaders(response, headers)
     response.statusCode = status
-    setReason(response, STATUS_CODES[status])
+    setReasonPhrase(response, STATUS_CODES[status])
     this.#send(Buffer.from(body))
     this.#showHangUp()
   }
@@ -141,7 +141,7 @@ export class HeldResponse implements Holder {
       this.#resetHeaders()
       writeHeaders(response, answer.headers)
       response.statusCode = answer.status
-      setReason(response, STATUS_CODES[answer.status])
+      setReasonPhrase(response, STATUS_CODES[answer.status])
       response.end(answer.body)
     } else if (!this.hasEnded && this.#phase !== 'dropped') {
       // A part of it may be on its way: cut off is the only way left to say that it is not complete.
@@ -206,7 +206,7 @@ export class HeldResponse implements Holder {
   #closeHead(): void {
     this.hasHead = true
     this.#status = this.#response.statusCode
-    this.#reason = reasonOf(this.#response)
+    this.#reason = reasonPhraseOf(this.#response)
     layOverHeaders(this.#response)
   }
 

@@ -20,11 +20,11 @@ export function sendWhole(response: ServerResponse, { status, headers, body }: W
 }
 
 /** HTTP/2 has no reason phrases, and node warns whoever touches them there. */
-export function reasonOf(response: ServerResponse): string | undefined {
+export function reasonPhraseOf(response: ServerResponse): string | undefined {
   return Object.hasOwn(response, 'socket') ? response.statusMessage : undefined
 }
 
-export function setReason(response: ServerResponse, reason: string | undefined): void {
+export function setReasonPhrase(response: ServerResponse, reason: string | undefined): void {
   if (Object.hasOwn(response, 'socket')) response.statusMessage = reason as string
 }
 

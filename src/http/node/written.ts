@@ -8,7 +8,7 @@
 
 import { type ServerResponse, validateHeaderName, validateHeaderValue } from 'node:http'
 import type { Trailers } from './overlay.ts'
-import { reasonOf, setReason } from './whole.ts'
+import { reasonPhraseOf, setReasonPhrase } from './whole.ts'
 
 export type Callback = (error?: Error | null) => void
 
@@ -21,10 +21,10 @@ export function takeHead(response: ServerResponse, [status, ...rest]: readonly u
   response.statusCode = 500
   response.statusCode = finalStatus(status)
   const [message, headers] = typeof rest[0] === 'string' ? rest : [undefined, rest[1] ?? rest[0]]
-  if (typeof message === 'string') setReason(response, message)
-  const reason = reasonOf(response)
+  if (typeof message === 'string') setReasonPhrase(response, message)
+  const reason = reasonPhraseOf(response)
   if (reason !== undefined && !REASON.test(reason)) {
-    setReason(response, '')
+    setReasonPhrase(response, '')
     throw coded(new TypeError('Invalid character in statusMessage'), 'ERR_INVALID_CHAR')
   }
   addHeaders(response, headers)

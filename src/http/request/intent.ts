@@ -10,7 +10,7 @@ import { requestFingerprint } from '../../fingerprint/request.ts'
 import { describe } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { inTime } from '../response/replay.ts'
+import { awaitHook } from '../routes/hooks.ts'
 import { SetupError } from '../routes/setup-error.ts'
 
 /** A request's operation, apart from its route. */
@@ -62,13 +62,13 @@ export async function tenantIfAny<Req>(
   exchange: Exchange<unknown, Req>,
 ): Promise<readonly string[] | undefined> {
   try {
-    return tenantOf(policy, exchange, await inTime(policy, policy.scopeOf(exchange.request)))
+    return tenantOf(policy, exchange, await awaitHook(policy, policy.scopeOf(exchange.request)))
   } catch {
     return undefined
   }
 }
 
-export function fingerprintOf<Req>(
+export function fingerprintOfRequest<Req>(
   policy: Policy<Req>,
   exchange: Exchange<unknown, Req>,
   body: RequestBody,

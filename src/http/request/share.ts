@@ -14,17 +14,31 @@ import { processWide } from '../../shared/process-wide.ts'
 export class Shares {
   /** Only tenants that are being worked for. */
   readonly #inProgress: Map<string, number> = new Map()
+  readonly #inFlight: Engine<unknown>['inFlight']
 
-  /** @throws {OnceError} TOO_BUSY. Otherwise `leave` has to follow. */
-  enter(tenant: string, inProgressMax: number): void {
+  constructor(inFlight: Engine<unknown>['inFlight']) {
+    this.#inFlight = inFlight
+  }
+
+  /**
+   * Returns the argument for `leave`, which has to follow.
+   *
+   * @param id - Of the operation, if the request has one.
+   * @throws {OnceError} TOO_BUSY
+   */
+  enter(parts: readonly string[], inProgressMax: number, id?: string): string | undefined {
+    if (id !== undefined && this.#inFlight.get(id) !== undefined) return undefined
+    const tenant = parts.length === 1 ? (parts[0] ?? '') : JSON.stringify(parts)
     const count = this.#inProgress.get(tenant) ?? 0
     if (count >= inProgressMax) {
       throw new OnceError('TOO_BUSY', `${count} operations of this tenant are already in progress (inProgressMax)`)
     }
     this.#inProgress.set(tenant, count + 1)
+    return tenant
   }
 
-  leave(tenant: string): void {
+  leave(tenant: string | undefined): void {
+    if (tenant === undefined) return
     const count = this.#inProgress.get(tenant) ?? 0
     if (count > 1) this.#inProgress.set(tenant, count - 1)
     else this.#inProgress.delete(tenant)
@@ -37,7 +51,7 @@ const shares = /* @__PURE__ */ processWide('shares', () => new WeakMap<object, S
 export function sharesOf<Tx>(engine: Engine<Tx>): Shares {
   let known = shares.get(engine)
   if (known === undefined) {
-    known = new Shares()
+    known = new Shares(engine.inFlight)
     shares.set(engine, known)
   }
   return known

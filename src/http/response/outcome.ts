@@ -8,7 +8,7 @@ import { Ending } from '../../domain/operation/ending.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
 import type { Policy } from '../policy.ts'
-import { headerOf, keptHeaders, type Produced, type UnstorableReason } from './response.ts'
+import { headerOf, headOf, keptHeaders, type Produced, type UnstorableReason } from './response.ts'
 import { encodeResponse } from './stored.ts'
 
 /**
@@ -53,8 +53,8 @@ const REFERENCE_LENGTH_MAX = 2_048
  *
  * @throws {OnceError} RESPONSE_NOT_STORABLE for an answer that cannot be kept, unless the route lets it pass.
  */
-export function endingOf<Req>(produced: Produced, id: string, policy: Policy<Req>): Ending | undefined {
-  const { status, headers } = produced.kind === 'whole' ? produced.response : produced
+export function endingOfResponse<Req>(produced: Produced, id: string, policy: Policy<Req>): Ending | undefined {
+  const { status, headers } = headOf(produced)
   const fate = fateOf(status, policy)
   if (fate === 'release') return undefined
   if (produced.kind === 'unstorable' && !policy.passUnstorable) {
@@ -64,7 +64,7 @@ export function endingOf<Req>(produced: Produced, id: string, policy: Policy<Req
   const reference =
     policy.reference === undefined || produced.kind !== 'whole'
       ? headerOf(headers, 'location')
-      : textOf(policy.reference(produced.response))
+      : checkedReference(policy.reference(produced.response))
   const meta: ResponseMeta = {
     http: META_VERSION,
     status,
@@ -76,14 +76,18 @@ export function endingOf<Req>(produced: Produced, id: string, policy: Policy<Req
     whole === undefined
       ? undefined
       : {
-          bytes: encodeResponse({ ...whole, headers: keptHeaders(headers, policy.keepHeaders) }, id, policy.ring),
+          bytes: encodeResponse(
+            { status, headers: keptHeaders(headers, policy.keepHeaders), body: whole.body },
+            id,
+            policy.ring,
+          ),
           retentionMs: policy.responseRetentionMs,
         }
   return new Ending(fate === 'commit' ? 'succeeded' : 'rejected', meta, kept)
 }
 
 /** What `reference` has given. A number would be lost without a word. */
-function textOf(reference: unknown): string | undefined {
+function checkedReference(reference: unknown): string | undefined {
   if (reference === undefined || reference === null) return undefined
   if (typeof reference !== 'string') throw new TypeError(`reference returns text, got ${describe(reference)}`)
   return reference

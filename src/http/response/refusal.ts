@@ -17,7 +17,7 @@ const REFUSAL = 'idempotency-refusal'
 const raised = new WeakSet<Error>()
 
 /** The answer for a problem, as the route's `formatRefusal` wants it. */
-export function refusalOf<Req>(policy: Policy<Req>, request: Req, problem: ProblemResponse): Instead {
+export function formattedRefusal<Req>(policy: Policy<Req>, request: Req, problem: ProblemResponse): Instead {
   if (policy.formatRefusal === undefined) return { kind: 'instead', response: problem }
   const own = problem.headers.filter(([name]) => name !== 'content-type' && name !== 'cache-control')
   const headers: HeaderList = [...own, [REFUSAL, problem.facts.code]]

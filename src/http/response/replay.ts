@@ -14,10 +14,10 @@ import { refuseNotApplied, refuseOther } from '../../domain/operation/operation.
 import { decodeOutcome } from '../../domain/operation/outcome.ts'
 import type { Fingerprint } from '../../fingerprint/fingerprint.ts'
 import { OnceError } from '../../shared/errors.ts'
-import { bounded } from '../../shared/waiting.ts'
 import type { Exchange } from '../exchange.ts'
 import type { ReplayMeta } from '../options.ts'
 import type { Policy } from '../policy.ts'
+import { awaitHook } from '../routes/hooks.ts'
 import { readableFor } from './coding.ts'
 import { metaOf, type ResponseMeta } from './outcome.ts'
 import { plainProblem, problemOf } from './problem.ts'
@@ -86,30 +86,16 @@ export async function storedAnswer<Req>(
   if (stored === undefined) return { kind: 'unavailable', reference: undefined }
   const meta = replayMeta(record, stored)
   const decision =
-    policy.authorizeReplay === undefined ? true : await inTime(policy, policy.authorizeReplay(request, meta))
+    policy.authorizeReplay === undefined ? true : await awaitHook(policy, policy.authorizeReplay(request, meta))
   if (decision === 'receipt') return { kind: 'unavailable', reference: meta.reference }
   // Anything but a clear yes is a no.
   if (decision !== true) return { kind: 'forbidden' }
   const response = record.response === undefined ? undefined : decodeResponse(record.response, record.id, policy.ring)
   const made = response === undefined ? policy.reconstruct?.(meta, request) : undefined
-  const answer = response ?? (made === undefined ? undefined : await inTime(policy, made))
+  const answer = response ?? (made === undefined ? undefined : await awaitHook(policy, made))
   if (answer !== undefined) return { kind: 'answer', response: answer }
   const isLocked = record.response !== undefined && lacksKey(record.response, policy.ring)
   return { kind: isLocked ? 'locked' : 'unavailable', reference: meta.reference }
-}
-
-/** A hook has as long as a handler. */
-export async function inTime<T>(
-  { transaction }: Pick<Policy<unknown>, 'transaction'>,
-  hook: T | Promise<T>,
-): Promise<T> {
-  if (!(hook instanceof Promise)) return hook
-  const ended = await bounded(hook, transaction.timeoutMs)
-  if (ended.kind === 'done') return ended.value
-  throw new OnceError(
-    'TOO_BUSY',
-    `A function in the options of the route ran longer than ${transaction.timeoutMs} ms (timeoutMs)`,
-  )
 }
 
 function replayMeta(record: OperationRecord, { status, reference }: ResponseMeta): ReplayMeta {

@@ -27,6 +27,10 @@ export type Produced =
       readonly reason: UnstorableReason
     }
 
+export function headOf(produced: Produced): Pick<WholeResponse, 'status' | 'headers'> {
+  return produced.kind === 'whole' ? produced.response : produced
+}
+
 /**
  * Marks an answer that is recorded, so that every repeat gets it. A client takes no other "no" for final while an earlier
  * attempt has no answer: a proxy or a login page may have given it.

@@ -9,14 +9,14 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Policy } from '../policy.ts'
 import { routeIdentity } from './identity.ts'
-import { ROUTES_MAX, RouteNames } from './names.ts'
+import { ROUTES_MAX, type RouteName, RouteNames } from './names.ts'
 import { References } from './references.ts'
 
 /** How soon references are read again that had no secret, milliseconds. */
 const READ_AGAIN_MS = 10_000
 
 export class Routes<Tx> {
-  readonly names: RouteNames
+  readonly #names: RouteNames
   readonly #engine: Engine<Tx>
   /** Spellings of the routes of this process, by identity. */
   readonly #spellings: Map<string, readonly string[]> = new Map()
@@ -28,7 +28,7 @@ export class Routes<Tx> {
 
   constructor(engine: Engine<Tx>) {
     this.#engine = engine
-    this.names = new RouteNames(engine)
+    this.#names = new RouteNames(engine)
   }
 
   /** @param operation - undefined: not known before the first request, or shared by all routes of a tenant. */
@@ -43,6 +43,12 @@ export class Routes<Tx> {
     this.#policies.set(operation, policy)
   }
 
+  /** Adds the route, and returns the name under which its operations are stored. */
+  nameOf(operation: string, policy: Policy<never>): RouteName | Promise<RouteName> {
+    if (this.#policies.get(operation) !== policy) this.add(operation, policy)
+    return this.#names.of(operation)
+  }
+
   /** The rules for a stored name; undefined if no route of this process has its identity, or more than one. */
   of(name: string): Policy<never> | undefined {
     const [operation, another] = this.#spellings.get(routeIdentity(name) ?? name) ?? []
@@ -51,10 +57,11 @@ export class Routes<Tx> {
 
   /** The references, once they are known; a promise only before that. */
   references(): References | Promise<References> {
-    if (this.#references !== undefined && performance.now() < this.#readAgainAt) return this.#references
+    const last = this.#references
+    if (last !== undefined && (last.isFinal || performance.now() < this.#readAgainAt)) return last
     return References.read(this.#engine).then((references) => {
       this.#references = references
-      this.#readAgainAt = references.isFinal ? Number.POSITIVE_INFINITY : performance.now() + READ_AGAIN_MS
+      this.#readAgainAt = performance.now() + READ_AGAIN_MS
       return references
     })
   }

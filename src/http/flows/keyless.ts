@@ -1,0 +1,92 @@
+/**
+ * Keyless flow: a request without an `Idempotency-Key`. It is refused, or protected against a double submit, or run in a
+ * transaction that leaves no record.
+ *
+ * Such a caller was served before the route had a guard. So it is not refused for a missing tenant, or for a body that
+ * cannot be compared.
+ *
+ * @module
+ */
+
+import type { Engine } from '../../domain/operation/engine.ts'
+import { runUnrecorded } from '../../domain/operation/unrecorded.ts'
+import type { WorkContext } from '../../domain/transaction/context.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { type Exchange, type GuardAnswer, instead } from '../exchange.ts'
+import { AtomicContext } from '../handler/atomic-context.ts'
+import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
+import type { Policy } from '../policy.ts'
+import { newRouteAttempt } from '../request/attempt.ts'
+import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
+import { type Intent, routeOf, tenantIfAny } from '../request/intent.ts'
+import { type Shares, sharesOf } from '../request/share.ts'
+import { fateOf } from '../response/outcome.ts'
+import { unresolvedWithoutKey } from '../response/problem.ts'
+import { headOf } from '../response/response.ts'
+import { AtomicFlow } from './atomic.ts'
+
+export class KeylessFlow<Tx, Req> {
+  readonly #engine: Engine<Tx>
+  readonly #policy: Policy<Req>
+  readonly #shares: Shares
+  readonly #doubleSubmits: AtomicFlow<Tx, Req> | undefined
+
+  constructor(engine: Engine<Tx>, policy: Policy<Req>) {
+    const { doubleSubmitMs } = policy
+    this.#engine = engine
+    this.#policy = policy
+    this.#shares = sharesOf(engine)
+    this.#doubleSubmits =
+      doubleSubmitMs === undefined ? undefined : new AtomicFlow(engine, doubleSubmitPolicy(policy, doubleSubmitMs))
+  }
+
+  async answer(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
+    const policy = this.#policy
+    if (policy.required) throw new OnceError('IDEMPOTENCY_KEY_MISSING', 'The header Idempotency-Key is missing')
+    const tenant = await tenantIfAny(policy, exchange)
+    if (this.#doubleSubmits !== undefined) {
+      const intent = await doubleSubmitIntent(this.#engine, policy, exchange, tenant)
+      if (intent === 'gone') return { kind: 'gone' }
+      if (intent !== undefined) return await this.#runRecorded(this.#doubleSubmits, exchange, intent)
+    }
+    // The body has to arrive before the transaction opens, or a few slow callers would hold all connections.
+    const body = await exchange.peekBody(policy.bodyBytesMax).catch(() => undefined)
+    if (body === 'gone') return { kind: 'gone' }
+    const share = this.#shares.enter(tenant ?? [''], policy.inProgressMax)
+    try {
+      return await this.#runUnrecorded(exchange)
+    } catch (error) {
+      if (!isOnceError(error, 'COMMIT_UNRESOLVED')) throw error
+      policy.onError(error, exchange.request)
+      return instead(unresolvedWithoutKey(policy.problems))
+    } finally {
+      this.#shares.leave(share)
+    }
+  }
+
+  async #runRecorded(flow: AtomicFlow<Tx, Req>, exchange: Exchange<Tx, Req>, intent: Intent): Promise<GuardAnswer> {
+    const { attempt, references } = await newRouteAttempt(this.#engine, this.#policy, exchange, intent)
+    const share = this.#shares.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
+    try {
+      return await flow.answer(exchange, attempt, undefined, references)
+    } finally {
+      this.#shares.leave(share)
+    }
+  }
+
+  async #runUnrecorded(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
+    const work = async (context: WorkContext<Tx>) => {
+      const handed = new AtomicContext(context)
+      // Nothing is stored, so the response may have any size and form.
+      const { status } = headOf(await exchange.run(handed, true))
+      if (fateOf(status, this.#policy) !== 'commit') {
+        await awaitLateWrites(this.#engine, routeOf(this.#policy, exchange), status)
+        return false
+      }
+      reportUnprotectedWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, status)
+      return true
+    }
+    await runUnrecorded(this.#engine, work, this.#policy.transaction)
+    return { kind: 'handler', recorded: false }
+  }
+}

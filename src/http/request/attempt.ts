@@ -1,0 +1,59 @@
+/**
+ * Route attempt: the intent of a request together with the stored name of its route.
+ *
+ * @module
+ */
+
+import type { Attempt } from '../../contracts/store/operation.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { newAttempt } from '../../domain/operation/operation.ts'
+import { refuseNesting } from '../../domain/transaction/running.ts'
+import type { Exchange } from '../exchange.ts'
+import type { Policy } from '../policy.ts'
+import { isPromise } from '../routes/hooks.ts'
+import type { References } from '../routes/references.ts'
+import { routesOf } from '../routes/registry.ts'
+import { asSetupError, type Intent, operationOf } from './intent.ts'
+
+interface RouteAttempt {
+  readonly attempt: Attempt
+  readonly references: References
+}
+
+/** Returns a promise only if it has to ask the store: for the first requests of a route, or if the route has former names. */
+export function newRouteAttempt<Tx, Req>(
+  engine: Engine<Tx>,
+  policy: Policy<Req>,
+  exchange: Exchange<Tx, Req>,
+  { tenant, key, fingerprint }: Intent,
+): RouteAttempt | Promise<RouteAttempt> {
+  // Inside its own work a second guard would find the operation busy, and that answer would be stored.
+  refuseNesting()
+  const attemptUnder = (route: string | undefined): Attempt => {
+    const scope = route === undefined ? tenant : [...tenant, route]
+    try {
+      return newAttempt({ scope, key, fingerprint }, engine.reporter)
+    } catch (error) {
+      throw asSetupError(policy.where, error)
+    }
+  }
+  const routes = routesOf(engine)
+  const named = policy.uniqueWithin === 'tenant' ? undefined : routes.nameOf(operationOf(policy, exchange), policy)
+  return whenReady(named, (route) =>
+    whenReady(routes.references(), (references) => {
+      const attempt = attemptUnder(route?.name)
+      if (route === undefined || route.former.length === 0) return { attempt, references }
+      const candidates = [attempt, ...route.former.map(attemptUnder)]
+      return firstRecorded(engine, candidates).then((recorded) => ({ attempt: recorded ?? attempt, references }))
+    }),
+  )
+}
+
+async function firstRecorded<Tx>({ store }: Engine<Tx>, attempts: readonly Attempt[]): Promise<Attempt | undefined> {
+  const records = await Promise.all(attempts.map(({ id }) => store.operations.lookup(id)))
+  return attempts.find((_, at) => records[at] !== undefined)
+}
+
+function whenReady<T, U>(value: T | Promise<T>, next: (value: T) => U | Promise<U>): U | Promise<U> {
+  return isPromise(value) ? value.then(next) : next(value)
+}

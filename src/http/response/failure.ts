@@ -1,0 +1,46 @@
+/**
+ * Failure: chooses the problem (./problem.ts) for a request that the guard cannot serve.
+ *
+ * @module
+ */
+
+import type { Engine } from '../../domain/operation/engine.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+import type { Policy } from '../policy.ts'
+import type { KeyError } from '../request/key.ts'
+import { SetupError } from '../routes/setup-error.ts'
+import { type ProblemResponse, plainProblem, problemOf } from './problem.ts'
+
+/** Returns the problem for an error of this package, and throws an error of the application again. */
+export function problemOrRethrow<Tx, Req>(
+  { store }: Engine<Tx>,
+  { onError, problems, mismatchStatus }: Policy<Req>,
+  request: Req,
+  thrown: unknown,
+): ProblemResponse {
+  if (thrown instanceof SetupError) {
+    onError(thrown, request)
+    return plainProblem(problems, 500, 'Internal Server Error', 'The request was not processed.')
+  }
+  const error = store.operations.failureOf(thrown) === 'retry' ? conflicted(thrown) : thrown
+  if (!isOnceError(error)) throw error
+  // A missing secret is normal during a deploy, but permanent if a key was removed too early.
+  if (error.status === null || error.status === 500 || error.code === 'SECRET_MISSING') onError(error, request)
+  return problemOf(error, problems, { status: error.code === 'IDEMPOTENCY_KEY_REUSED' ? mismatchStatus : undefined })
+}
+
+/** The rest of the body is not read, so the connection cannot be used again. */
+export function tooLargeProblem({ problems, bodyBytesMax }: Policy<never>): ProblemResponse {
+  const response = plainProblem(problems, 413, 'Content Too Large', `The body has more than ${bodyBytesMax} bytes.`)
+  return { ...response, headers: [...response.headers, ['connection', 'close']] }
+}
+
+export function invalidKeyProblem({ problems }: Policy<never>, reason: KeyError): ProblemResponse {
+  const error = new OnceError('IDEMPOTENCY_KEY_INVALID', 'The header Idempotency-Key is invalid')
+  return problemOf(error, problems, { members: { reason: reason.replaceAll('_', '-') } })
+}
+
+function conflicted(cause: unknown): OnceError {
+  const message = 'The transaction was rolled back by a deadlock or a serialization failure'
+  return new OnceError('STORE_UNAVAILABLE', message, { cause })
+}

@@ -1,0 +1,27 @@
+/**
+ * Hooks: the functions in the options of a route, which may return a value or a promise.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../shared/errors.ts'
+import { bounded } from '../../shared/waiting.ts'
+import type { Policy } from '../policy.ts'
+
+/** A hook has the same time limit as the handler. */
+export async function awaitHook<T>(
+  { transaction }: Pick<Policy<unknown>, 'transaction'>,
+  hook: T | Promise<T>,
+): Promise<T> {
+  if (!(hook instanceof Promise)) return hook
+  const ended = await bounded(hook, transaction.timeoutMs)
+  if (ended.kind === 'done') return ended.value
+  throw new OnceError(
+    'TOO_BUSY',
+    `A function in the options of the route ran longer than ${transaction.timeoutMs} ms (timeoutMs)`,
+  )
+}
+
+export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
+  return typeof value === 'object' && value !== null && 'then' in value
+}
