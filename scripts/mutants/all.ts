@@ -4,9 +4,11 @@ import { listenerMutants } from './listeners.ts'
 import { messageMutants } from './messages.ts'
 import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
+import { tenureMutants } from './tenure.ts'
 
 export const mutants: readonly Mutant[] = [
   ...operationMutants,
+  ...tenureMutants,
   ...leasedMutants,
   ...messageMutants,
   ...listenerMutants,

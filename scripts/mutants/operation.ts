@@ -99,7 +99,7 @@ export const operationMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/connection/wire/led-query.ts', {
     'forgotten-statement-ends-the-process': [
-      'void handled(answer)',
+      'if (answer !== undefined) void handled(answer)',
       '',
       'test/operation/forgotten.test.ts',
       'pipelined pool I4: a statement that is waited for later that nobody waits for ends no process in a repeat',
@@ -159,8 +159,8 @@ export const operationMutants: readonly Mutant[] = [
       on('SC20: an expired record frees its key at once'),
     ],
     'begin-that-failed-is-not-noticed': [
-      "  -- The body of open, and not a call of it: the call is a sixth of what a claim costs a busy server.\n  if pg_catalog.current_setting('transaction_deferrable') <> 'on'\n    or",
-      '  if false\n    or',
+      "begin\n  if pg_catalog.current_setting('transaction_deferrable') <> 'on'\n    or",
+      'begin\n  if false\n    or',
       'test/operation/gate.test.ts',
       'B105, I1: the gate ends the session when BEGIN failed in front of a statement that is on its way alone',
     ],
@@ -187,15 +187,15 @@ export const operationMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/transaction/gated-transaction.ts', {
     'tag-of-commit-not-looked-at': [
-      "answer.value.at(-1)?.command === 'COMMIT'",
-      'answer.value.length > 0',
+      "results.pop()?.command === 'COMMIT'",
+      'results.pop() !== undefined',
       'test/operation/gate.test.ts',
       'I1: a COMMIT that is answered with ROLLBACK is no commit',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/operation/verify-commit.ts', {
     'unknown-commit-read-without-lock': [
-      'await client.query(sql.lockBoth(attempt))',
+      'await client.query(sql.lock(attempt))',
       '',
       SUITE,
       on('verifyCommit stays unresolved, within its bound, while the old transaction is alive'),

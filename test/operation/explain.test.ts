@@ -2,7 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
-import { operationStatements } from '../../src/adapters/stores/postgres/operation/statements.ts'
+import { statements } from '../../src/adapters/stores/postgres/operation/operation.sql.ts'
+import { recordInsert } from '../../src/adapters/stores/postgres/operation/record.ts'
+import { SingleStatements } from '../../src/adapters/stores/postgres/operation/single.ts'
 import { fingerprint } from '../../src/fingerprint/fingerprint.ts'
 import { type Guard, openGuard } from './guard.ts'
 
@@ -18,7 +20,8 @@ const record = {
   outcome: '1',
   retentionMs: 60_000,
 }
-const sql = operationStatements('"effectively_once"')
+const sql = statements('"effectively_once"')
+const gate = { id, payloadLock: 1, keyLock: 2, limitMs: '30000' }
 
 beforeAll(async () => {
   guard = await openGuard()
@@ -46,10 +49,11 @@ async function planOf(statement: PgStatement, generic: boolean): Promise<string>
 }
 
 const LOOKING: readonly (readonly [string, PgStatement])[] = [
-  ['lookup of one', sql.lookup([id])],
-  ['lookup of 500', sql.lookup(Array.from({ length: 500 }, () => randomUUID()))],
-  ['token', sql.token(id)],
-  ['removeExpired', sql.removeExpired(id)],
+  ['lookup of one', sql.lookup({ ids: [id] })],
+  ['lookup of 500', sql.lookup({ ids: Array.from({ length: 500 }, () => randomUUID()) })],
+  ['gateLookup', sql.gateLookup(gate)],
+  ['token', sql.token({ id })],
+  ['removeExpired', sql.removeExpired({ id })],
 ]
 
 test.each(LOOKING)(`%s uses the primary key at ${ROWS} rows`, async (_name, statement) => {
@@ -61,16 +65,19 @@ test.each(LOOKING)(`%s uses the primary key at ${ROWS} rows`, async (_name, stat
 })
 
 const WRITING: readonly (readonly [string, PgStatement])[] = [
-  ['gate', sql.gate(attempt, 30_000)],
-  ['open', sql.open(30_000)],
-  ['claim', sql.claim(attempt)],
-  ['lockBoth', sql.lockBoth(attempt)],
-  ['record', sql.record(record)],
-  ['recordIf', sql.recordIf(record, '1')],
-  ['record with a response', sql.record({ ...record, response: Buffer.of(1), responseRetentionMs: 1 })],
-  ['recordIf with a response', sql.recordIf({ ...record, response: Buffer.of(1), responseRetentionMs: 1 }, '1')],
-  ['running', sql.running(id)],
-  ['single', sql.single(record, { text: 'select 1 as n' }, 1_000)],
+  ['gate', sql.gate(gate)],
+  ['open', sql.open(gate)],
+  ['claim', sql.claim(gate)],
+  ['lock', sql.lock(gate)],
+  ['record', recordInsert(sql, record, null)],
+  ['recordUsual', recordInsert(sql, record, '1')],
+  ['record with a response', recordInsert(sql, { ...record, response: Buffer.of(1), responseRetentionMs: 1 }, '1')],
+  [
+    'record of a single statement',
+    new SingleStatements('effectively_once').of(record, { text: 'select 1 as n' }, 1_000),
+  ],
+  ['running', sql.running({ classId: 1, objectId: 2 })],
+  ['transactionId', sql.transactionId()],
 ]
 
 test.each(WRITING)('%s reads no table of ours', async (_name, statement) => {
@@ -82,10 +89,10 @@ test('the look-up inside the gate and the claim uses the primary key', async () 
   try {
     const before = await scans(client)
     await client.query('begin deferrable')
-    await client.query(sql.gate(attempt, 30_000))
+    await client.query(`select effectively_once.gate($1, 1, 2, '30000')`, [id])
     await client.query('rollback')
     await client.query('begin')
-    await client.query(sql.claim(attempt))
+    await client.query(sql.claim(gate))
     await client.query('rollback')
     expect(await scans(client)).toBe(before)
   } finally {

@@ -48,8 +48,9 @@ function led(client: pg.Client, statements: readonly PgStatement[], ...args: rea
   const lead = new Promise<readonly PgResult[]>((resolve, reject) => {
     const end = (error: Error | null, results: readonly PgResult[]) =>
       error === null ? resolve(results) : reject(error)
-    const given = { port: portOf(client), statements, prepare: true, end, told: () => {} }
-    sent = sendLed(client as unknown as PgClient, given, args, () => Promise.reject(new Error('not led')))
+    const again = () => Promise.reject(new Error('not led'))
+    const given = { statements, prepare: true, followsCommit: false, end, observe: () => {}, again }
+    sent = sendLed(client as unknown as PgClient, portOf(client), given, args)
   })
   lead.catch(() => {})
   return { answer: sent?.answer as Promise<pg.QueryResult> | undefined, lead }

@@ -7,9 +7,10 @@
 import type { Store } from '../../../contracts/store/store.ts'
 import { quoted } from '../../../shared/identifier.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
-import { Connections, watch } from './connection/connections.ts'
+import { Connections } from './connection/connections.ts'
 import type { ClientOf, PgClient, PgPool } from './connection/handle.ts'
 import type { PostgresSettings } from './connection/settings.ts'
+import { wireOf } from './connection/wire/strategies.ts'
 import { storePool } from './guarded/guarded-pool.ts'
 import { PostgresInbox } from './inbox/store.ts'
 import { PostgresProgress } from './job/progress.ts'
@@ -101,5 +102,6 @@ function keepProcessAlive(pool: PgPool): void {
   if (!('on' in pool) || typeof pool.on !== 'function' || listenedTo.has(pool)) return
   listenedTo.add(pool)
   pool.on('error', () => {})
-  pool.on('connect', watch)
+  // A server that shuts down can send its error before the caller of `connect` has the new client.
+  pool.on('connect', wireOf)
 }

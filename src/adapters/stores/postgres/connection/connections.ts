@@ -14,6 +14,8 @@ import { notConnected } from './errors.ts'
 import { FairQueue, type Waiter } from './fair-queue.ts'
 import type { PgClient, PgPool } from './handle.ts'
 import { serverAt } from './place.ts'
+import { type Candidate, Tenure } from './tenure.ts'
+import { wireOf } from './wire/strategies.ts'
 
 export interface ConnectionLimits {
   /** Most of our transactions at once. */
@@ -24,11 +26,21 @@ export interface ConnectionLimits {
   readonly waitersMax: number
 }
 
+interface Caller<C> extends Waiter, Candidate {
+  /** Fires after `acquireTimeoutMs`. */
+  readonly timer: NodeJS.Timeout
+  /** Set if the caller has become an heir. */
+  inherited: Tenure | undefined
+  /** Without a client, the caller gets a place and asks the pool itself. */
+  admit(client?: C): void
+}
+
 /** Bounded access to one pool. */
 export class Connections<C extends PgClient> {
   readonly pool: { connect(): Promise<C> }
   readonly #limits: ConnectionLimits
-  readonly #waiting: FairQueue
+  readonly #waiting: FairQueue<Caller<C>>
+  readonly #tenures = new WeakMap<C, Tenure>()
   #held = 0
 
   constructor(pool: PgPool, limits: ConnectionLimits) {
@@ -40,24 +52,60 @@ export class Connections<C extends PgClient> {
   /**
    * Takes a client. TOO_BUSY: our own limit; STORE_UNAVAILABLE: the pool gave none.
    *
-   * @param scope - Of the operation: those who wait are served in turns, one of each scope after the other.
+   * @param scope - Waiting callers are served in turns, one of each scope after the other.
+   * @param limitMs - Given only for a guarded transaction, which may then become an heir (./tenure.ts): its time limit.
    */
-  acquire(scope = ''): Promise<C> {
+  acquire(scope = '', limitMs = 0): Promise<C> {
     const { limit, acquireTimeoutMs } = this.#limits
     if (this.#held < limit) {
       this.#held += 1
-      return this.#connect(acquireTimeoutMs)
+      return this.#connect(scope, acquireTimeoutMs)
     }
-    // One bound for both waits: what was spent on the first is gone for the second.
-    const since = performance.now()
-    return this.#admission(scope).then(() => this.#connect(Math.max(1, acquireTimeoutMs - (performance.now() - since))))
+    // Both waits share one limit. The pool is asked in the caller's own async context.
+    const sinceMs = performance.now()
+    return this.#admission(scope, sinceMs, limitMs).then(
+      (client) => client ?? this.#connect(scope, Math.max(1, acquireTimeoutMs - (performance.now() - sinceMs))),
+    )
   }
 
-  /** Gives the client back; with `broken` it is destroyed, so that nobody inherits its state (B105). */
+  /** @param client - Acquired and not yet released. */
+  tenureOf(client: C): Tenure {
+    return this.#tenures.get(client) as Tenure
+  }
+
+  /** Whether the next caller in line may have this client while its COMMIT is unanswered. */
+  hasHeir(tenure: Tenure): boolean {
+    const next = this.#waiting.first
+    return next !== undefined && tenure.mayPassAtCommit(next, this.#limits.acquireTimeoutMs)
+  }
+
+  /** Makes that caller a second holder of the client. Both release it. */
+  passOn(client: C): void {
+    const heir = this.#waiting.take()
+    if (heir === undefined) return
+    heir.inherited = this.tenureOf(client)
+    heir.inherited.heirTimer = heir.timer
+    heir.admit(client)
+  }
+
+  /** Gives the client up. With `broken` it is destroyed, so that no later caller inherits its state (B105). */
   release(client: C, broken?: Error): void {
+    const tenure = this.tenureOf(client)
+    tenure.broken ??= broken
+    if (tenure.isShared) {
+      // An heir that gives up leaves the socket alone, so the COMMIT before it still gets its answer.
+      tenure.endSharing()
+      return
+    }
+    const next = this.#waiting.first
+    if (next !== undefined && tenure.mayPassWhenDone()) {
+      tenure.scope = next.scope
+      this.#leave(client)
+      return
+    }
     try {
-      if (broken !== undefined) cutSocket(client)
-      client.release(broken)
+      if (tenure.broken !== undefined) tenure.wire.cut()
+      client.release(tenure.broken)
     } finally {
       this.#leave()
     }
@@ -96,7 +144,8 @@ export class Connections<C extends PgClient> {
           }, boundMs)
           try {
             work(client).then((result) => {
-              if (transactionOpen(client)) {
+              const { status } = wireOf(client)
+              if (status === 'T' || status === 'E') {
                 const error = insideAnother()
                 give(error)
                 reject(error)
@@ -113,7 +162,7 @@ export class Connections<C extends PgClient> {
   }
 
   /** The place is taken; it is left again when the pool gives no client. */
-  #connect(boundMs: number): Promise<C> {
+  #connect(scope: string, boundMs: number): Promise<C> {
     return new Promise((resolve, reject) => {
       let waiting = true
       const fail = (error: OnceError) => {
@@ -143,7 +192,7 @@ export class Connections<C extends PgClient> {
           }
           waiting = false
           clearTimeout(timer)
-          watch(client)
+          this.#tenures.set(client, new Tenure(wireOf(client), this.pool, scope))
           resolve(client)
         }, refused)
       } catch (error) {
@@ -152,89 +201,35 @@ export class Connections<C extends PgClient> {
     })
   }
 
-  #admission(scope: string): Promise<void> {
+  #admission(scope: string, sinceMs: number, limitMs: number): Promise<C | undefined> {
     const { waitersMax, acquireTimeoutMs, limit } = this.#limits
-    return new Promise((resolve, reject) => {
-      const waiter: Waiter = {
-        scope,
-        admit: () => {
-          clearTimeout(timer)
-          resolve()
-        },
-        refuse: () => {
-          clearTimeout(timer)
-          reject(new OnceError('TOO_BUSY', `${waitersMax} callers are already waiting for a connection (waitersMax)`))
-        },
+    return new Promise((admit, reject) => {
+      const refuse = () => {
+        clearTimeout(timer)
+        reject(new OnceError('TOO_BUSY', `${waitersMax} callers are already waiting for a connection (waitersMax)`))
       }
       const timer = setTimeout(() => {
-        this.#waiting.remove(waiter)
-        reject(
-          new OnceError(
-            'TOO_BUSY',
-            `All ${limit} transactions (transactionsMax) were busy for ${acquireTimeoutMs} ms (acquireTimeoutMs)`,
-          ),
-        )
+        const time = `${acquireTimeoutMs} ms (acquireTimeoutMs)`
+        if (caller.inherited === undefined) {
+          this.#waiting.remove(caller)
+          reject(new OnceError('TOO_BUSY', `All ${limit} transactions (transactionsMax) were busy for ${time}`))
+        } else {
+          const message = `The connection was still committing the previous transaction after ${time}`
+          caller.inherited.onOverdue?.(new OnceError('TOO_BUSY', message))
+        }
       }, acquireTimeoutMs)
-      this.#waiting.add(waiter)
+      const caller: Caller<C> = { scope, sinceMs, limitMs, timer, inherited: undefined, admit, refuse }
+      this.#waiting.add(caller)
     })
   }
 
-  #leave(): void {
-    if (!this.#waiting.next()) this.#held -= 1
+  /** Gives the place to the next caller in line, if there is one. */
+  #leave(client?: C): void {
+    const next = this.#waiting.take()
+    if (next === undefined) this.#held -= 1
+    clearTimeout(next?.timer)
+    next?.admit(client)
   }
-}
-
-/**
- * A client whose answers are awaited ends politely only after they have come (node-postgres in pipeline mode), which
- * may be never, and the server would keep its transaction and our locks as long. So the socket goes first.
- */
-function cutSocket(client: object): void {
-  const connection = memberOf(client, 'connection')
-  const stream = memberOf(connection, 'stream')
-  const destroy = memberOf(stream, 'destroy')
-  if (typeof destroy === 'function') Reflect.apply(destroy, stream, [])
-}
-
-function memberOf(value: unknown, name: string): unknown {
-  return typeof value === 'object' && value !== null ? (Reflect.get(value, name) as unknown) : undefined
-}
-
-/** What the server said last about transactions on a connection: `I` none, `T` open, `E` failed. */
-interface Status {
-  last: unknown
-}
-
-const watched = new WeakMap<object, Status>()
-
-/**
- * A client that loses its connection between two of our statements emits `error`, which would end the process when
- * nobody listens. The statement that meets the loss reports it; the event needs no second report. We listen from the
- * first use of a client to its end: to come and go with each use costs more than the rest of taking a client. New clients
- * are listened to by an event of their pool (keepProcessAlive): a server that ends sends its word right behind the one that
- * the connection is ready, and both are read before whoever waits for the client has it.
- */
-export function watch(client: object): void {
-  if (watched.has(client)) return
-  const status: Status = { last: undefined }
-  watched.set(client, status)
-  listen(client, 'error', () => {})
-  // Newer drivers keep it themselves.
-  if (typeof memberOf(client, 'getTransactionStatus') === 'function') return
-  listen(memberOf(client, 'connection'), 'readyForQuery', (message) => {
-    status.last = memberOf(message, 'status')
-  })
-}
-
-function listen(emitter: unknown, event: string, listener: (message: unknown) => void): void {
-  const on = memberOf(emitter, 'on')
-  if (typeof on === 'function') Reflect.apply(on, emitter, [event, listener])
-}
-
-/** Whether a transaction is open behind an answer that has just come. False where the driver does not tell. */
-function transactionOpen(client: object): boolean {
-  const ask = memberOf(client, 'getTransactionStatus')
-  const status: unknown = typeof ask === 'function' ? Reflect.apply(ask, client, []) : watched.get(client)?.last
-  return status === 'T' || status === 'E'
 }
 
 /** The connection is destroyed, which rolls everything back. */

@@ -1,21 +1,19 @@
 /**
- * Fair queue: who waits for a connection is served in turns, one of each scope after the other, so that a flood of one
- * tenant delays its own requests and not those of the others.
+ * Fair queue: callers that wait for a connection are served in turns, one of each scope after the other. A flood from one
+ * tenant therefore delays only its own requests.
  *
  * @module
  */
 
-/** Somebody who waits. The queue calls one of the two, once, unless it is removed before. */
 export interface Waiter {
   readonly scope: string
-  admit(): void
-  /** The queue is full, and nobody has more waiting than this one's scope. */
+  /** Called if the queue is full and no scope has more waiters than this one's. */
   refuse(): void
 }
 
-export class FairQueue {
+export class FairQueue<W extends Waiter> {
   /** By scope, each oldest first. The scope whose turn is next comes first. */
-  readonly #scopes: Map<string, Waiter[]> = new Map()
+  readonly #scopes: Map<string, W[]> = new Map()
   readonly #lengthMax: number
   #length = 0
 
@@ -23,7 +21,7 @@ export class FairQueue {
     this.#lengthMax = lengthMax
   }
 
-  add(waiter: Waiter): void {
+  add(waiter: W): void {
     const own = this.#scopes.get(waiter.scope)
     if (this.#length >= this.#lengthMax && !this.#makeRoom(own?.length ?? 0)) {
       waiter.refuse()
@@ -36,20 +34,23 @@ export class FairQueue {
     else list.push(waiter)
   }
 
-  /** Admits the next one. false: nobody waits. */
-  next(): boolean {
-    const [turn] = this.#scopes
-    if (turn === undefined) return false
-    const [scope, list] = turn
-    const waiter = list.shift()
-    this.#length -= 1
-    this.#scopes.delete(scope)
-    if (list.length > 0) this.#scopes.set(scope, list)
-    waiter?.admit()
-    return true
+  /** The waiter whose turn is next. */
+  get first(): W | undefined {
+    return this.#scopes.values().next().value?.[0]
   }
 
-  remove(waiter: Waiter): void {
+  /** Removes that waiter, and moves its scope to the end. */
+  take(): W | undefined {
+    const list = this.#scopes.values().next().value
+    const waiter = list?.shift()
+    if (list === undefined || waiter === undefined) return undefined
+    this.#length -= 1
+    if (list.length === 0 || this.#scopes.size > 1) this.#scopes.delete(waiter.scope)
+    if (list.length > 0) this.#scopes.set(waiter.scope, list)
+    return waiter
+  }
+
+  remove(waiter: W): void {
     const list = this.#scopes.get(waiter.scope)
     const place = list?.indexOf(waiter) ?? -1
     if (list === undefined || place === -1) return
@@ -60,7 +61,7 @@ export class FairQueue {
 
   /** Refuses the newest of the longest list, if that is longer than the newcomer's. */
   #makeRoom(ownLength: number): boolean {
-    let longest: Waiter[] = []
+    let longest: W[] = []
     for (const list of this.#scopes.values()) if (list.length > longest.length) longest = list
     const newest = longest.at(-1)
     if (newest === undefined || longest.length <= ownLength) return false

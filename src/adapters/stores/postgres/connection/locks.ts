@@ -12,9 +12,9 @@ import { hash } from '../../../../shared/crypto.ts'
 /** The two locks of one attempt, as decimal strings (int8 does not fit a JavaScript number). */
 export interface Locks {
   /** Shared by attempts with the same key AND the same payload. */
-  readonly payload: string
+  readonly payloadLock: string
   /** Shared by all attempts with the same key. */
-  readonly key: string
+  readonly keyLock: string
 }
 
 /** Two halves of a 64-bit number, and the number they make: arithmetic on BigInt costs more than the rest of the gate. */
@@ -48,8 +48,8 @@ export class SchemaLocks {
     const { buffer, byteOffset } = attempt.fingerprint.value
     const payload = new DataView(buffer, byteOffset, 8)
     return {
-      payload: decimal(classId ^ payload.getUint32(0), objectId ^ payload.getUint32(4)),
-      key: decimal(classId, objectId),
+      payloadLock: decimal(classId ^ payload.getUint32(0), objectId ^ payload.getUint32(4)),
+      keyLock: decimal(classId, objectId),
     }
   }
 

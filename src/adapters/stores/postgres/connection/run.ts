@@ -13,9 +13,8 @@ import type { Connections } from './connections.ts'
 import { actError, toStoreError } from './errors.ts'
 import type { PgClient, PgResult, PgStatement } from './handle.ts'
 import { unlessBusy } from './lock-limit.ts'
-import { owned } from './own-types.ts'
 import { type PostgresSettings, withoutName } from './settings.ts'
-import { batchPort, sendBatch } from './wire/batch.ts'
+import { wireOf } from './wire/strategies.ts'
 
 /** Tries of a statement that the database has rolled back. */
 const TRIES_MAX = 3
@@ -71,7 +70,7 @@ export class StatementRunner<C extends PgClient> {
 
   #send(statement: PgStatement, tries = 1): Promise<PgResult> {
     return repeated(this.#settings, statement, tries, (prepared) =>
-      this.#connections.use(this.#settings.answerTimeoutMs, (client) => sendOne(client, prepared)),
+      this.#connections.use(this.#settings.answerTimeoutMs, (client) => wireOf(client).one(prepared)),
     )
   }
 }
@@ -86,7 +85,7 @@ export async function repeated(
   // As it is sent: another one may have switched it off by the time of the answer.
   const { prepare } = settings
   try {
-    return await send(prepare ? statement : nameless(statement))
+    return await send(prepare ? statement : withoutName(statement))
   } catch (error) {
     const kind = error instanceof OnceError || error instanceof TypeError ? 'other' : classify(error)
     if (kind === 'statement' && prepare) {
@@ -96,21 +95,4 @@ export async function repeated(
     if (kind === 'retry' && tries < TRIES_MAX) return await repeated(settings, statement, tries + 1, send)
     throw error
   }
-}
-
-/** As a batch of one where its answer is declared as text, which asks the server for less; else as the driver does. */
-export function sendOne(client: PgClient, statement: PgStatement): Promise<PgResult> {
-  const port = statement.columns === undefined ? null : batchPort(client)
-  if (port === null) return client.query(owned(statement))
-  return new Promise((resolve, reject) => {
-    sendBatch(client, port, [statement], statement.name !== undefined, (error, [result]) => {
-      if (error === null && result !== undefined) resolve(result)
-      else reject(error ?? new Error('the statement gave no answer'))
-    })
-  })
-}
-
-function nameless(statement: PgStatement): PgStatement {
-  const { columns } = statement
-  return columns === undefined ? withoutName(statement) : { ...withoutName(statement), columns }
 }

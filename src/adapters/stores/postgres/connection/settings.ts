@@ -18,6 +18,6 @@ export interface PostgresSettings {
 }
 
 /** The statement in a form that the driver does not prepare. */
-export function withoutName(statement: PgStatement): PgStatement {
-  return { text: statement.text, values: statement.values ?? [] }
+export function withoutName({ text, values = [], columns }: PgStatement): PgStatement {
+  return columns === undefined ? { text, values } : { text, values, columns }
 }

@@ -11,6 +11,7 @@
 import { workInTransaction } from '../../../../domain/transaction/running.ts'
 import type { PgPool } from '../connection/handle.ts'
 import { isSameDatabase } from '../connection/place.ts'
+import { noteStockPool } from '../connection/wire/stock-pool.ts'
 import { transactionBehind } from '../transaction/user-handle.ts'
 
 /** @param plain - The same pool as a store holds it. */
@@ -28,6 +29,7 @@ export function watchPool(pool: PgPool, plain: object): void {
     get: (_, name) => Reflect.get(inherited(), name) as unknown,
   })
   Reflect.defineProperty(pool, 'connect', { value: connect, writable: true, configurable: true })
+  noteStockPool(plain, pool)
 }
 
 /** A pool of another database is not noted, because no change of the application could protect its writes. */

@@ -91,7 +91,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
       this.#settings,
     )
     const question = { gate, isolation: options.isolation }
-    const client = await this.#connections.acquire()
+    const client = await this.#connections.acquire('', options.idleTimeoutMs)
     const transaction = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
     return Object.assign(transaction, { ifNewer: guard.ifNewer.bind(guard, transaction) })
   }

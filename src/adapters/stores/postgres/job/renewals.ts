@@ -17,8 +17,9 @@ import { Connections } from '../connection/connections.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
 import { serverAt } from '../connection/place.ts'
-import { repeated, sendOne } from '../connection/run.ts'
+import { repeated } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { wireOf } from '../connection/wire/strategies.ts'
 import type { Statements } from './leases.sql.ts'
 import { positionsOf } from './rows.ts'
 import { columnsOf, leaseValues } from './values.ts'
@@ -141,7 +142,7 @@ export class JobRenewals {
   }
 
   async #ask(client: PgClient, statement: PgStatement): Promise<PgResult> {
-    const answer = await this.#bound.wait(sendOne(client, statement))
+    const answer = await this.#bound.wait(wireOf(client).one(statement))
     if (answer.kind === 'done') return answer.value
     throw new OnceError(
       'STORE_UNAVAILABLE',

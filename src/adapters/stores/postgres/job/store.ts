@@ -203,7 +203,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     }
     const guard = stepGuard(lease, this.#sql, this.#settings)
     return this.#connections
-      .acquire(lease.scope)
+      .acquire(lease.scope, idleTimeoutMs)
       .then((client) => new PostgresTransaction(client, this.#connections, this.#settings, question, guard))
   }
 

@@ -1,12 +1,43 @@
 -- Operations that run in one transaction. The functions that are called here are in sql/postgres/0001_operation.sql.
 
--- name: operation.gate
--- columns: xid
-select :schema.gate(:id::uuid, :payloadLock::bigint, :keyLock::bigint, :limitMs::text) as xid;
-
 -- name: operation.open
--- columns: xid
-select :schema.open(:limitMs::text) as xid;
+-- columns: time_limit, xid
+-- Limits the transaction's time. Entering PL/pgSQL costs more than these checks, so the function is called only for the
+-- unusual cases: a limit of the application's own, a server before version 17, a standby, or a BEGIN that failed.
+select
+  case
+    when pg_catalog.current_setting('transaction_timeout', true) = '0'
+      and pg_catalog.current_setting('transaction_read_only') = 'off'
+      and pg_catalog.current_setting('transaction_deferrable') = 'on'
+    then pg_catalog.set_config('transaction_timeout', :limitMs::text, true)
+    else :schema.open(:limitMs::text)
+  end as time_limit,
+  pg_catalog.pg_current_xact_id() as xid;
+
+-- name: operation.gate
+-- columns: time_limit, xid
+-- The same, and takes the payload's lock, then the key's. If one is held, the function raises the error that names it.
+select
+  case
+    when pg_catalog.current_setting('transaction_timeout', true) = '0'
+      and pg_catalog.current_setting('transaction_read_only') = 'off'
+      and pg_catalog.current_setting('transaction_deferrable') = 'on'
+    then pg_catalog.set_config('transaction_timeout', :limitMs::text, true)
+    else :schema.open(:limitMs::text)
+  end as time_limit,
+  case
+    when not pg_catalog.pg_try_advisory_xact_lock(:payloadLock::bigint)
+      or not pg_catalog.pg_try_advisory_xact_lock(:keyLock::bigint)
+    then :schema.gate(:id::uuid, :payloadLock::bigint, :keyLock::bigint, :limitMs::text)::xid8
+    else pg_catalog.pg_current_xact_id()
+  end as xid;
+
+-- name: operation.gate_lookup
+-- A statement of its own, so that its snapshot is taken after the locks (I4). If there is a record, the function raises
+-- EO002 for a live one and deletes an expired one.
+select :schema.gate(id, :payloadLock::bigint, :keyLock::bigint, :limitMs::text)
+from :schema.operation
+where id = :id::uuid;
 
 -- name: operation.record
 -- A plain insert, so the primary key decides between two attempts (I1). It writes no row if the work has ended the
@@ -77,3 +108,8 @@ select :schema.claim(:id::uuid, :payloadLock::bigint, :keyLock::bigint) as answe
 -- Frees the key for once.statement, which has no gate to do that.
 delete from :schema.operation
 where id = :id::uuid and expires_at <= pg_catalog.clock_timestamp();
+
+-- name: operation.transaction_id
+-- prepared: no
+-- The id of the caller's own transaction, to which a later insert is tied.
+select pg_catalog.pg_current_xact_id()::text as xid;

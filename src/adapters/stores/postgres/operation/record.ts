@@ -4,8 +4,16 @@
  * @module
  */
 
-import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import type {
+  FoundRecord,
+  NewRecord,
+  OperationRecord,
+  UnfinishedRecord,
+} from '../../../../contracts/store/operation.ts'
+import { readOnly } from '../connection/errors.ts'
 import type { PgStatement } from '../connection/handle.ts'
+import { asBytes } from '../connection/own-types.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
 import type { Statements } from './operation.sql.ts'
 
 /** Whether the record has the values that `operation.record_usual` writes as constants. */
@@ -36,4 +44,46 @@ export function recordInsert(sql: Statements, record: NewRecord, transactionId: 
     responseRetentionMs: response === undefined ? null : (record.responseRetentionMs ?? 0),
     transactionId,
   })
+}
+
+/** One row without an id means that there is no record. A standby is refused even if it has one. */
+export function toRecords(rows: readonly Record<string, unknown>[], settings: PostgresSettings): FoundRecord[] {
+  if (rows[0]?.['standby'] !== false) throw readOnly(settings)
+  return rows.filter((row) => row['id'] !== null).map(toRecord)
+}
+
+function toRecord(row: Record<string, unknown>): FoundRecord {
+  const { state, outcome } = row
+  const named = {
+    id: String(row['id']),
+    token: String(row['token']),
+    scope: String(row['scope']),
+    fingerprint: {
+      mode: row['fingerprint_mode'] as OperationRecord['fingerprint']['mode'],
+      keyId: textOrNull(row['fingerprint_key']),
+      value: bytesOf(row['fingerprint']) as Uint8Array,
+    },
+  }
+  if (state !== 'succeeded' && state !== 'rejected') {
+    const leaseLeftMs = Number(row['lease_left_ms'] ?? 0)
+    return { ...named, state: state as UnfinishedRecord['state'], leaseLeftMs: leaseLeftMs > 0 ? leaseLeftMs : null }
+  }
+  return {
+    ...named,
+    state,
+    ...(row['not_applied'] === true ? { notApplied: true } : {}),
+    outcomeVersion: Number(row['outcome_version']),
+    outcome: textOrNull(outcome),
+    response: bytesOf(row['response']),
+  }
+}
+
+/** Through a library, bytes arrive as text. */
+function bytesOf(value: unknown): Uint8Array | undefined {
+  if (typeof value === 'string') return asBytes(value)
+  return value instanceof Uint8Array ? value : undefined
+}
+
+function textOrNull(value: unknown): string | null {
+  return typeof value === 'string' ? value : null
 }

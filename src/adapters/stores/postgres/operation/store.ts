@@ -13,12 +13,10 @@ import type {
   NewRecord,
   OpenOperation,
   OpenOptions,
-  OperationRecord,
   OperationStore,
   OperationTransaction,
   PurgedOperations,
   StatementResult,
-  UnfinishedRecord,
   UserStatement,
   WorkFailure,
 } from '../../../../contracts/store/operation.ts'
@@ -28,21 +26,24 @@ import type { OperationVerdict } from '../../../../contracts/store/transaction.t
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
-import { readOnly, toOnceError } from '../connection/errors.ts'
+import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
-import { asBytes, owned } from '../connection/own-types.ts'
+import { SchemaLocks } from '../connection/locks.ts'
+import { owned } from '../connection/own-types.ts'
+import { repeated } from '../connection/run.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
-import { batchPort, sendBatch } from '../connection/wire/batch.ts'
-import { isPlainValue } from '../connection/wire/wire.ts'
+import { wireOf } from '../connection/wire/strategies.ts'
 import { libraryClient } from '../libraries/transaction.ts'
 import { outboxInsertIf } from '../outbox/insert.ts'
 import { PostgresRetention } from '../retention/batch.ts'
 import { failureOf } from '../transaction/failure.ts'
-import { type PostgresGuard, PostgresTransaction } from '../transaction/transaction.ts'
+import { type PostgresGuard, PostgresTransaction, type Question } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import { type HandledTransaction, transactionBehind } from '../transaction/user-handle.ts'
 import { LookupGroup } from './lookup.ts'
-import { OPERATION_CONSTRAINT, type OperationStatements, operationStatements } from './statements.ts'
+import { type Statements, statements } from './operation.sql.ts'
+import { recordInsert, toRecords } from './record.ts'
+import { SingleStatements } from './single.ts'
 import { verifyCommit } from './verify-commit.ts'
 
 type OperationGuard = PostgresGuard<OperationVerdict, NewRecord | undefined>
@@ -56,7 +57,9 @@ const VERDICTS: Readonly<Record<string, Exclude<OperationVerdict, 'claimed'>>> =
 export class PostgresOperations<C extends PgClient> implements OperationStore<C> {
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
-  readonly #sql: OperationStatements
+  readonly #sql: Statements
+  readonly #locks: SchemaLocks
+  readonly #singles: SingleStatements
   readonly #retention: PostgresRetention<C>
   readonly #guard: OperationGuard
   readonly #lookups: LookupGroup<FoundRecord>
@@ -64,17 +67,27 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   constructor(connections: Connections<C>, settings: PostgresSettings) {
     this.#connections = connections
     this.#settings = settings
-    this.#sql = operationStatements(settings.schema)
+    this.#sql = statements(settings.schema)
+    this.#locks = new SchemaLocks(settings.schema)
+    this.#singles = new SingleStatements(settings.schema)
     this.#retention = new PostgresRetention(connections, settings)
     this.#guard = operationGuard(this.#sql, settings)
     this.#lookups = new LookupGroup((ids) => this.#fetch(ids))
   }
 
-  openGuarded(attempt: Attempt, { gated, isolation, idleTimeoutMs }: OpenOptions): Promise<OperationTransaction<C>> {
-    return this.#connections.acquire(attempt.scope).then((client) => {
-      const gate = gated ? this.#sql.gate(attempt, idleTimeoutMs) : this.#sql.open(idleTimeoutMs)
-      return new PostgresTransaction(client, this.#connections, this.#settings, { gate, isolation }, this.#guard)
+  openGuarded(attempt: Attempt, options: OpenOptions): Promise<OperationTransaction<C>> {
+    return this.#connections.acquire(attempt.scope, options.idleTimeoutMs).then((client) => {
+      const question = this.#question(attempt, options)
+      return new PostgresTransaction(client, this.#connections, this.#settings, question, this.#guard)
     })
+  }
+
+  #question(attempt: Attempt, { gated, isolation, idleTimeoutMs }: OpenOptions): Question {
+    const limitMs = String(idleTimeoutMs)
+    if (!gated) return { gate: this.#sql.open({ limitMs }), isolation }
+    const { payloadLock, keyLock } = this.#locks.of(attempt)
+    const values = { id: attempt.id, payloadLock, keyLock, limitMs }
+    return { gate: this.#sql.gate(values), check: this.#sql.gateLookup(values), isolation }
   }
 
   readonly ownOpen: unknown = Reflect.get(this, 'open')
@@ -88,9 +101,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
 
   async running(id: string): Promise<boolean> {
     try {
-      const { rows } = await this.#connections.use(this.#settings.answerTimeoutMs, (client) =>
-        client.query(owned(this.#sql.running(id))),
-      )
+      const { rows } = await this.#send(this.#sql.running(this.#locks.keyParts(id)))
       return rows[0]?.['running'] === true
     } catch (error) {
       throw toOnceError(error, 'asking whether an operation is running', this.#settings)
@@ -98,7 +109,13 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   }
 
   verifyCommit(attempt: Attempt, boundMs: number): Promise<CommitVerdict> {
-    return verifyCommit(this.#connections, this.#sql, attempt, boundMs, this.#settings)
+    return verifyCommit(
+      this.#connections,
+      this.#sql,
+      { ...attempt, ...this.#locks.of(attempt) },
+      boundMs,
+      this.#settings,
+    )
   }
 
   async statement(
@@ -106,9 +123,9 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     user: UserStatement,
     outcomeBytesMax: number,
   ): Promise<StatementResult> {
-    const single = this.#sql.single(record, user, outcomeBytesMax)
+    const single = this.#singles.of(record, user, outcomeBytesMax)
     try {
-      const { rows } = await this.#once(single)
+      const { rows } = await this.#send(single, user.values)
       return { kind: 'stored', outcome: String(rows[0]?.['outcome']) }
     } catch (error) {
       return isOurConflict(error, this.#settings) ? await this.#lost(record.id) : this.#statementFailed(error)
@@ -118,7 +135,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   /** Somebody's record is there; an expired one makes room. */
   async #lost(id: string): Promise<StatementResult> {
     try {
-      await this.#once(this.#sql.removeExpired(id))
+      await this.#send(this.#sql.removeExpired({ id }))
       return { kind: 'lost' }
     } catch (error) {
       return this.#statementFailed(error)
@@ -143,19 +160,11 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     return { kind: 'failed', error: own ? error : toOnceError(error, 'running the statement', this.#settings) }
   }
 
-  /** One statement on a client of its own: as a batch where its values allow, which asks the server for less. */
-  #once(statement: PgStatement): Promise<PgResult> {
+  /** One statement as a transaction of its own. */
+  #send(statement: PgStatement, userValues?: readonly unknown[]): Promise<PgResult> {
     const { answerTimeoutMs, prepare } = this.#settings
-    return this.#connections.use(answerTimeoutMs, (client) => {
-      const port = (statement.values ?? []).every(isPlainValue) ? batchPort(client) : null
-      if (port === null) return client.query(owned(prepare ? statement : withoutName(statement)))
-      return new Promise((resolve, reject) => {
-        sendBatch(client, port, [statement], prepare, (error, [result]) => {
-          if (error === null && result !== undefined) resolve(result)
-          else reject(error ?? new Error('the statement gave no answer'))
-        })
-      })
-    })
+    const sent = prepare ? statement : withoutName(statement)
+    return this.#connections.use(answerTimeoutMs, (client) => wireOf(client).one(sent, userValues))
   }
 
   handleOf(tx: unknown): C | undefined {
@@ -170,7 +179,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     try {
       // A ROLLBACK may lie in front of this in the driver's queue; then both statements would commit by themselves, each
       // with an id of its own (B43).
-      const { rows: ids } = await tx.query(owned({ text: 'select pg_catalog.pg_current_xact_id()::text as xid' }))
+      const { rows: ids } = await tx.query(owned(this.#sql.transactionId()))
       const insert = outboxInsertIf(this.#settings.schema, rows, String(ids[0]?.['xid']))
       if ((await tx.query(withoutName(insert))).rowCount === rows.length) return
       throw new OnceError('NOT_A_TRANSACTION', 'The transaction ended before the messages were added')
@@ -181,7 +190,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
 
   async claimIn(tx: C, attempt: Attempt): Promise<InnerClaim> {
     try {
-      const { rows } = await tx.query(owned(this.#sql.claim(attempt)))
+      const { rows } = await tx.query(owned(this.#sql.claim({ id: attempt.id, ...this.#locks.of(attempt) })))
       const [verdict, transactionId] = String(rows[0]?.['answer']).split(' ')
       return { verdict: verdict as OperationVerdict, transactionId }
     } catch (error) {
@@ -191,7 +200,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
 
   async lookupIn(tx: C, id: string): Promise<FoundRecord | undefined> {
     try {
-      const { rows } = await tx.query(owned(withoutName(this.#sql.lookup([id]))))
+      const { rows } = await tx.query(owned(withoutName(this.#sql.lookup({ ids: [id] }))))
       return toRecords(rows, this.#settings)[0]
     } catch (error) {
       throw inYourTransaction(error, 'looking up an operation', this.#settings)
@@ -204,7 +213,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     transactionId: string,
   ): Promise<'stored' | 'lost' | typeof OTHER_TRANSACTION> {
     try {
-      const { rowCount } = await tx.query(withoutName(this.#sql.recordIf(record, transactionId)))
+      const { rowCount } = await tx.query(withoutName(recordInsert(this.#sql, record, transactionId)))
       return rowCount === 1 ? 'stored' : OTHER_TRANSACTION
     } catch (error) {
       if (isOurConflict(error, this.#settings)) return 'lost'
@@ -233,35 +242,23 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   }
 
   async #fetch(ids: readonly string[]): Promise<readonly FoundRecord[]> {
-    const statement = this.#sql.lookup(ids)
-    // As it is sent: another one may have switched it off by the time of the answer.
-    const { prepare, answerTimeoutMs } = this.#settings
     try {
-      const { rows } = await this.#connections.use(answerTimeoutMs, (client) =>
-        client.query(owned(prepare ? statement : withoutName(statement))),
-      )
+      const { rows } = await repeated(this.#settings, this.#sql.lookup({ ids }), 1, (lookup) => this.#send(lookup))
       return toRecords(rows, this.#settings)
     } catch (error) {
-      if (prepare && classify(error) === 'statement') {
-        this.#settings.prepare = false
-        return await this.#fetch(ids)
-      }
       throw toOnceError(error, 'looking up operations', this.#settings)
     }
   }
 }
 
 /** The gate asks whether the key is free, and the primary key of the record has the last word. */
-function operationGuard(sql: OperationStatements, settings: PostgresSettings): OperationGuard {
+function operationGuard(sql: Statements, settings: PostgresSettings): OperationGuard {
   return {
     doing: { ask: 'claiming the operation', commit: 'storing the outcome' },
     asksBeforeCommit: false,
     verdictOfRow: () => 'claimed',
     verdictOfError: (error) => VERDICTS[sqlState(error) ?? ''],
-    record(record, transactionId) {
-      if (record === undefined) return []
-      return [transactionId === undefined ? sql.record(record) : sql.recordIf(record, transactionId)]
-    },
+    record: (record, id) => (record === undefined ? [] : [recordInsert(sql, record, id ?? null)]),
     endOfError: (error) => (isOurConflict(error, settings) ? 'exists' : undefined),
   }
 }
@@ -269,48 +266,6 @@ function operationGuard(sql: OperationStatements, settings: PostgresSettings): O
 function isOurConflict(error: unknown, settings: PostgresSettings): boolean {
   return (
     classify(error) === 'conflict' &&
-    violatedConstraint(error, settings.schema.replaceAll('"', '')) === OPERATION_CONSTRAINT
+    violatedConstraint(error, settings.schema.replaceAll('"', '')) === 'operation_pkey'
   )
-}
-
-/** One row without an id says that there is no record; a standby is refused whatever it has. */
-function toRecords(rows: readonly Record<string, unknown>[], settings: PostgresSettings): FoundRecord[] {
-  if (rows[0]?.['standby'] !== false) throw readOnly(settings)
-  return rows.filter((row) => row['id'] !== null).map(toRecord)
-}
-
-function toRecord(row: Record<string, unknown>): FoundRecord {
-  const { state, outcome } = row
-  const named = {
-    id: String(row['id']),
-    token: String(row['token']),
-    scope: String(row['scope']),
-    fingerprint: {
-      mode: row['fingerprint_mode'] as OperationRecord['fingerprint']['mode'],
-      keyId: textOrNull(row['fingerprint_key']),
-      value: bytesOf(row['fingerprint']) as Uint8Array,
-    },
-  }
-  if (state !== 'succeeded' && state !== 'rejected') {
-    const leaseLeftMs = Number(row['lease_left_ms'] ?? 0)
-    return { ...named, state: state as UnfinishedRecord['state'], leaseLeftMs: leaseLeftMs > 0 ? leaseLeftMs : null }
-  }
-  return {
-    ...named,
-    state,
-    ...(row['not_applied'] === true ? { notApplied: true } : {}),
-    outcomeVersion: Number(row['outcome_version']),
-    outcome: textOrNull(outcome),
-    response: bytesOf(row['response']),
-  }
-}
-
-/** Through a library, bytes arrive as text. */
-function bytesOf(value: unknown): Uint8Array | undefined {
-  if (typeof value === 'string') return asBytes(value)
-  return value instanceof Uint8Array ? value : undefined
-}
-
-function textOrNull(value: unknown): string | null {
-  return typeof value === 'string' ? value : null
 }

@@ -13,9 +13,10 @@ import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PgClient } from '../connection/handle.ts'
+import type { Locks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import type { Place } from '../connection/place.ts'
-import type { OperationStatements } from './statements.ts'
+import type { Statements } from './operation.sql.ts'
 
 /** Pause between tries while the database cannot be reached, milliseconds. */
 const RETRY_PAUSE_MS = 100
@@ -23,8 +24,8 @@ const RETRY_PAUSE_MS = 100
 /** Decides within `boundMs`, or answers `unresolved`. */
 export async function verifyCommit<C extends PgClient>(
   connections: Connections<C>,
-  sql: OperationStatements,
-  attempt: Attempt,
+  sql: Statements,
+  attempt: Attempt & Locks,
   boundMs: number,
   place: Place,
 ): Promise<CommitVerdict> {
@@ -40,8 +41,8 @@ export async function verifyCommit<C extends PgClient>(
 
 async function tryOnce<C extends PgClient>(
   connections: Connections<C>,
-  sql: OperationStatements,
-  attempt: Attempt,
+  sql: Statements,
+  attempt: Attempt & Locks,
   lockTimeoutMs: number,
   place: Place,
 ): Promise<CommitVerdict | 'again'> {
@@ -52,8 +53,8 @@ async function tryOnce<C extends PgClient>(
         await client.query({
           text: `begin isolation level read committed; set local lock_timeout = ${lockTimeoutMs}`,
         })
-        await client.query(sql.lockBoth(attempt))
-        const { rows } = await client.query(owned(sql.token(attempt.id)))
+        await client.query(sql.lock(attempt))
+        const { rows } = await client.query(owned(sql.token(attempt)))
         await client.query({ text: 'rollback' })
         const { token, standby } = rows[0] ?? {}
         // A standby may not have heard of the commit yet.

@@ -1,5 +1,5 @@
 /**
- * Gate answer: what the gate of one transaction said, for whoever waits for it.
+ * Gate answer: the result of one transaction's gate. A promise is made only if a caller has to wait for it.
  *
  * @module
  */
@@ -12,21 +12,21 @@ export class GateAnswer {
   /** Why it may not, or why the gate could not be asked. */
   refusedBy: Error | undefined
   #waiting: Promise<PgResult> | undefined
-  #tell: (() => void) | undefined
+  #settle: (() => void) | undefined
   #timer: NodeJS.Timeout | undefined
 
   get undecided(): boolean {
     return this.passed === undefined && this.refusedBy === undefined
   }
 
-  /** The first answer counts. `results` are those of BEGIN and the gate, or of the gate alone. */
+  /** The first answer counts. `results` are those of BEGIN, the gate and any further checks. */
   decide(error: Error | null, results: readonly PgResult[]): void {
     if (!this.undecided) return
-    const answer = results.at(-1)
+    const answer = results[1]
     if (error === null && answer !== undefined) this.passed = answer
     else this.refusedBy = error ?? new Error('the gate gave no answer')
     clearTimeout(this.#timer)
-    this.#tell?.()
+    this.#settle?.()
   }
 
   /** Calls `late` unless there is an answer within `ms` from now. */
@@ -38,11 +38,11 @@ export class GateAnswer {
   wait(): Promise<PgResult> {
     if (this.#waiting === undefined) {
       this.#waiting = new Promise((resolve, reject) => {
-        this.#tell = () => {
+        this.#settle = () => {
           if (this.passed !== undefined) resolve(this.passed)
           else reject(this.refusedBy ?? new Error('the gate gave no answer'))
         }
-        if (!this.undecided) this.#tell()
+        if (!this.undecided) this.#settle()
       })
       this.#waiting.catch(() => {})
     }

@@ -1,458 +1,289 @@
 /**
- * Gated transaction: BEGIN, a deciding statement (the gate) and the work's first statement leave in one trip; the
- * work's last act (our own rows) and COMMIT in another.
+ * Gated transaction: the round trips of one transaction.
  *
- * The gate raises when the work must not run. That aborts the transaction on the server, so whatever was sent behind
- * it fails with 25P02 and nothing of the work runs in the database. The handle given to the work is dead from then
- * on, and after the end.
+ *     first trip:  BEGIN, the gate, the work's first statement
+ *     last trip:   our own rows, COMMIT
  *
- * Our own statements of a trip leave as one batch (../connection/wire/batch.ts); a client that takes none gets them as one simple-query
- * string. Either way an error stops what is behind it, so COMMIT is never reached after a failed statement of ours.
- *
- * The work's first statement travels under one Sync with BEGIN and the gate (../connection/wire/led-query.ts). Where it cannot (a text
- * without values, a cursor, another driver), a pipelining client sends it right behind the gate, in the same
- * packet; another one waits for the gate first.
+ * The gate raises an error if the work must not run, and the server then skips the rest of the trip. All further
+ * statements wait for the gate's answer, because they would commit by themselves if BEGIN had failed.
  *
  * @module
  */
 
-import { OnceError } from '../../../../shared/errors.ts'
 import { observed } from '../../../../shared/forgotten.ts'
+import { bounded } from '../../../../shared/waiting.ts'
 import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
-import type { BatchEnd } from '../connection/wire/batch.ts'
-import { isSubmittable, sendLed } from '../connection/wire/led-query.ts'
-import { type Answer, type OwnSettings, OwnStatements } from '../connection/wire/own-statements.ts'
-import { textOf } from '../guarded/call.ts'
+import { owned } from '../connection/own-types.ts'
+import { type PostgresSettings, withoutName } from '../connection/settings.ts'
+import type { Tenure } from '../connection/tenure.ts'
+import { type BatchEnd, isSubmittable } from '../connection/wire/wire.ts'
 import { GateAnswer } from './gate-answer.ts'
-import { controlOf, endedBefore, type HandledTransaction, HandleTraps, refused, refusedQuery } from './user-handle.ts'
-import { Written } from './written.ts'
-
-/** How a transaction opens. */
-export interface Opening {
-  /** `begin`, with an isolation level when one is asked for. */
-  readonly begin: string
-  /** Decides; its error means that the work must not run. */
-  readonly gate: PgStatement
-}
+import { statements as sqlOf } from './transaction.sql.ts'
+import { endedBefore, refusedQuery, type Sender, UserHandle } from './user-handle.ts'
 
 /**
- * How a commit ended.
- * - `committed`: tag COMMIT seen and every statement before it answered.
- * - `rolledBack`: certainly nothing of it is there; `error` says why (absent: the transaction had failed before).
- * - `unknown`: no answer, or the session ended while COMMIT was under way.
+ * - `committed`: the server confirmed COMMIT and every statement before it.
+ * - `rolledBack`: nothing was committed. `error` is undefined if the transaction had failed earlier.
+ * - `unknown`: no answer, or the session ended during COMMIT.
  */
 export type CommitResult =
   | { readonly kind: 'committed'; readonly results: readonly PgResult[] }
   | { readonly kind: 'rolledBack'; readonly error: unknown }
-  | { readonly kind: 'unknown'; readonly error: unknown }
+  | { readonly kind: 'unknown' }
 
 const COMMIT: PgStatement = { name: 'eo_commit', text: 'commit' }
 const ROLLBACK: PgStatement = { text: 'rollback' }
 
-const beginNames = new Map<string, string>()
-
-/** BEGIN and COMMIT are prepared as well: parsing them costs as much as running them. */
-function beginName(begin: string): string {
-  let name = beginNames.get(begin)
-  if (name === undefined) {
-    name = `eo_${begin.replace(/\W+/g, '_')}`
-    beginNames.set(begin, name)
-  }
-  return name
-}
-
-type Phase = 'unsent' | 'open' | 'ended'
-
-export class GatedTransaction<C extends PgClient> implements HandledTransaction {
-  /** The user's handle: the client itself, with `query` opening lazily and with what is ours refused. */
-  readonly tx: C
-  readonly written: Written = new Written()
-  usedBeside: HandledTransaction['usedBeside']
-  isCommitted = false
+export class GatedTransaction<C extends PgClient> implements Sender {
+  readonly handle: UserHandle<C>
   readonly #client: C
   readonly #connections: Connections<C>
-  readonly #opening: Opening
-  readonly #own: OwnStatements
-  #phase: Phase = 'unsent'
-  /** The connection ended otherwise than by giving it back in order. */
-  #lost = false
-  /** Why it was cut off. */
-  #cut: Error | undefined
-  /** Whether BEGIN and the gate were sent, and whether the work's first statement shares their Sync. */
-  #sent = false
-  #led = false
-  /** Whether BEGIN was a message of its own, so that something may be sent behind the gate before it has answered. */
-  #apart = false
-  readonly #answerOfGate: GateAnswer = new GateAnswer()
-  /** Made when somebody waits for the gate's answer. */
-  #gate: Promise<PgResult> | undefined
-  #conflict: unknown
-  #keptConflict: unknown
-  #statements = 0
-  /** Why it must not be committed. */
-  #doom: OnceError | undefined
-  #given = false
-  /** Made when somebody waits for the end. */
-  #ended: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined
+  readonly #tenure: Tenure
+  readonly #opening: readonly PgStatement[]
+  readonly #settings: PostgresSettings
+  /** Undefined until the opening is sent. */
+  #gate: GateAnswer | undefined
+  #boundariesAtGate = 0
+  /** From then on the client may belong to another caller. */
+  #isEnded = false
+  /** Why the connection was given up. */
+  #lostBy: Error | undefined
+  #failFirst: ((error: Error) => void) | undefined
 
-  constructor(client: C, connections: Connections<C>, opening: Opening, settings: OwnSettings) {
+  /** @param opening - BEGIN, the gate, and any further checks. */
+  constructor(client: C, connections: Connections<C>, opening: readonly PgStatement[], settings: PostgresSettings) {
     this.#client = client
     this.#connections = connections
+    this.#tenure = connections.tenureOf(client)
     this.#opening = opening
-    this.#own = new OwnStatements(client, settings)
-    this.tx = this.#handle()
+    this.#settings = settings
+    this.handle = new UserHandle(client, connections.pool, this)
+    if (this.#tenure.isShared) this.#tenure.onOverdue = (error) => this.#giveUp(error)
   }
 
-  get pool(): object {
-    return this.#connections.pool
+  get isAsked(): boolean {
+    return this.#gate !== undefined
   }
 
-  get statements(): number {
-    return this.#statements
+  /** The gate's answer, if it has come and is not an error. */
+  get passed(): PgResult | undefined {
+    return this.#gate?.passed
   }
 
-  get ended(): Promise<void> {
-    if (this.#given) return Promise.resolve()
-    if (this.#ended === undefined) {
-      let resolve = () => {}
-      const promise = new Promise<void>((done) => {
-        resolve = done
-      })
-      this.#ended = { promise, resolve }
-    }
-    return this.#ended.promise
+  get isClosed(): boolean {
+    return this.#isEnded || this.isCutOff
   }
 
   get isCutOff(): boolean {
-    return this.#lost || this.#answerOfGate.refusedBy !== undefined || this.conflict !== undefined
+    return this.#lostBy !== undefined || this.#gate?.refusedBy !== undefined
   }
 
-  doom(reason: OnceError): void {
-    this.#doom ??= reason
+  /** True if the answers so far prove that the open transaction is still the one that the gate passed. */
+  get isIntact(): boolean {
+    const { isIdle, status, boundaries } = this.#tenure.wire
+    return isIdle && status === 'T' && boundaries > 0 && boundaries === this.#boundariesAtGate
   }
 
-  /**
-   * Answer of the gate; undefined while nothing was sent. Never an unhandled rejection. From when it is asked for it has
-   * to come in time, or the connection is cut.
-   */
-  get gate(): Promise<PgResult> | undefined {
-    if (this.#sent && this.#gate === undefined) {
-      this.#gate = this.#answerOfGate.wait()
-      const { answerTimeoutMs } = this.#own.settings
-      this.#answerOfGate.expect(answerTimeoutMs, () => {
-        const error = lateAnswer(answerTimeoutMs)
-        this.abort(error)
-        this.#answerOfGate.decide(error, [])
-      })
-    }
-    return this.#gate
-  }
-
-  /** Answer of the gate once it is there and lets the work run. */
-  get passed(): PgResult | undefined {
-    return this.#answerOfGate.passed
-  }
-
-  /**
-   * The deadlock or serialization failure that has ended the transaction, whatever the work made of it; undefined when
-   * there was none, or a savepoint saved the rest.
-   */
-  get conflict(): unknown {
-    return this.#keptConflict ?? this.#conflict
-  }
-
-  keepConflict(): void {
-    this.#keptConflict ??= this.#conflict
-  }
-
-  /** Sends BEGIN and the gate, as one message, unless that was done. */
+  /** Sends the opening unless it was sent, and waits at most `answerTimeoutMs` for the gate. */
   begin(): Promise<PgResult> {
-    this.open()
-    return this.gate ?? Promise.reject(endedBefore())
-  }
-
-  /** The same, for whoever looks at `gate` later. */
-  open(): void {
-    // Cut off before anything was sent: the client belongs to somebody else by now.
-    if (this.#sent || this.#phase !== 'ended') this.#begin(false)
-  }
-
-  /** @param behind - Something may be sent behind it before it is answered. */
-  #begin(behind: boolean): void {
-    if (this.#sent) return
-    this.#sent = true
-    this.#phase = 'open'
-    this.#apart = behind
-    this.#sendOpening(behind)
-  }
-
-  /** One of our own statements inside the transaction. */
-  query(statement: PgStatement): Promise<PgResult> {
-    // The client may be somebody else's by now.
-    if (this.#phase === 'ended') return Promise.reject(endedBefore())
-    this.#statements += 1
-    const send = () => this.#inTime(this.#own.one(statement))
-    if (this.#led) return this.#answerOfGate.wait().then(send)
-    this.#begin(this.#own.pipelined)
-    const gate = this.gate as Promise<PgResult>
-    return this.#own.pipelined && this.#apart ? send() : gate.then(send)
-  }
-
-  /**
-   * Sends `statements` and COMMIT in one trip (with the opening in front when nothing was sent before), then gives
-   * the connection back, or destroys it when its state is not certain. Never throws.
-   */
-  commit(statements: readonly PgStatement[]): Promise<CommitResult> {
-    // Cut off before COMMIT: the client is no longer ours, and nothing of the transaction is left.
-    if (this.#phase === 'ended') return Promise.resolve({ kind: 'rolledBack', error: this.#cut ?? endedBefore() })
-    const error = this.#doom
-    if (error !== undefined) return this.rollback().then(() => ({ kind: 'rolledBack', error }))
-    const opening = this.#sent ? [] : this.#openingStatements()
-    const all = [...opening, ...statements, COMMIT]
-    const ended = (answer: Answer<readonly PgResult[]>) => this.#committed(answer, opening.length)
-    this.#phase = 'ended'
-    // A driver without pipelining must not queue behind an undecided gate.
-    return this.#own.pipelined || this.#answerOfGate.passed !== undefined
-      ? this.#own.answer(all).then(ended)
-      : this.#refusal().then(() => this.#own.answer(all).then(ended))
-  }
-
-  /** @param ours - How many of the answers are not the caller's. */
-  #committed(answer: Answer<readonly PgResult[]>, ours: number): Promise<CommitResult> | CommitResult {
-    if (answer.kind === 'late') {
-      const error = new Error(`no answer to COMMIT within ${this.#own.settings.answerTimeoutMs} ms`)
-      this.#release(error)
-      return { kind: 'unknown', error }
+    if (this.#gate === undefined) {
+      if (this.#isEnded) return Promise.reject(endedBefore())
+      this.#gate = new GateAnswer()
+      this.#openAlone(this.#tenure.isShared)
     }
-    // What was sent behind a refusing gate fails too, and its answers may be read in the same turn.
-    if (answer.kind === 'failed') return this.#refusal().then((error) => this.#commitFailed(error ?? answer.error))
-    this.isCommitted = answer.value.at(-1)?.command === 'COMMIT'
-    this.#release()
-    return this.isCommitted
-      ? { kind: 'committed', results: answer.value.slice(ours, -1) }
-      : { kind: 'rolledBack', error: undefined }
+    this.#expectGate()
+    return this.#gate.wait()
   }
 
-  /** Ends without a trace. Never throws. `lost`: the connection did not answer, or had been cut. */
-  async rollback(): Promise<'rolledBack' | 'lost'> {
-    if (this.#phase === 'open') {
-      this.#phase = 'ended'
-      // A refused gate is answered too; only an answer that never comes has to be waited out.
-      if (!this.#own.pipelined) await this.#own.inTime(this.begin())
-      await this.#rollBack()
-    } else if (this.#phase === 'unsent') {
-      this.#phase = 'ended'
-      this.#release()
-    }
-    return this.#lost ? 'lost' : 'rolledBack'
+  /** A statement of the work. */
+  send(args: readonly unknown[]): unknown {
+    if (this.passed !== undefined) return this.handle.run(args)
+    if (this.#gate !== undefined) return this.#afterGate(this.#gate, args)
+    this.#gate = new GateAnswer()
+    return this.#openWith(this.#gate, args, this.#tenure.isShared)
   }
 
-  /** Whether the work has left the transaction as it was opened. A failed one is: it can only be rolled back. */
-  async untouched(): Promise<boolean> {
-    if (this.gate === undefined) return true
-    const opened = this.#answerOfGate.passed ?? (await this.gate)
-    const text = 'select pg_catalog.pg_current_xact_id_if_assigned()::text as xid'
-    const answer = await this.#own.inTime(this.query({ text }))
-    return answer.kind !== 'done' || answer.value.rows[0]?.['xid'] === opened.rows[0]?.['xid']
-  }
-
-  /** Cuts the connection; the server rolls back. */
-  abort(reason: Error): void {
-    if (this.#phase === 'ended') return
-    this.#phase = 'ended'
-    this.#cut = reason
-    // Whoever waits for the gate is told why, and not that the connection was lost, which would be tried again.
-    this.#answerOfGate.decide(reason, [])
-    this.#release(reason)
-  }
-
-  /** One of our own answers, in time; a connection that does not answer is cut. */
-  async #inTime<T>(answer: Promise<T>): Promise<T> {
-    const ended = await this.#own.inTime(answer)
-    if (ended.kind === 'done') return ended.value
-    if (ended.kind === 'failed') throw ended.error
-    const error = lateAnswer(this.#own.settings.answerTimeoutMs)
+  /** One of our own statements. */
+  async query(statement: PgStatement): Promise<PgResult> {
+    this.handle.statements += 1
+    if (this.passed === undefined) await (this.#gate?.wait() ?? this.begin())
+    if (this.#isEnded) throw endedBefore()
+    const { prepare, answerTimeoutMs } = this.#settings
+    const answer = await bounded(
+      this.#client.query(owned(prepare ? statement : withoutName(statement))),
+      answerTimeoutMs,
+    )
+    if (answer.kind === 'done') return answer.value
+    const error = this.#lateAnswer()
     this.abort(error)
     throw error
   }
 
-  #release(broken?: Error): void {
-    this.#lost = broken !== undefined
-    this.#given = true
-    this.#connections.release(this.#client, broken)
-    this.#ended?.resolve()
-  }
-
-  async #rollBack(): Promise<void> {
-    const answer = await this.#own.answer([ROLLBACK])
-    this.#release(answer.kind === 'done' ? undefined : new Error('ROLLBACK was not answered'))
-  }
-
-  #commitFailed(error: unknown): Promise<CommitResult> | CommitResult {
-    if (classify(error) === 'connection') {
-      this.#release(error instanceof Error ? error : new Error('connection lost'))
-      return { kind: 'unknown', error }
+  /** Sends `last` and COMMIT, after the opening if that was not sent, and gives up the client. */
+  commit(last: readonly PgStatement[]): Promise<CommitResult> {
+    if (this.#isEnded) return this.#refuseCommit(this.#lostBy ?? endedBefore())
+    if (this.handle.doomedBy !== undefined) return this.#refuseCommit(this.handle.doomedBy)
+    // An heir must stay able to give up, so its COMMIT never queues after an unanswered one.
+    if (this.passed === undefined && (this.isAsked || this.#tenure.isShared)) {
+      return this.begin().then(
+        () => this.commit(last),
+        (error: unknown) => this.#refuseCommit(error),
+      )
     }
-    return this.#afterRefusedCommit(error)
+    this.#isEnded = true
+    return new Promise((resolve) => this.#sendCommit(last, resolve))
   }
 
-  /**
-   * An ERROR answer stopped the trip before COMMIT, or is COMMIT's own. The session must live on, or it was no ERROR:
-   * severities are told in the language of the server.
-   */
-  async #afterRefusedCommit(error: unknown): Promise<CommitResult> {
-    await this.#rollBack()
-    return { kind: this.#lost ? 'unknown' : 'rolledBack', error }
-  }
-
-  #openingStatements(): readonly PgStatement[] {
-    const { begin, gate } = this.#opening
-    return [{ name: beginName(begin), text: begin }, gate]
-  }
-
-  /**
-   * With a statement of the work on its way behind the gate BEGIN must not take the gate with it when it fails, because
-   * the gate is what then ends the session; so there it is a message of its own.
-   */
-  #sendOpening(behind: boolean): void {
-    if (!behind) {
-      this.#own.send(this.#openingStatements(), (error, results) => this.#answerOfGate.decide(error, results))
-      return
+  /** Never rejects. `lost`: the connection did not answer, or had been cut. */
+  async rollback(): Promise<'rolledBack' | 'lost'> {
+    if (!this.#isEnded) {
+      this.#isEnded = true
+      if (this.#gate?.undecided === true) await this.begin().catch(() => {})
+      if (this.#gate === undefined || this.#lostBy !== undefined) this.#release(this.#lostBy)
+      else await this.#sendRollback()
     }
-    let begun: Error | null = null
-    this.#own.send([{ text: this.#opening.begin }], (error) => {
-      begun = error
+    return this.#lostBy === undefined ? 'rolledBack' : 'lost'
+  }
+
+  /** Cuts the connection, so the server rolls back. */
+  abort(reason: Error): void {
+    if (this.#gate?.undecided === true) {
+      // A caller that waits for the gate gets the reason. A lost connection would be tried again.
+      this.#gate.decide(reason, [])
+      this.#lostBy = reason
+    }
+    if (this.#isEnded) return
+    this.#isEnded = true
+    this.#release(reason)
+  }
+
+  /** The gate's answer comes with that of the first statement, so only the work's own time limit applies. */
+  #openWith(gate: GateAnswer, args: readonly unknown[], followsCommit: boolean): unknown {
+    const lead = {
+      statements: this.#opening,
+      prepare: this.#settings.prepare,
+      followsCommit,
+      end: this.#onGate,
+      observe: this.handle.observe,
+      again: () => (gate.undecided ? this.#openWith(gate, args, this.#tenure.isShared) : refusedQuery(args)),
+    }
+    const first = this.#tenure.wire.open(lead, args)
+    this.#failFirst = first?.fail
+    if (first !== undefined) return first.answer
+    this.#openAlone(followsCommit)
+    this.#expectGate()
+    return this.#afterGate(gate, args)
+  }
+
+  #openAlone(followsCommit: boolean): void {
+    this.#tenure.wire.send(this.#opening, this.#settings.prepare, (error, results) => {
+      const metFailure = followsCommit && classify(error) === 'aborted'
+      if (metFailure && this.#gate?.undecided === true) this.#openAlone(false)
+      else this.#onGate(error, results)
     })
-    this.#own.send([this.#opening.gate], (error, results) => this.#answerOfGate.decide(begun ?? error, results))
   }
 
-  /** Why the gate refused; undefined when it did not, or was not asked. */
-  async #refusal(): Promise<unknown> {
-    if (this.#answerOfGate.passed !== undefined) return undefined
-    return await this.gate?.then(
-      () => undefined,
-      (error: unknown) => error,
-    )
+  readonly #onGate: BatchEnd = (error, results) => {
+    this.#boundariesAtGate = this.#tenure.wire.boundaries
+    this.#gate?.decide(error, results)
   }
 
-  /**
-   * The work's first statement. Led by BEGIN and the gate its answer is not bounded here: it comes with theirs, and may
-   * take as long as the work may.
-   */
-  #first(args: readonly unknown[], send: () => unknown): unknown {
-    if (this.#own.port !== null) {
-      const { prepare } = this.#own.settings
-      const end: BatchEnd = (error, results) => this.#answerOfGate.decide(error, results)
-      // Before it is sent: what it is answered at once must find it.
-      this.#sent = true
-      this.#phase = 'open'
-      const told = (error: unknown) => this.#note(error)
-      const lead = { port: this.#own.port, statements: this.#openingStatements(), prepare, end, told }
-      try {
-        const led = sendLed(this.#client, lead, args, () => this.#noted(this.#unled(args, send)))
-        this.#led = led !== undefined
-        if (led !== undefined) return led.answer
-        this.#unsent()
-      } catch (error) {
-        this.#unsent()
-        throw error
-      }
-    }
-    return this.#noted(this.#firstAlone(args, send))
+  #expectGate(): void {
+    this.#gate?.expect(this.#settings.answerTimeoutMs, () => this.abort(this.#lateAnswer()))
   }
 
-  /** The first statement was handed on without its lead, and refused: BEGIN and the gate are still to be sent. */
-  #unled(args: readonly unknown[], send: () => unknown): unknown {
-    this.#led = false
-    if (this.#phase === 'ended') return refusedQuery(args)
-    this.#unsent()
-    return this.#firstAlone(args, send)
-  }
-
-  #unsent(): void {
-    this.#sent = false
-    this.#phase = 'unsent'
-  }
-
-  #firstAlone(args: readonly unknown[], send: () => unknown): unknown {
-    // A query object (a cursor) has to be returned at once.
-    if (this.#own.pipelined || isSubmittable(args[0])) return this.#behindGate(send)
-    return this.#afterGate(this.begin(), args, send)
-  }
-
-  /**
-   * A further statement before the gate has answered. Where BEGIN shares a Sync nothing is sent behind it yet: were it to
-   * fail, that statement would commit by itself.
-   */
-  #beforeDecision(args: readonly unknown[], send: () => unknown): unknown {
-    if (this.#apart && (this.#own.pipelined || isSubmittable(args[0]))) return send()
-    const gate = this.#led ? this.#answerOfGate.wait() : this.begin()
-    if (!isSubmittable(args[0])) return this.#afterGate(gate, args, send)
-    throw new OnceError('NOT_A_TRANSACTION', 'Await the first statement on tx before you pass it a query object')
-  }
-
-  /** A driver without pipelining must not queue behind BEGIN. */
-  #afterGate(gate: Promise<PgResult>, args: readonly unknown[], send: () => unknown): Promise<unknown> {
-    return gate.then(
-      () => (this.#phase === 'ended' ? refusedQuery(args) : send()),
+  #afterGate(gate: GateAnswer, args: readonly unknown[]): unknown {
+    const answer = gate.wait().then(
+      () => (this.#isEnded ? refusedQuery(args) : this.handle.run(args)),
       (error: unknown) => refusedQuery(args, error),
     )
+    const forgivable = observed(answer, () => {})
+    // The driver returns a query object, such as a cursor, at once.
+    return isSubmittable(args[0]) ? args[0] : forgivable
   }
 
-  /** The gate and the work's first statement leave in one packet. */
-  #behindGate(send: () => unknown): unknown {
-    const stream = this.#own.port?.stream
-    stream?.cork()
+  /** The previous holder's COMMIT has taken too long. The gate fails, so the error counts as the store's. */
+  #giveUp(error: Error): void {
+    this.#gate ??= new GateAnswer()
+    this.abort(error)
+    this.#failFirst?.(error)
+  }
+
+  #sendCommit(last: readonly PgStatement[], resolve: (result: CommitResult | Promise<CommitResult>) => void): void {
+    const { wire } = this.#tenure
+    const { prepare, schema } = this.#settings
+    const pipeline = this.isIntact && this.#connections.hasHeir(this.#tenure) ? wire.pipeline : undefined
+    // A pooler may give the server's connection to another client at COMMIT, so each connection is checked once.
+    const asksPid = pipeline !== undefined && pipeline.isDirect === undefined
+    const passesOn = pipeline?.isDirect === true
+    const before = this.isAsked ? [] : [...this.#opening]
+    if (asksPid) before.push(sqlOf(schema).backend())
+    const end = this.#inTime((error, results) => {
+      if (error !== null) return resolve(this.#commitFailed(error, passesOn))
+      if (asksPid) pipeline.isDirect = results[0]?.rows[0]?.['pid'] === pipeline.announcedPid
+      resolve(this.#commitAnswered(results.slice(before.length)))
+    })
+    const all = [...before, ...last, COMMIT]
+    if (passesOn) pipeline.commit(all, prepare, end)
+    else wire.send(all, prepare, end)
+    // A wrapper of `query` may have delayed the batch, and the heir must not overtake it.
+    if (passesOn && !wire.isIdle && this.#lostBy === undefined) this.#connections.passOn(this.#client)
+  }
+
+  #commitAnswered(results: PgResult[]): CommitResult | Promise<never> {
+    this.handle.isCommitted = results.pop()?.command === 'COMMIT'
     try {
-      this.#begin(true)
-      return send()
-    } finally {
-      stream?.uncork()
+      this.#release()
+    } catch (error) {
+      // A listener of the pool has thrown. Inside the socket's handler that would end the process.
+      return Promise.reject(error as Error)
     }
+    return this.handle.isCommitted ? { kind: 'committed', results } : { kind: 'rolledBack', error: undefined }
   }
 
-  /** What a statement of the work came to; null or undefined = no error. */
-  #note(error: unknown): void {
-    if (error === null || error === undefined) this.#conflict = undefined
-    else if (classify(error) === 'retry') this.#conflict = error
+  /** An error is certain only if the session lives on, because the server translates the severity FATAL. */
+  async #commitFailed(error: Error, isRolledBack: boolean): Promise<CommitResult> {
+    if (classify(error) === 'connection') {
+      // At once, even if an heir holds the client: the check of this commit waits for the session's locks.
+      this.#tenure.wire.cut()
+      this.#release(error)
+    } else if (isRolledBack) this.#release()
+    else await this.#sendRollback()
+    return this.#lostBy === undefined ? { kind: 'rolledBack', error } : { kind: 'unknown' }
   }
 
-  /** The answer to a statement, told to us as well when it is a promise. */
-  #noted(answer: unknown): unknown {
-    return answer instanceof Promise ? observed(answer, (error) => this.#note(error)) : answer
+  async #refuseCommit(error: unknown): Promise<CommitResult> {
+    await this.rollback()
+    return { kind: 'rolledBack', error }
   }
 
-  /** The statement, told to us as well when it answers to a callback. */
-  #noting(args: unknown[]): unknown[] {
-    const callback: unknown = args.at(-1)
-    if (typeof callback !== 'function') return args
-    const noting = (error: unknown, ...rest: unknown[]) => {
-      this.#note(error)
-      return Reflect.apply(callback, undefined, [error, ...rest]) as unknown
+  async #sendRollback(): Promise<void> {
+    const error = await new Promise((resolve) => this.#tenure.wire.send([ROLLBACK], false, this.#inTime(resolve)))
+    this.#release(error === null ? undefined : new Error('ROLLBACK was not answered'))
+  }
+
+  #release(broken?: Error): void {
+    this.#lostBy = broken
+    this.#connections.release(this.#client, broken)
+    this.handle.close()
+  }
+
+  /** Calls `end` once: with the answer, or with an error after `answerTimeoutMs`. */
+  #inTime(end: BatchEnd): BatchEnd {
+    let isOver = false
+    const once: BatchEnd = (error, results) => {
+      if (isOver) return
+      isOver = true
+      clearTimeout(timer)
+      end(error, results)
     }
-    return [...args.slice(0, -1), noting]
+    const timer = setTimeout(() => once(this.#lateAnswer(), []), this.#settings.answerTimeoutMs)
+    return once
   }
 
-  #handle(): C {
-    const run: unknown = Reflect.get(this.#client, 'query')
-    if (typeof run !== 'function') throw new TypeError('the pool gave a client without a query method')
-    const query = (...given: unknown[]): unknown => {
-      const args = this.#noting(given)
-      if (this.#phase === 'ended' || this.#answerOfGate.refusedBy !== undefined) return refusedQuery(args)
-      const control = controlOf(args)
-      if (control !== undefined) return refused(args, control)
-      this.#statements += 1
-      this.written.note(textOf(args))
-      const send = (): unknown => Reflect.apply(run, this.#client, args)
-      if (!this.#sent) return this.#first(args, send)
-      return this.#noted(this.#answerOfGate.passed === undefined ? this.#beforeDecision(args, send) : send())
-    }
-    return new Proxy(this.#client, new HandleTraps(query, this))
+  #lateAnswer(): Error {
+    return new Error(`no answer within ${this.#settings.answerTimeoutMs} ms`)
   }
-}
-
-function lateAnswer(ms: number): Error {
-  return new Error(`no answer within ${ms} ms`)
 }

@@ -10,3 +10,14 @@ select
 -- name: transaction.now
 -- prepared: no
 select (extract(epoch from pg_catalog.clock_timestamp()) * 1000)::float8 as ms;
+
+-- name: transaction.assigned_id
+-- prepared: no
+-- Differs from the gate's answer if the work has ended our transaction.
+select pg_catalog.pg_current_xact_id_if_assigned()::text as xid;
+
+-- name: transaction.backend
+-- prepared: no
+-- columns: pid
+-- Differs from the id that was announced at connect if a pooler is in between.
+select pg_catalog.pg_backend_pid() as pid;

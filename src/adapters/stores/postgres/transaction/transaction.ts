@@ -20,7 +20,6 @@ import { type Connections, insideAnother } from '../connection/connections.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import { type Endings, endingsOf } from '../connection/wire/endings.ts'
 import { outboxInsert, outboxInsertIf } from '../outbox/insert.ts'
 import { failureOf } from './failure.ts'
 import { type CommitResult, GatedTransaction } from './gated-transaction.ts'
@@ -51,6 +50,8 @@ export type GuardSession = Pick<GatedTransaction<PgClient>, 'query' | 'rollback'
 export interface Question {
   /** The first statement after BEGIN. Its row has the transaction's id as `xid`. */
   readonly gate: PgStatement
+  /** Follows the gate with a snapshot of its own, and refuses by raising an error. */
+  readonly check?: PgStatement
   readonly isolation: Isolation | undefined
 }
 
@@ -65,8 +66,6 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   readonly #gated: GatedTransaction<C>
   readonly #guard: PostgresGuard<Verdict, Record>
   readonly #settings: PostgresSettings
-  readonly #endings: Endings | undefined
-  readonly #endingsBefore: number
   /** A plain value where possible, so that the usual commit waits for no promise. */
   #verdict: Verdict | Promise<Verdict> | undefined
 
@@ -74,25 +73,22 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     client: C,
     connections: Connections<C>,
     settings: PostgresSettings,
-    { gate, isolation }: Question,
+    { gate, check, isolation }: Question,
     guard: PostgresGuard<Verdict, Record>,
   ) {
-    // The gate checks DEFERRABLE to see that BEGIN has run (sql/postgres/0001_operation.sql).
-    const begin = isolation === undefined ? 'begin deferrable' : `begin isolation level ${isolation}, deferrable`
-    this.#gated = new GatedTransaction(client, connections, { begin, gate }, settings)
-    this.tx = this.#gated.tx
+    const opening = check === undefined ? [beginOf(isolation), gate] : [beginOf(isolation), gate, check]
+    this.#gated = new GatedTransaction(client, connections, opening, settings)
+    this.tx = this.#gated.handle.tx
     this.#guard = guard
     this.#settings = settings
-    this.#endings = endingsOf(client)
-    this.#endingsBefore = this.#endings?.seen ?? 0
   }
 
   get isAsked(): boolean {
-    return (this.#verdict ?? this.#gated.passed ?? this.#gated.gate) !== undefined
+    return this.#verdict !== undefined || this.#gated.isAsked
   }
 
   get conflict(): unknown {
-    return this.#gated.conflict
+    return this.#gated.handle.conflict
   }
 
   ask(): Promise<Verdict> {
@@ -116,8 +112,12 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     return this.#gated.query(statement)
   }
 
-  untouched(): Promise<boolean> {
-    return this.#gated.untouched()
+  /** A failed transaction counts as untouched, because it can only be rolled back. */
+  async untouched(): Promise<boolean> {
+    if (!this.#gated.isAsked) return true
+    const opened = await this.#gated.begin()
+    const current = await this.query(sqlOf(this.#settings).assignedId()).catch(() => opened)
+    return current.rows[0]?.['xid'] === opened.rows[0]?.['xid']
   }
 
   rollback(): Promise<'rolledBack' | 'lost'> {
@@ -166,20 +166,17 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     if (transactionId === undefined) {
       if (outbox.length > 0) last.push(outboxInsert(schema, outbox))
       if (last.length === 0) return this.rollback().then(() => 'committed')
-      return this.#gated.commit(last).then((result) => this.#endOf(result, false))
+      return this.#gated.commit(last).then((result) => this.#endOf(result))
     }
     // A record checks that the transaction is still ours. Without one the tags of the answers show it, or else the seal.
-    const trustsTags = last.length === 0 && this.#endingsSinceBegin() === 0
-    if (last.length === 0 && !trustsTags) last.push(sqlOf(this.#settings).seal({ transactionId }))
+    if (last.length === 0 && !this.#gated.isIntact) last.push(sqlOf(this.#settings).seal({ transactionId }))
     if (outbox.length > 0) last.push(outboxInsertIf(schema, outbox, transactionId))
-    return this.#gated.commit(last).then((result) => this.#endOf(result, trustsTags))
+    return this.#gated.commit(last).then((result) => this.#endOf(result))
   }
 
-  #endOf(result: CommitResult, trustsTags: boolean): CommitEnd | Promise<CommitEnd> {
+  #endOf(result: CommitResult): CommitEnd | Promise<CommitEnd> {
     switch (result.kind) {
       case 'committed':
-        // A second ending came from a statement that the work did not await. It may have been COMMIT or ROLLBACK.
-        if (trustsTags) return this.#endingsSinceBegin() === 1 ? 'committed' : 'unresolved'
         return result.results[0]?.rowCount === 0 ? 'endedByWork' : 'committed'
       case 'unknown':
         return 'unresolved'
@@ -210,13 +207,14 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   #storeError(error: unknown, doing: string): unknown {
     return sqlState(error) === INSIDE_ANOTHER ? insideAnother(error) : toOnceError(error, doing, this.#settings)
   }
+}
 
-  /** Undefined if the connection cannot be watched, or has not yet shown that watching works. */
-  #endingsSinceBegin(): number | undefined {
-    return this.#endings === undefined || this.#endingsBefore === 0
-      ? undefined
-      : this.#endings.seen - this.#endingsBefore
-  }
+const BEGIN: PgStatement = { name: 'eo_begin_deferrable', text: 'begin deferrable' }
+
+/** The gate checks DEFERRABLE to see that BEGIN has run. BEGIN is prepared because parsing it costs as much as running it. */
+function beginOf(isolation: Isolation | undefined): PgStatement {
+  if (isolation === undefined) return BEGIN
+  return { name: `eo_begin_${isolation.replace(' ', '_')}`, text: `begin isolation level ${isolation}, deferrable` }
 }
 
 const sqlOfStores = new WeakMap<PostgresSettings, Statements>()

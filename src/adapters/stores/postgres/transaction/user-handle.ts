@@ -5,11 +5,14 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { observed } from '../../../../shared/forgotten.ts'
 import { RELEASE } from '../../../../shared/process-wide.ts'
+import { classify } from '../connection/classify.ts'
 import type { PgClient } from '../connection/handle.ts'
-import { isSubmittable } from '../connection/wire/led-query.ts'
+import { isSubmittable } from '../connection/wire/wire.ts'
+import { textOf } from '../guarded/call.ts'
 import { transactionControl } from './transaction-control.ts'
-import type { Written } from './written.ts'
+import { Written } from './written.ts'
 
 /** The transaction behind a handle, for a pool that works in it. */
 export interface HandledTransaction {
@@ -32,6 +35,8 @@ export interface HandledTransaction {
   doom(reason: OnceError): void
 }
 
+const ENDED = Promise.resolve()
+
 /** Also known to another copy of this release in the same process. */
 const TRANSACTION = Symbol.for(`${RELEASE} transaction behind tx`)
 
@@ -41,24 +46,107 @@ export function transactionBehind(tx: unknown): HandledTransaction | undefined {
   return Reflect.get(tx, TRANSACTION) as HandledTransaction | undefined
 }
 
-/**
- * What is different on the user's handle. A class: V8 counts how many objects of a literal are still in use at a collection,
- * and under load that is most of these, so it would put them into the old generation from the start, with all that they
- * lead to, and keep them there until the next full collection.
- */
-export class HandleTraps<C extends PgClient> implements ProxyHandler<C> {
-  readonly #query: unknown
-  readonly #transaction: HandledTransaction
+/** Decides when a statement of the work is sent. */
+export interface Sender {
+  /** No further statement may be sent. */
+  readonly isClosed: boolean
+  /** The connection was lost, or the gate has refused. */
+  readonly isCutOff: boolean
+  /** Takes the arguments of `query`, and answers as `query` does. */
+  send(args: readonly unknown[]): unknown
+}
 
-  constructor(query: unknown, transaction: HandledTransaction) {
-    this.#query = query
-    this.#transaction = transaction
+/**
+ * Makes `tx` and keeps track of its use. It is a class and not a literal: under load most of these objects survive a
+ * collection, so V8 would allocate a literal in the old generation and keep all that it refers to until a full collection.
+ */
+export class UserHandle<C extends PgClient> implements HandledTransaction, ProxyHandler<C> {
+  readonly tx: C
+  readonly pool: object
+  readonly written: Written = new Written()
+  statements = 0
+  usedBeside: HandledTransaction['usedBeside']
+  isCommitted = false
+  doomedBy: OnceError | undefined
+  readonly #client: C
+  readonly #run: PgClient['query']
+  readonly #sender: Sender
+  #conflict: unknown
+  #keptConflict: unknown
+  #ended: Promise<void> | undefined
+  #resolveEnded: (() => void) | undefined
+
+  constructor(client: C, pool: object, sender: Sender) {
+    this.#client = client
+    // Read now: a library may replace `query` on the handle with a wrapper that calls the handle's.
+    this.#run = Reflect.get(client, 'query')
+    this.#sender = sender
+    this.pool = pool
+    this.tx = new Proxy(client, this)
   }
 
+  /** The deadlock or serialization failure that ended the transaction, even if the work caught it. */
+  get conflict(): unknown {
+    return this.#keptConflict ?? this.#conflict
+  }
+
+  get isCutOff(): boolean {
+    return this.#sender.isCutOff || this.conflict !== undefined
+  }
+
+  get ended(): Promise<void> {
+    this.#ended ??= new Promise((resolve) => {
+      this.#resolveEnded = resolve
+    })
+    return this.#ended
+  }
+
+  close(): void {
+    this.#ended ??= ENDED
+    this.#resolveEnded?.()
+  }
+
+  keepConflict(): void {
+    this.#keptConflict ??= this.#conflict
+  }
+
+  doom(reason: OnceError): void {
+    this.doomedBy ??= reason
+  }
+
+  /** Gives a statement of the work to the driver. */
+  run(args: readonly unknown[]): unknown {
+    const answer: unknown = Reflect.apply(this.#run, this.#client, args)
+    return answer instanceof Promise ? observed(answer, this.observe) : answer
+  }
+
+  /** A statement that succeeds after a conflict shows that a savepoint has saved the transaction. */
+  readonly observe = (error: unknown): void => {
+    if (error === null || error === undefined) this.#conflict = undefined
+    else if (classify(error) === 'retry') this.#conflict = error
+  }
+
+  readonly #query = (...args: unknown[]): unknown => {
+    if (this.#sender.isClosed) return refusedQuery(args)
+    const control = controlOf(args)
+    if (control !== undefined) return refused(args, control)
+    const callback = args.at(-1)
+    if (typeof callback === 'function') {
+      args[args.length - 1] = (error: unknown, ...rest: unknown[]): unknown => {
+        this.observe(error)
+        return callback(error, ...rest)
+      }
+    }
+    this.statements += 1
+    this.written.note(textOf(args))
+    return this.#sender.send(args)
+  }
+
+  /** The trap of the proxy. */
   get(target: C, name: string | symbol): unknown {
     if (name === 'query') return this.#query
     if (name === 'release' || name === 'end' || name === 'connect') return refusedRelease
-    if (name === TRANSACTION) return this.#transaction
+    if (name === TRANSACTION) return this
     const value: unknown = Reflect.get(target, name, target)
     return typeof value === 'function' ? value.bind(target) : value
   }
@@ -81,7 +169,7 @@ export function refusedQuery(args: readonly unknown[], cause?: unknown): unknown
 }
 
 /** The error for a statement that would begin or end the transaction behind `tx`; undefined = it may be sent. */
-export function controlOf(args: readonly unknown[]): OnceError | undefined {
+function controlOf(args: readonly unknown[]): OnceError | undefined {
   const [statement] = args
   const text =
     typeof statement === 'object' && statement !== null ? (statement as { readonly text?: unknown }).text : statement

@@ -13,10 +13,8 @@
  */
 
 import type { PgClient, PgResult, PgStatement } from '../handle.ts'
-import { encodeBatch, encodeQuery, type WireStatement } from './wire.ts'
-
-/** Told once: the answers in order, or the first error (null = none). */
-export type BatchEnd = (error: Error | null, results: readonly PgResult[]) => void
+import { encodeBatch, encodeQuery, type WireStatement } from './encode.ts'
+import type { BatchEnd } from './wire.ts'
 
 /** What batches need of one client. */
 export interface BatchPort {

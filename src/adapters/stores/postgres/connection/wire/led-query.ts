@@ -16,10 +16,11 @@
  */
 
 import { handled } from '../../../../../shared/forgotten.ts'
-import { sqlState } from '../classify.ts'
-import type { PgClient, PgStatement } from '../handle.ts'
-import { Answers, type BatchEnd, type BatchPort, type CommandComplete, type DataRow, onWire } from './batch.ts'
-import { encodeBatch, encodeLed, isPlainValue, type WireStatement } from './wire.ts'
+import { classify, sqlState } from '../classify.ts'
+import type { PgClient } from '../handle.ts'
+import { Answers, type BatchPort, type CommandComplete, type DataRow, onWire } from './batch.ts'
+import { encodeBatch, encodeLed, isPlainValue, type WireStatement } from './encode.ts'
+import { type FirstStatement, isSubmittable, type Lead } from './wire.ts'
 
 /** What we use of the driver's query. */
 interface DriverQuery {
@@ -49,92 +50,90 @@ interface DriverConnection {
 }
 
 type DriverQueryClass = new (...args: readonly unknown[]) => DriverQuery
-type LedQueryClass = new (args: readonly unknown[]) => DriverQuery & LedMembers
+type LedQueryClass = new (args: readonly unknown[], port: BatchPort, lead: Lead) => DriverQuery & LedMembers
 
 interface LedMembers {
-  /** Whether the driver has taken this query, and not a copy of it. */
+  /** The driver has taken this query, and not a copy of it. */
   readonly taken: boolean
-  lead(lead: Lead): void
+  /** The lead met the failed transaction of the client's previous holder, so nothing has run. */
+  readonly metFailure: boolean
+  withholdValues(): void
 }
 
-/** Statements of ours that go in front. */
-export interface Lead {
-  readonly port: BatchPort
-  readonly statements: readonly PgStatement[]
-  readonly prepare: boolean
-  /** Told once how ours ended; before the user's statement is told. */
-  readonly end: BatchEnd
-  /** Told how the user's statement ended, when its answer is a promise; error null or undefined = well. */
-  readonly told: (error: unknown) => void
-}
-
-/**
- * Sends the statement that the user gave to `query` (`args`) with the lead in front. Returns undefined, and has sent
- * nothing, when this statement or this driver cannot be led; else what `query` of the driver returns.
- *
- * @param alone - Told instead of an answer when nothing was led after all; answers in the style of `args`.
- */
+/** `Wire.open` for node-postgres. */
 export function sendLed(
   client: PgClient,
+  port: BatchPort,
   lead: Lead,
   args: readonly unknown[],
-  alone: () => unknown,
-): { readonly answer: unknown } | undefined {
-  const LedQuery = ledQueryClass(lead.port.Query)
+): FirstStatement | undefined {
+  const LedQuery = ledQueryClass(port.Query)
   const [statement] = args
   if (LedQuery === null || statement === undefined || statement === null || isSubmittable(statement)) return undefined
-  const run = Reflect.get(client, 'query') as object
+  const run = Reflect.get(client, 'query') as (query: object) => void
   if (copying.has(run)) return undefined
-  const query = new LedQuery(args)
-  if (!isLeadable(query, client)) return undefined
-  query.lead(lead)
-  if (typeof statement === 'object' && 'query_timeout' in statement) query.query_timeout = statement.query_timeout
-  const send = () => (client as unknown as { query(query: object): void }).query(query)
+  let query: InstanceType<LedQueryClass> | undefined
+  try {
+    query = new LedQuery(args, port, lead)
+    if (!isLeadable(query, client)) return undefined
+    query.withholdValues()
+    if (typeof statement === 'object' && 'query_timeout' in statement) query.query_timeout = statement.query_timeout
+    const first = answerOf(query, lead, run)
+    run.call(client, query)
+    return first
+  } catch (error) {
+    if (query?.taken === true) throw error
+    // Nothing was sent. If the statement itself is at fault, the driver throws again when it gets it without a lead.
+    return undefined
+  }
+}
+
+/** Answers the user once, by callback or by promise as the statement asks. */
+function answerOf(query: DriverQuery & LedMembers, lead: Lead, run: object): FirstStatement {
   const { callback } = query
-  const wasCopied = (error: Error | null): boolean => {
-    if (query.taken) return false
-    if (error instanceof Error && sqlState(error) === undefined) {
-      lead.end(error, [])
-      return false
-    }
-    copying.add(run)
-    return true
-  }
-  if (typeof callback === 'function') {
-    query.callback = (error, result) => {
-      if (wasCopied(error)) alone()
-      else callback(error, result)
-    }
-    send()
-    return { answer: undefined }
-  }
-  // A work may have left it behind, and a repeat fails it: that must not end the process.
-  const fail = (error: unknown): never => {
-    void handled(answer)
+  let resolve: (result: unknown) => void
+  let isAnswered = false
+  const answer =
+    typeof callback === 'function'
+      ? undefined
+      : new Promise((given) => {
+          resolve = given
+        })
+  // A work may not await the statement, and a repeat fails it. That must not end the process.
+  const rethrow = (error: unknown): never => {
+    if (answer !== undefined) void handled(answer)
     throw error
   }
-  const answer: Promise<unknown> = new Promise((resolve) => {
-    query.callback = (error, result) => {
-      if (error === null || error === undefined) {
-        lead.told(null)
-        resolve(result)
-        return
-      }
-      if (wasCopied(error)) {
-        resolve(Promise.resolve(alone()).catch(fail))
-        return
-      }
-      lead.told(error)
-      const rejected = connected().then(() => {
-        // As the driver does: the stack leads to the caller, not to the socket.
-        Error.captureStackTrace(error)
-        return fail(error)
-      })
-      resolve(rejected)
+  const settle = (error: Error | null, result?: unknown): void => {
+    if (isAnswered) return
+    isAnswered = true
+    if (query.metFailure || (!query.taken && wasCopied(error, lead, run))) {
+      const repeated = lead.again()
+      if (answer !== undefined) resolve(Promise.resolve(repeated).catch(rethrow))
+    } else if (typeof callback === 'function') callback(error, result)
+    else {
+      lead.observe(error)
+      resolve(error ? connected().then(() => rethrow(withCallerStack(error))) : result)
     }
-    send()
-  })
-  return { answer }
+  }
+  query.callback = settle
+  return { answer, fail: settle }
+}
+
+/** For a query that the driver has not taken. Only a copy can have reached the server; otherwise the lead fails too. */
+function wasCopied(error: Error | null, lead: Lead, run: object): boolean {
+  if (error instanceof Error && sqlState(error) === undefined) {
+    lead.end(error, [])
+    return false
+  }
+  copying.add(run)
+  return true
+}
+
+/** As in the driver, the stack leads to the caller and not to the socket. */
+function withCallerStack(error: Error): Error {
+  Error.captureStackTrace(error, withCallerStack)
+  return error
 }
 
 /** Resolves when a promise that was resolved in the same turn with what follows is connected to it. */
@@ -150,11 +149,6 @@ function isLeadable(query: DriverQuery, client: PgClient): boolean {
     return false
   if (callback !== undefined && callback !== null && typeof callback !== 'function') return false
   return name === undefined || isFree((client as unknown as { connection: DriverConnection }).connection, name, text)
-}
-
-/** A query object of the user's own, such as a cursor. */
-export function isSubmittable(statement: unknown): statement is object {
-  return typeof statement === 'object' && statement !== null && 'submit' in statement
 }
 
 const classes = new WeakMap<object, LedQueryClass | null>()
@@ -179,6 +173,8 @@ function isDriverQueryClass(value: object): value is DriverQueryClass {
 function extend(Base: DriverQueryClass): LedQueryClass {
   return class LedQuery extends Base {
     taken = false
+    metFailure = false
+    readonly #port: BatchPort
     #lead: Lead | undefined
     #answers: Answers | undefined
     #values: unknown
@@ -186,12 +182,13 @@ function extend(Base: DriverQueryClass): LedQueryClass {
     #writing = false
     #known = false
 
-    constructor(args: readonly unknown[]) {
+    constructor(args: readonly unknown[], port: BatchPort, lead: Lead) {
       super(...args)
+      this.#port = port
+      this.#lead = lead
     }
 
-    lead(lead: Lead): void {
-      this.#lead = lead
+    withholdValues(): void {
       this.#values = this.values
       this.values = undefined
     }
@@ -208,17 +205,17 @@ function extend(Base: DriverQueryClass): LedQueryClass {
         super.prepare(connection)
         return
       }
-      const wire = onWire(lead.port, lead.statements, lead.prepare)
-      this.#answers = new Answers(lead.port, lead.statements, wire)
+      const wire = onWire(this.#port, lead.statements, lead.prepare)
+      this.#answers = new Answers(this.#port, lead.statements, wire)
       this.#known = this.name !== undefined && isKnown(connection, this.name)
       const own = this.#onWire()
       if (own === undefined) {
-        lead.port.stream.write(encodeBatch(wire, false))
+        this.#port.stream.write(encodeBatch(wire, false))
         this.#writing = true
         super.prepare(connection)
         this.#writing = false
       } else {
-        lead.port.stream.write(encodeLed(wire, own))
+        this.#port.stream.write(encodeLed(wire, own))
       }
       // The driver would take the answer to a Parse of ours for the user's, which may be skipped or fail.
       this.#name = this.name
@@ -265,7 +262,8 @@ function extend(Base: DriverQueryClass): LedQueryClass {
       const lead = this.#lead
       this.#lead = undefined
       this.name = this.#name ?? this.name
-      lead?.end(error, this.#answers?.results ?? [])
+      this.metFailure = lead?.followsCommit === true && classify(error) === 'aborted'
+      if (!this.metFailure) lead?.end(error, this.#answers?.results ?? [])
     }
   }
 }

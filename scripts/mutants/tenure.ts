@@ -1,0 +1,145 @@
+/** Mutants of the rules for passing a client from one transaction to the next. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const TEST = 'test/postgres/tenure.test.ts'
+
+export const tenureMutants: readonly Mutant[] = [
+  ...inFile('src/adapters/stores/postgres/connection/tenure.ts', {
+    'heir-of-another-scope': [
+      'next.scope !== this.scope',
+      'false',
+      TEST,
+      'a client is not passed on at COMMIT R61: to another scope',
+    ],
+    'heir-with-a-short-limit': [
+      'next.limitMs < 2 * acquireTimeoutMs',
+      'false',
+      TEST,
+      'a client is not passed on at COMMIT to a transaction with a short time limit',
+    ],
+    'heir-about-to-give-up': [
+      'nowMs - next.sinceMs > acquireTimeoutMs / 2',
+      'false',
+      TEST,
+      'a client is not passed on at COMMIT to a caller that has used half of its wait',
+    ],
+    'tenure-without-end': [
+      ' && nowMs < this.#endsAtMs',
+      '',
+      TEST,
+      'a client is not passed on at COMMIT after the end of its tenure',
+    ],
+    'tenure-of-a-broken-client': [
+      'this.broken === undefined && ',
+      '',
+      TEST,
+      'B105: a client that was given up as broken does not go to the next caller',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/connection/wire/stock-pool.ts', {
+    'tenure-skips-a-subclass': [
+      "String(inherited).includes('this._pendingQueue.push')",
+      'true',
+      TEST,
+      'a client is not passed on at COMMIT if a subclass has its own connect',
+    ],
+    'tenure-skips-a-wrapper': [
+      'pool.connect !== connect || ',
+      '',
+      TEST,
+      'a client is not passed on at COMMIT if connect is wrapped',
+    ],
+    'tenure-skips-a-listener': [
+      "pool.listenerCount('acquire') + ",
+      '',
+      TEST,
+      'a client is not passed on at COMMIT if the pool has a listener for acquire',
+    ],
+    'tenure-ignores-max-uses': [
+      'Number.isFinite(pool.options.maxUses)',
+      'false',
+      TEST,
+      'a client is not passed on at COMMIT if the pool counts uses',
+    ],
+    'tenure-starves-the-application': [
+      'pool.waitingCount === 0 && ',
+      '',
+      TEST,
+      'a client is not passed on at COMMIT if the application waits at the pool',
+    ],
+    'tenure-outlives-the-pool': [
+      ' && !pool.ending',
+      '',
+      TEST,
+      'a client is not passed on at COMMIT if the pool is ending',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/connection/wire/strategies.ts', {
+    'heir-waits-for-a-forgotten-statement': [
+      'readyForQuery === true && ',
+      '',
+      TEST,
+      'a client is not passed on at COMMIT while a statement of the work is unanswered',
+    ],
+    'heir-is-rolled-back': [
+      "ready?.status === 'E'",
+      'ready !== undefined',
+      TEST,
+      'an heir that opens with a statement with values I1: commits once after the previous COMMIT itself has failed',
+    ],
+    'heir-opens-apart': [
+      'lead.followsCommit ? undefined : ',
+      '',
+      TEST,
+      'an heir that opens with a statement without values I1: commits once after the previous record has failed',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/connection/wire/led-query.ts', {
+    'heir-fails-with-the-previous-record': [
+      'lead?.followsCommit === true',
+      'false',
+      TEST,
+      'an heir that opens with a statement with values I1: commits once after the previous record has failed',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/connection/connections.ts', {
+    'heir-cuts-the-previous-commit': [
+      'tenure.endSharing()',
+      'tenure.endSharing(); if (broken) tenure.wire.cut()',
+      TEST,
+      'an heir that opens with a statement with values T6: gives up if the previous COMMIT hangs, and that COMMIT still gets its answer',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/transaction/gated-transaction.ts', {
+    'heir-through-a-pooler': [
+      ' === pipeline.announcedPid',
+      ' !== undefined',
+      TEST,
+      'a client is not passed on at COMMIT if the announced process id is made up, as by a pooler',
+    ],
+    'heir-waits-without-limit': [
+      'this.#giveUp(error)',
+      'error',
+      TEST,
+      'an heir that opens with a statement with values T6: gives up if the previous COMMIT hangs, and that COMMIT still gets its answer',
+    ],
+    'heir-queues-its-commit': [
+      '(this.isAsked || this.#tenure.isShared)',
+      'this.isAsked',
+      TEST,
+      'I1: an heir without statements that gives up stores no outcome later',
+    ],
+    'heir-keeps-a-late-commit-alive': [
+      'this.#tenure.wire.cut()',
+      '',
+      TEST,
+      'a COMMIT that is not answered in time cuts the connection of its heir too',
+    ],
+    'heir-gets-a-late-query': [
+      'this.#isEnded || this.isCutOff',
+      'this.isCutOff',
+      TEST,
+      'B105: the previous work can neither write in the transaction of its heir nor end it',
+    ],
+  }),
+]

@@ -1,0 +1,193 @@
+/**
+ * Strategies: the three implementations of `Wire`, and the choice between them.
+ *
+ * @module
+ */
+
+import { observed } from '../../../../../shared/forgotten.ts'
+import { classify } from '../classify.ts'
+import type { PgClient, PgResult, PgStatement } from '../handle.ts'
+import { owned } from '../own-types.ts'
+import { type BatchPort, batchPort, sendBatch } from './batch.ts'
+import { isPlainValue } from './encode.ts'
+import { inlined } from './inline.ts'
+import { sendLed } from './led-query.ts'
+import type { BatchEnd, FirstStatement, Lead, Pipeline, Wire } from './wire.ts'
+
+type Listen = (event: string, listener: (message: { status?: unknown; text?: unknown }) => void) => unknown
+
+/** The members of node-postgres' client that this file uses. Another driver may lack any of them. */
+interface DriverClient extends PgClient {
+  readonly on?: Listen
+  readonly getTransactionStatus?: () => unknown
+  readonly pipeline?: unknown
+  readonly processID?: unknown
+  readonly readyForQuery?: unknown
+  readonly _queryable?: unknown
+  readonly _ending?: unknown
+  readonly connection?: { on?: Listen; off?: Listen; stream?: { destroy?: () => void } }
+}
+
+const wires = new WeakMap<object, Wire>()
+
+/** The wire of a client. The first call chooses the strategy and starts to listen to the client. */
+export function wireOf(client: DriverClient): Wire {
+  let wire = wires.get(client)
+  if (wire === undefined) {
+    const port = batchPort(client)
+    if (port === null) wire = new TextWire(client)
+    else wire = client.pipeline === true ? new PipelinedWire(client, port) : new BatchedWire(client, port)
+    wires.set(client, wire)
+  }
+  return wire
+}
+
+/** Sends through the public `query` alone. */
+class TextWire implements Wire {
+  boundaries = 0
+  protected readonly client: DriverClient
+  #status: unknown
+
+  constructor(client: DriverClient) {
+    this.client = client
+    // An `error` event without a listener would end the process. The next statement reports the lost connection.
+    client.on?.('error', () => {})
+    if (client.getTransactionStatus !== undefined) return
+    client.connection?.on?.('readyForQuery', (message) => {
+      this.#status = message?.status
+    })
+  }
+
+  get status(): unknown {
+    return this.client.getTransactionStatus?.() ?? this.#status
+  }
+
+  get isIdle(): boolean {
+    return false
+  }
+
+  send(statements: readonly PgStatement[], prepare: boolean, end: BatchEnd): void {
+    try {
+      this.write(statements, prepare, end)
+    } catch (error) {
+      end(error as Error, [])
+    }
+  }
+
+  one(statement: PgStatement): Promise<PgResult> {
+    return this.client.query(owned(statement))
+  }
+
+  open(_lead: Lead, _args: readonly unknown[]): FirstStatement | undefined {
+    return undefined
+  }
+
+  cut(): void {
+    this.client.connection?.stream?.destroy?.()
+  }
+
+  protected write(statements: readonly PgStatement[], _prepare: boolean, end: BatchEnd): void {
+    // The driver answers a string of several statements with a list.
+    this.client.query({ text: statements.map(inlined).join('; ') }).then(
+      (results) => end(null, [results].flat()),
+      (error: Error) => end(error, []),
+    )
+  }
+}
+
+/** ROLLBACK may have been to a savepoint. Counting too many only costs a check on the server. */
+const BOUNDARY = /^(?:BEGIN|START|COMMIT|ROLLBACK|PREPARE TRANSACTION)/
+
+/** Writes the protocol's messages itself, one round trip at a time. */
+class BatchedWire extends TextWire {
+  protected readonly port: BatchPort
+
+  constructor(client: DriverClient, port: BatchPort) {
+    super(client)
+    this.port = port
+    client.connection?.on?.('commandComplete', ({ text }) => {
+      if (typeof text !== 'string' || BOUNDARY.test(text)) this.boundaries += 1
+    })
+  }
+
+  override get isIdle(): boolean {
+    const { readyForQuery, _queryable, _ending } = this.client
+    return readyForQuery === true && _queryable === true && _ending === false
+  }
+
+  /** A batch does not ask the server to describe the rows, which is cheaper. */
+  override one(statement: PgStatement, userValues: readonly unknown[] = []): Promise<PgResult> {
+    if (statement.columns === undefined || !userValues.every(isPlainValue)) return super.one(statement)
+    return new Promise((resolve, reject) => {
+      this.write([statement], true, (error, [result]) => {
+        if (error === null && result !== undefined) resolve(result)
+        else reject(error ?? new Error('the statement gave no answer'))
+      })
+    })
+  }
+
+  override open(lead: Lead, args: readonly unknown[]): FirstStatement | undefined {
+    return sendLed(this.client, this.port, lead, args)
+  }
+
+  protected override write(statements: readonly PgStatement[], prepare: boolean, end: BatchEnd): void {
+    sendBatch(this.client, this.port, statements, prepare, end)
+  }
+}
+
+/** Also puts several round trips into one packet. */
+class PipelinedWire extends BatchedWire implements Pipeline {
+  readonly pipeline: Pipeline = this
+  isDirect: boolean | undefined
+  readonly #uncork = () => this.port.stream.uncork()
+
+  get announcedPid(): string {
+    return String(this.client.processID)
+  }
+
+  override open(lead: Lead, args: readonly unknown[]): FirstStatement | undefined {
+    return super.open(lead, args) ?? (lead.followsCommit ? undefined : this.#openApart(lead, args))
+  }
+
+  commit(statements: readonly PgStatement[], prepare: boolean, end: BatchEnd): void {
+    this.#holdPacket()
+    this.send(statements, prepare, (error, results) => {
+      if (error === null || classify(error) === 'connection') end(error, results)
+      else this.#endFailed((isAlive) => end(isAlive ? error : new Error('ROLLBACK was not answered'), []))
+    })
+  }
+
+  /**
+   * A statement without values has a Sync of its own, so it would commit by itself if BEGIN failed. BEGIN is therefore
+   * sent apart from the gate, which then still runs and ends the session first (EO007).
+   */
+  #openApart({ statements, prepare, end, observe }: Lead, args: readonly unknown[]): FirstStatement {
+    const begun: { error: Error | null; results: readonly PgResult[] } = { error: null, results: [] }
+    this.#holdPacket()
+    this.send(statements.slice(0, 1), false, (error, results) => Object.assign(begun, { error, results }))
+    this.send(statements.slice(1), prepare, (error, gate) => end(begun.error ?? error, [...begun.results, ...gate]))
+    const answer: unknown = this.client.query(...(args as [PgStatement]))
+    return { answer: answer instanceof Promise ? observed(answer, observe) : answer }
+  }
+
+  /**
+   * An error before COMMIT leaves a failed transaction, in which the next opening fails as a whole. An error of COMMIT
+   * leaves none, and a ROLLBACK would then undo the next transaction. The status after the error shows which it was.
+   */
+  #endFailed(done: (isAlive: boolean) => void): void {
+    const { connection } = this.client
+    const next = (ready?: { status?: unknown }) => {
+      connection?.off?.('readyForQuery', next)
+      connection?.off?.('end', next)
+      if (ready?.status === 'E') this.send([{ text: 'rollback' }], false, (error) => done(error === null))
+      else done(ready?.status === 'I')
+    }
+    connection?.on?.('readyForQuery', next)
+    connection?.on?.('end', next)
+  }
+
+  #holdPacket(): void {
+    this.port.stream.cork()
+    process.nextTick(this.#uncork)
+  }
+}
