@@ -115,9 +115,9 @@ export default {
     {
       name: 'no-circle',
       severity: 'error',
-      comment: 'a circle of types alone is harmless; one that is there at run time is not',
+      comment: 'files in a circle, even one of types, can only be understood together',
       from: {},
-      to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
+      to: { circular: true },
     },
     { name: 'resolvable', severity: 'error', from: {}, to: { couldNotResolve: true } },
     {

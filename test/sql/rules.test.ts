@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { builtSql, migrationProblems } from '../scripts/check/sql-rules.ts'
+import { builtSql, migrationProblems } from '../../scripts/check/sql-rules.ts'
 
 const problems = (code: string): string[] => builtSql('a.ts', code)
 
