@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { inFile, type Mutant } from './mutant.ts'
 
 const SUITE = 'test/conformance/job.test.ts'
-const STALE = 'SC3, SC5, SC47, B23: after takeover nothing that the former owner does has an effect'
+const STALE = 'SC3, SC5, SC47, B23: after a takeover every write of the former owner is fenced'
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
 /** Mutants of one statement, for conditions that a file repeats. Each names a case of the conformance suite. */
@@ -54,7 +54,7 @@ export const leasedMutants: readonly Mutant[] = [
         [`${id}-overwrites-an-answer`]: [
           " and state in ('intended', 'unknown')",
           '',
-          'I11: an answer that a webhook brings first is kept, and the owner is told that it is decided',
+          'I11: an answer that a webhook brings first is kept, and the owner gets `decided`',
         ],
       }),
     ]
@@ -81,12 +81,12 @@ export const leasedMutants: readonly Mutant[] = [
     'worker-keeps-the-fence': [
       'job.fence + 1',
       'job.fence',
-      'I12: a worker takes over what a silent owner left, once its lease is over and not before',
+      'I12: a worker takes over the job of a silent owner, once its lease is over and not before',
     ],
     'worker-claims-not-counted': [
       'job.claims + 1',
       'job.claims',
-      'I15: a worker parks what has killed its owners, and is told so; others are claimed',
+      'I15: a worker parks and returns a job that has killed its owners, and claims the others',
     ],
   }),
   ...inStatement('leases', 'release', {
@@ -98,15 +98,11 @@ export const leasedMutants: readonly Mutant[] = [
     'proof-during-an-ownership-forgotten': [
       'job.resolved then pg_catalog',
       'false then pg_catalog',
-      'I11, I12: what is given back as unknown after a proof came during the ownership is due at once',
+      'I11, I12: an operation that is given back as unknown after a proof came during the ownership is due at once',
     ],
   }),
   ...inStatement('effects', 'effect_attempt', {
-    'proof-not-reset-by-an-attempt': [
-      ' looks = 0,',
-      '',
-      'looks are counted behind the last attempt: another attempt starts them anew',
-    ],
+    'proof-not-reset-by-an-attempt': [' looks = 0,', '', 'each attempt resets the count of looks'],
     'attempts-not-counted': [
       'greatest(attempts, :attempt::integer)',
       'attempts',
@@ -159,7 +155,7 @@ export const leasedMutants: readonly Mutant[] = [
       "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    return 'busy';",
       "  if false then\n    return 'busy';",
       SUITE,
-      on('B27: while a job is uncommitted nobody is told that it exists, and afterwards it is there exactly once'),
+      on('B27: an uncommitted job is not reported as existing, and exists exactly once after its commit'),
     ],
   }),
   ...inFile('src/adapters/stores/postgres/job/resolution.sql', {
@@ -167,7 +163,7 @@ export const leasedMutants: readonly Mutant[] = [
       'where former_keys @> array[:providerKey::text]',
       'where former_keys @> array[:providerKey::text, null]',
       SUITE,
-      on('B86, I11: a charge with a former key beside the one that is the answer waits for a person'),
+      on('B86, I11: a second charge with a former key is listed once, and each proof of it returns `unaccounted`'),
     ],
     'proof-ignores-a-changed-effect': [
       'and :seen::text = row(',
@@ -187,13 +183,13 @@ export const leasedMutants: readonly Mutant[] = [
       "verdict: 'busy'",
       "verdict: 'store'",
       SUITE,
-      on('I11: nobody can prove that a call which an owner has under way never happens'),
+      on('I11: "not applied" is refused while an owner may be calling'),
     ],
     'first-answer-of-an-effect-replaced': [
       "{ effect: ['done', ",
       '{ effect: [',
       SUITE,
-      on('I11: an effect keeps its first answer; who comes later is told, and nothing is audited'),
+      on('I11: an effect keeps its first answer; a later proof gets `decided`, and nothing is audited'),
     ],
   }),
   ...inFile('src/domain/effect/decide.ts', {
@@ -230,7 +226,7 @@ export const leasedMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/effect/perform.ts', {
     'late-answer-dropped': [
-      'if (!isStored) await this.#tellAnswer(known, value)',
+      'if (!isStored) await this.#submitAnswer(known, value)',
       '',
       'test/job/late-answer.test.ts',
       'I5, I11: an owner that finds itself replaced when it stores its answer has the answer stored as proof',
@@ -261,7 +257,7 @@ export const leasedMutants: readonly Mutant[] = [
       'if (!isFetched(result) || result.ok) return result',
       'if (!isFetched(result) || result.status > 0) return result',
       'test/job/strange-calls.test.ts',
-      'I11: an answer of fetch that is no success is judged, and not taken for a result',
+      'I11: a failed Response of fetch is classified, and not taken for a result',
     ],
   }),
   ...inFile('src/domain/effect/call.ts', {
@@ -269,7 +265,7 @@ export const leasedMutants: readonly Mutant[] = [
       'return JSON.parse(request) as Request',
       'return (((frozen as unknown as Record<string, unknown>)[request] ??= JSON.parse(request)) as Request)',
       'test/job/run-memory.test.ts',
-      'I10: what an attempt does to its request, the next attempt does not send',
+      'I10: changes that an attempt makes to its request are not sent by the next attempt',
     ],
   }),
   ...inFile('src/domain/job/attempt.ts', {
@@ -327,9 +323,7 @@ export const leasedMutants: readonly Mutant[] = [
       'answeredAttempt !== attempt',
       'answeredAttempt === attempt',
       SUITE,
-      on(
-        'I11: where no key holds two calls together, the answer to the former one waits for a person beside the result of the later',
-      ),
+      on('I11: without a provider key, a late answer is unaccounted if the result of a later call is stored'),
     ],
     'late-answer-in-a-new-life': [
       ' && facts.operationAgeMs >= call.ageMs',

@@ -15,7 +15,7 @@ function* situations(): Generator<Situation> {
           for (const keySpoiled of spoils) yield { delivery, hasReconcile, doubt, keyAlive, keySpoiled }
 }
 
-describe('what is done next about an effect', () => {
+describe('the next act for an effect', () => {
   test.each(
     [...situations()].filter(({ doubt }) => doubt).map((situation) => [JSON.stringify(situation), situation] as const),
   )(
@@ -41,7 +41,7 @@ describe('what is done next about an effect', () => {
   })
 })
 
-describe('what an attempt without a result leaves behind', () => {
+describe('the consequences of an attempt without a result', () => {
   test.each([
     // kind, decides, doubt before -> refused, doubt, key spoiled
     ['refused', 'attempt', false, true, false, false],
@@ -77,7 +77,7 @@ describe('whether "not applied" may be believed', () => {
     expect(judgeNotApplied(0, { ...facts, lastAttemptAgeMs: 999.5 })).toEqual({ kind: 'early', waitMs: 1 })
   })
 
-  test('a second look right behind the first is none', () => {
+  test('a second look right after the first does not count', () => {
     expect(judgeNotApplied(1, { ...facts, lastAttemptAgeMs: 1_100 })).toEqual({ kind: 'early', waitMs: 900 })
     expect(judgeNotApplied(5, { ...facts, lastAttemptAgeMs: 2_000 })).toEqual({ kind: 'proven' })
   })

@@ -405,7 +405,7 @@ test.each([
   ['1e3', undefined, undefined],
   ['-1', undefined, undefined],
   ['2026-11-30', undefined, undefined],
-])('Retry-After %j beside Date %j is %j milliseconds', (retryAfter, date, expected) => {
+])('Retry-After %j with Date %j is %j milliseconds', (retryAfter, date, expected) => {
   const headers = { 'retry-after': retryAfter, ...(date === undefined ? {} : { date }) }
   expect(classifyAnswer(providers.generic, { status: 429, headers }).retryAfterMs).toBe(expected)
 })

@@ -40,7 +40,8 @@ const anyLimits = fc
   )
   .filter(([lengthMax, charset]) => charset !== 'uuid' || lengthMax >= 36)
 
-// These are stored at providers. A vector that changes is a second charge for whoever retries across the release.
+// These are stored at providers. A vector that changes causes a second charge when a call is retried across the
+// release.
 test.each([
   ['stripeV1', 'orders.create/order-7/charge', 'orders.create/order-7/charge'],
   ['stripeV1', 'a,b;c"d', 'a,b;c"d'],
@@ -92,7 +93,7 @@ test('R16: distinct keys stay distinct, also when one looks like the hash of ano
   fc.assert(
     fc.property(fc.array(anyKey, { minLength: 2, maxLength: 20 }), anyLimits, (keys, [lengthMax, charset]) => {
       const profile = limits(lengthMax, charset)
-      // A key that is what another one was mapped to is the worst case.
+      // The worst case is a key that equals the mapped form of another one.
       const all = new Set([...keys, ...keys.map((key) => providerKey(key, profile))])
       expect(new Set([...all].map((key) => providerKey(key, profile))).size).toBe(all.size)
     }),

@@ -1,4 +1,4 @@
-/** What a leased operation sends to the outside, where its process may die, and what is promised of it afterwards. */
+/** The boundaries at which the process of a leased operation may die, and the promises that hold afterwards. */
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import type { Delivery } from '../../src/index.ts'
@@ -10,7 +10,7 @@ import type { JobSetup } from './setup.ts'
 
 export const DELIVERIES: readonly Delivery[] = ['keyed', 'reconciled', 'at-most-once', 'at-least-once']
 
-/** What the process sends from the claim to the outcome: its own look-ups and renewals come at any time. */
+/** The statements and calls from the claim to the outcome, without look-ups and renewals, which come at any time. */
 export async function boundaries(setup: JobSetup, delivery: Delivery): Promise<readonly DeathAt[]> {
   const child = await startJobChild(setup)
   const charge: Charge = { reference: randomUUID(), delivery }
@@ -49,7 +49,7 @@ async function settledState(setup: JobSetup, charge: Charge): Promise<string> {
   return state
 }
 
-/** Lets it come to its end, and compares that with what its delivery promises. */
+/** Lets it come to its end, and compares the result with the promise of its delivery. */
 export async function expectPromised(setup: JobSetup, charge: Charge, name: string): Promise<void> {
   const state = await settledState(setup, charge)
   const effects = setup.provider.count(charge.reference)

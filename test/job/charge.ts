@@ -24,7 +24,7 @@ const STEP = { timeoutMs: 8_000 }
 const SETTLE_MS = 300
 
 export interface Charge {
-  /** The provider counts what it did by this name. */
+  /** The provider counts its charges by this name. */
   readonly reference: string
   readonly delivery: Delivery
   readonly timeoutMs?: number
@@ -48,7 +48,7 @@ interface ChargeRequest {
   readonly reference: string
 }
 
-/** A call as a plain client makes it; an answer that is an error is thrown with what came. */
+/** A call as a plain client makes it; an answer that is an error is thrown with its content. */
 async function post(
   at: At,
   request: ChargeRequest,
@@ -79,7 +79,7 @@ async function lookUp(at: At, reference: string, signal: AbortSignal) {
   return first === undefined ? notApplied() : found(first)
 }
 
-/** What the tests change of the effect. */
+/** Options of the effect that a test overrides. */
 export type Change = Partial<EffectOptions<ChargeRequest, { readonly id: string }>>
 
 export function chargeEffect(

@@ -71,7 +71,7 @@ export async function startJobChild(
   }
 }
 
-/** State letter of the process, as the kernel tells it: T = stopped. */
+/** State letter of the process, as the kernel reports it: T = stopped. */
 export async function stateOf({ process: child }: JobChild): Promise<string | undefined> {
   const stat = await readFile(`/proc/${child.pid}/stat`, 'utf8')
   return /\) (\w)/.exec(stat)?.[1]

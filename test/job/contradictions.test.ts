@@ -62,7 +62,7 @@ test.each([
   ['mismatch', 'keyed'],
   ['storedFailure', 'keyed'],
 ] as const)(
-  'R18, B86: at-least-once: a provider that answers %s to a key gets another one, also behind an intent that was %s',
+  'R18, B86: at-least-once: a provider that answers %s to a key gets another one, also after an intent that was %s',
   async (kind, earlier) => {
     const once = createOnce({ store: memory() })
     const keys: string[] = []
@@ -87,7 +87,7 @@ test.each([
 )
 
 test.each(['at-least-once', 'keyed'] as const)(
-  'R18, I10: at-least-once: a key that the provider has once called applied is kept, whatever it answers then, also behind an intent that was %s',
+  'R18, I10: at-least-once: a key that the provider has once called applied is kept, despite later answers, also after an intent that was %s',
   async (earlier) => {
     const once = createOnce({ store: memory() })
     const answers: AnswerKind[] = ['applied', 'ambiguous', 'mismatch']

@@ -1,4 +1,4 @@
-/** Effects that are decided elsewhere while their owner works, and handlers that go on over what nobody knows. */
+/** Effects that are decided elsewhere while their owner works, and handlers that continue after an unknown effect. */
 import { expect, test } from 'vitest'
 import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce, found } from '../../src/index.ts'
@@ -38,7 +38,7 @@ test.each([
   },
 )
 
-test('I11: an operation does not succeed over a charge that may have happened, whatever its handler catches', async () => {
+test('I11: an operation does not succeed over a charge that may have happened, even if its handler catches the error', async () => {
   const once = createOnce({ store: memory() })
   const run = (amount: number) =>
     once.run(operation, async (op) => {

@@ -1,7 +1,7 @@
 /**
- * A process dies, or is stopped beyond its lease, at one boundary of a leased operation: in front of a statement or a call
- * that it sends, or behind it, before the answer is read. A worker of another process goes on. Afterwards the provider's
- * ledger shows what the delivery promises, and everything has settled.
+ * A process dies, or is stopped beyond its lease, at one boundary of a leased operation: before a statement or a call
+ * that it sends, or after sending it and before the answer is read. A worker of another process goes on. Afterwards the
+ * provider's ledger matches the promise of the delivery, and everything has settled.
  */
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
@@ -48,7 +48,7 @@ export async function isReplacedAt(setup: JobSetup, delivery: Delivery, at: Deat
     stands = (await stateOf(child)) === 'T'
     return stands || answers.length > 0
   })
-  // Stopped in front of its claim it has nothing to lose: then this is the first to claim it.
+  // If the process stopped before its claim, this caller is the first to claim.
   const other = stands ? defineCharge(setup.once({ max: 1 }), setup.at) : undefined
   await eventually(`another has it ${nameOf(at)}`, async () => {
     await endLease(setup.admin, idOf(charge), 1)
@@ -60,7 +60,7 @@ export async function isReplacedAt(setup: JobSetup, delivery: Delivery, at: Deat
   const [late] = answers
   const codes = ['LEASE_LOST', 'OUTCOME_UNKNOWN', 'OPERATION_IN_PROGRESS', 'STORE_UNAVAILABLE', 'COMMIT_UNRESOLVED']
   if (late?.error !== undefined) expect(codes, nameOf(at)).toContain(late.error)
-  // The late owner sends nothing more, so nobody has to wait for its call.
+  // The late owner sends nothing more, so there is no need to wait for its call.
   await setup.admin.query(
     `update effectively_once.step set last_attempt_at = last_attempt_at - $2::int * interval '1 millisecond'
      where operation_id = $1`,
@@ -73,7 +73,7 @@ export async function isReplacedAt(setup: JobSetup, delivery: Delivery, at: Deat
 
 const idOf = ({ reference }: Charge): string => identify(SCOPE, reference).id
 
-/** Whether somebody else has had the operation, or nobody needs to any more. */
+/** Whether another owner has had the operation, or it needs none any more. */
 async function passedOn(setup: JobSetup, charge: Charge): Promise<boolean> {
   const { rows } = await setup.admin.query(
     `select fence > 1 or state in ('succeeded', 'unknown') as passed from effectively_once.operation where id = $1`,

@@ -1,4 +1,4 @@
-/** Effects at a provider that fails: what is known is stored, what is not known is said, and nothing is sent blindly. */
+/** Effects at a provider that fails: answers are stored, doubt is reported, and nothing is sent blindly. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { identify } from '../../src/domain/operation/identity.ts'
@@ -23,7 +23,7 @@ afterAll(() => setup.close())
 const chargeOf = (delivery: Charge['delivery']): Charge => ({ reference: randomUUID(), delivery })
 const operationOf = (charge: Charge) => ({ scope: SCOPE, key: charge.reference, payload: charge })
 
-/** What the provider was asked for one reference, in order. */
+/** The provider's requests for one reference, in order. */
 const asked = (charge: Charge) => setup.provider.requests().filter(({ reference }) => reference === charge.reference)
 const methods = (charge: Charge) => asked(charge).map(({ method }) => method)
 const keys = (charge: Charge) =>
@@ -48,7 +48,7 @@ async function settled(charge: Charge, change?: Change, leaseMs = LEASE_MS) {
   return outcome
 }
 
-/** A process that dies in front of its call, or behind it; its lease is over. */
+/** A process that dies before or after its call; its lease is over. */
 async function diedAt(charge: Charge, place: 'before' | 'behind'): Promise<void> {
   const at = { step: 'http.post', nth: 1, ...(place === 'behind' ? { after: true } : {}) }
   const child: JobChild = await startJobChild(setup, { KILL_AT: JSON.stringify(at) })
@@ -94,7 +94,7 @@ describe('a process that died around its call', () => {
   })
 
   test.each(['before', 'behind'] as const)(
-    'B17, I11: at-most-once, died %s the call: nobody calls again; it is unknown, listed with its age, until it is resolved',
+    'B17, I11: at-most-once, died %s the call: the call is not repeated; it is unknown, listed with its age, until it is resolved',
     async (place) => {
       const charge = chargeOf('at-most-once')
       const applied = place === 'behind' ? 1 : 0
@@ -162,7 +162,7 @@ describe('a process that died around its call', () => {
     expect(setup.provider.count(charge.reference)).toBe(1)
   })
 
-  test('B90: keyed, and nobody to ask: past that time it is unknown and waits for a person', async () => {
+  test('B90: keyed, without reconcile: past that time it is unknown and waits for a person', async () => {
     const charge = chargeOf('keyed')
     await diedAt(charge, 'behind')
     await setup.advance(26 * HOUR_MS)
@@ -183,7 +183,7 @@ describe('a provider that fails', () => {
     const all = asked(charge)
     const replay = all.findIndex(({ replayed }) => replayed)
     expect(replay).toBeGreaterThan(0)
-    // From the replay on nothing is sent with that key, and the next call comes behind a question.
+    // From the replay on nothing is sent with that key, and the next call comes after a reconcile.
     const later = all.slice(replay + 1)
     expect(later[0]?.method).toBe('GET')
     expect(later.filter(({ method, key }) => method === 'POST' && key === all[replay]?.key)).toEqual([])
@@ -198,14 +198,14 @@ describe('a provider that fails', () => {
     expect(keys(charge).size).toBe(2)
   })
 
-  test.concurrent('B86, I11: without anybody to ask, a stored failure ends as unknown, and the operation stops repeating it', async () => {
+  test.concurrent('B86, I11: without reconcile, a stored failure ends as unknown, and the operation stops repeating it', async () => {
     const charge = chargeOf('keyed')
     setup.provider.fault({ kind: 'failed', reference: charge.reference })
     const change = { reconcile: undefined }
     await expect(here(charge, change)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     const before = methods(charge).length
     await expect(here(charge, change)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-    // Who asks again causes one repeat, with the key that makes it harmless.
+    // Another run causes one repeat, with the key that makes it harmless.
     expect(methods(charge).length).toBeLessThanOrEqual(before + 1)
     expect(keys(charge).size).toBe(1)
     expect(setup.provider.count(charge.reference)).toBe(0)
@@ -226,7 +226,7 @@ describe('a provider that fails', () => {
   })
 
   test.each(['keyed', 'reconciled'] as const)(
-    'R16, R17, I11: %s: whatever goes wrong once, there is one effect and one booking',
+    'R16, R17, I11: %s: after any single fault there is one effect and one booking',
     async (delivery) => {
       const kinds = ['connectionLost', 'rateLimited', 'unavailable', 'answerLost', 'answerCut', 'errorAfter'] as const
       const meets = async (kind: ProviderFaultKind): Promise<void> => {
@@ -240,7 +240,7 @@ describe('a provider that fails', () => {
     },
   )
 
-  test.concurrent('R18, I11: at-most-once: what may have happened is unknown, and what has not is tried again', async () => {
+  test.concurrent('R18, I11: at-most-once: a call that may have happened is unknown, and one that has not is tried again', async () => {
     for (const kind of ['connectionLost', 'answerLost', 'answerCut', 'errorAfter', 'silentAfter'] as const) {
       const change: Change = kind === 'silentAfter' ? { timeoutMs: 1_000 } : {}
       const charge = chargeOf('at-most-once')
@@ -281,7 +281,7 @@ describe('a provider that fails', () => {
   })
 
   // It moves the clock of all operations, so it runs alone.
-  test('I11, I15: what stays unknown for long is given back after each question, and nobody parks it', async () => {
+  test('I11, I15: an operation that stays unknown is given back after each reconcile and is never parked', async () => {
     const charge = chargeOf('at-most-once')
     setup.provider.fault({ kind: 'answerLost', reference: charge.reference })
     const { id } = identify(SCOPE, charge.reference)

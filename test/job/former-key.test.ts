@@ -34,14 +34,14 @@ async function charge(second: (context: CallContext, firstKey: string) => Promis
       }),
     )
   const first = await run().catch((error: unknown) => error)
-  // Whoever was overtaken by the proof gives the operation back, and the next caller finds it.
+  // An owner that was overtaken by the proof gives the operation back, and the next caller finds it.
   const outcome = first instanceof Error ? await run() : first
   const [firstKey = '', secondKey = ''] = new Set(keys)
   const listed = (await once.admin.unaccounted()).filter(({ providerKey }) => keys.includes(providerKey))
   return { once, operation, outcome, firstKey, secondKey, listed }
 }
 
-test('B86, I11: a charge that the webhook of a former key proves, and the call that is under way makes again, is listed as happened twice', async () => {
+test('B86, I11: if a webhook proves a former key while the next call succeeds, the second charge is listed', async () => {
   const { once, operation, outcome, secondKey, listed } = await charge(async (_context, providerKey) => {
     expect(await setup.once().admin.resolve({ providerKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('resolved')
     return { id: 'ch_2' }
@@ -62,7 +62,7 @@ test('I11: the doubt about a call that was overtaken by such a proof ends when t
   expect(listed).toEqual([])
 })
 
-test('B86, I11: the webhook of a former key that comes when all is done is told to its sender and to people', async () => {
+test('B86, I11: a late webhook for a former key returns `unaccounted` and is listed', async () => {
   const { once, outcome, firstKey } = await charge(async () => ({ id: 'ch_2' }))
   expect(outcome).toMatchObject({ state: 'succeeded', value: { id: 'ch_2' } })
   expect(await once.admin.resolve({ providerKey: firstKey }, found({ id: 'ch_1' }), WEBHOOK)).toBe('unaccounted')

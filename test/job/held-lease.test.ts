@@ -1,4 +1,4 @@
-/** What an owner knows of its own lease without asking. */
+/** An owner's local deadline. */
 import { expect, test } from 'vitest'
 import type { RenewAnswer } from '../../src/contracts/store/job.ts'
 import { HeldLease, LeaseKeeper } from '../../src/domain/job/lease.ts'

@@ -1,4 +1,4 @@
-/** An operation whose row somebody holds: a step of a former owner that commits slowly, or a client that froze in it. */
+/** An operation whose row is locked by a step of a former owner that commits slowly, or a client that froze in it. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -15,7 +15,7 @@ beforeAll(async () => {
 
 afterAll(() => setup.close())
 
-test('SC50: who waits for an operation waits as long as it has said, also while nobody can take it over', async () => {
+test('SC50: a caller waits for its whole waitMs while a locked row prevents a takeover', async () => {
   const pool = new pg.Pool({ connectionString: setup.url })
   const store = postgres(pool)
   const takeOver = store.jobs.takeOver.bind(store.jobs)

@@ -30,7 +30,7 @@ test.each([
   ['the name of an error', () => Object.assign(new Error('x'), { name: `Bad${NUL}Name` })],
   ['the code of an error', () => Object.assign(new Error('x'), { code: `E${NUL}BAD` })],
   ['a name that is cut within a character', () => Object.assign(new Error('x'), { name: LONG })],
-])('B19, SC54: an attempt that failed is counted and given back whatever stands in %s', async (_, make) => {
+])('B19, SC54: an attempt that failed is counted and given back with invalid text in %s', async (_, make) => {
   const once = setup.once()
   const key = randomUUID()
   const operation = { scope: [...SCOPE, key], key, payload: key }
@@ -44,7 +44,7 @@ test.each([
   expect(await stored(key)).toMatchObject({ state: 'parked', failures: 2 })
 })
 
-test('B19, I11: an effect is told as unknown whatever the error is called with which reconcile fails', async () => {
+test('B19, I11: an effect becomes unknown even if reconcile fails with an error whose name is invalid text', async () => {
   const once = setup.once()
   const key = randomUUID()
   const failing = (name: string) => () => Promise.reject(Object.assign(new Error('x'), { name }))
@@ -81,7 +81,7 @@ test('R44: a final refusal is stored however long the codes are that a provider 
   expect(calls).toBe(1)
 })
 
-test('B19, I15: an attempt that waits for its provider is counted whatever stands in the code of the answer', async () => {
+test('B19, I15: an attempt that waits for its provider is counted with invalid text in the code of the answer', async () => {
   const once = setup.once()
   const key = randomUUID()
   const profile = { ...setup.at.profile, codesAt: ['error.code'] }
@@ -96,7 +96,7 @@ test('B19, I15: an attempt that waits for its provider is counted whatever stand
   expect(await stored(key)).toMatchObject({ state: 'processing', failures: 1, leased: false })
 })
 
-test('I11: a webhook with a key or a name that cannot be is answered as one that is not known', async () => {
+test('I11: a webhook with an invalid key or name gets `notFound`', async () => {
   const once = setup.once()
   const act = { actor: 'webhook', reason: 'an event came' }
   const id = randomUUID()

@@ -1,9 +1,9 @@
 /**
  * Two deaths and a fault: the owner dies at one boundary, its successor at another, and meanwhile the provider fails in
- * each of its ways. Whoever comes third brings it to its end, and the provider's ledger shows what the delivery promises.
+ * each of its ways. The third owner finishes it, and the provider's ledger matches the promise of the delivery.
  *
- * All pairs of boundaries are some ten thousand runs, so a sample is drawn from each delivery and fault by a fixed seed.
- * KILL_PAIRS=n draws n pairs of each instead, KILL_PAIRS=all takes all of them; KILL_SEED draws others.
+ * All pairs of boundaries are some ten thousand runs, so a sample is drawn from each delivery and fault by a fixed
+ * seed. KILL_PAIRS=n draws n pairs of each instead, KILL_PAIRS=all takes all of them; KILL_SEED draws others.
  */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -33,9 +33,9 @@ const pairsOf = (fault: string): number =>
 
 interface Fault {
   readonly name: string
-  /** What the provider does to the first requests. */
+  /** The provider's fault on the first requests. */
   readonly kind?: ProviderFaultKind
-  /** What has become of the world between the two deaths. */
+  /** Runs between the two deaths. */
   readonly between?: (charge: Charge) => Promise<void>
 }
 
@@ -108,7 +108,7 @@ describe.concurrent.each(DELIVERIES)('%s', (delivery: Delivery) => {
   )
 })
 
-/** A resumed operation does not do again what was done, so it may come to its end before that boundary. */
+/** A resumed operation skips its finished steps, so it may come to its end before that boundary. */
 async function dies(charge: Charge, at: DeathAt): Promise<void> {
   const child = await startJobChild(setup, { KILL_AT: JSON.stringify(at) })
   const told = new Promise<void>((resolve) => child.send({ act: 'kind', charge, waits: true }, () => resolve()))

@@ -39,7 +39,7 @@ test.concurrent.each<Delivery>(DELIVERIES)(
 )
 
 test.concurrent.each<Delivery>(DELIVERIES)(
-  'SC48, B84, R48, I10, I11, I12: %s: dying at each boundary leaves what is promised, and a worker goes on',
+  'SC48, B84, R48, I10, I11, I12: %s: dying at each boundary keeps the promise, and a worker goes on',
   async (delivery) => {
     const deaths = await boundaries(setup, delivery)
     let met = 0

@@ -13,12 +13,12 @@ beforeAll(async () => {
 afterAll(() => setup.close())
 
 test.each(DELIVERIES)(
-  'SC48, B84, I10, I11: %s: an owner that dies before the answer of its call is read leaves what is promised',
+  'SC48, B84, I10, I11: %s: an owner that dies before the answer of its call is read keeps the promise',
   async (delivery) => {
     expect(await diesAt(setup, delivery, { ...CALL, after: true })).toBe(true)
   },
 )
 
-test('SC7, SC47, B21, T12, I5: an owner that is stopped beyond its lease in front of its call is replaced', async () => {
+test('SC7, SC47, B21, T12, I5: an owner that is stopped beyond its lease before its call is replaced', async () => {
   expect(await isReplacedAt(setup, 'keyed', CALL)).toBe(true)
 })

@@ -1,4 +1,4 @@
-/** What has happened is done, however large its result is, and whatever cannot be kept of it. */
+/** An applied effect counts as done, even if its result cannot be stored. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Delivery, found } from '../../src/index.ts'
@@ -18,7 +18,7 @@ const LARGE = 'x'.repeat(300_000)
 const DELIVERIES: readonly Delivery[] = ['keyed', 'reconciled', 'at-most-once', 'at-least-once']
 const ACT = { actor: 'test', reason: 'seen in the books' }
 
-/** Charges with a result that is too large to be kept, and fails behind it as often as it is told to. */
+/** Charges with a result that is too large to be kept, and fails afterwards a given number of times. */
 function charging(delivery: Delivery, change: Change = {}) {
   const once = setup.once()
   const key = randomUUID()
@@ -61,7 +61,7 @@ test.each(DELIVERIES)(
 )
 
 test.each(['keyed', 'reconciled'] as const)(
-  'I11, %s: a resumed operation asks for a result that was not kept, and calls nobody again',
+  'I11, %s: a resumed operation asks for a result that was not kept, and does not repeat the call',
   async (delivery) => {
     const { key, run, fail, calls } = charging(delivery)
     fail()
@@ -72,7 +72,7 @@ test.each(['keyed', 'reconciled'] as const)(
 )
 
 test.each(DELIVERIES)(
-  'I11, I16, %s: where nobody can be asked for it, the result is brought by a webhook or a person, and nothing is repeated',
+  'I11, I16, %s: without reconcile, the result is brought by a webhook or a person, and nothing is repeated',
   async (delivery) => {
     const away = delivery === 'reconciled' ? () => Promise.reject(new Error('away')) : undefined
     const { once, key, operation, run, fail, calls } = charging(delivery, { reconcile: away })
@@ -105,7 +105,7 @@ test.each([
       throw new Error('keep failed')
     },
   ],
-])('I11, B19: a result that is no JSON (%s) leaves no doubt that the charge was made', async (_, keep) => {
+])('I11, B19: a result that is not JSON (%s) leaves no doubt that the charge was made', async (_, keep) => {
   const { once, key, operation, run } = charging('at-most-once', { keep })
   await expect(run()).rejects.toMatchObject({
     code: 'OUTCOME_UNKNOWN',
@@ -121,7 +121,7 @@ test.each([
   expect(setup.provider.count(key)).toBe(1)
 })
 
-test('I1, I11: an outcome that is too large to be kept is told to its own caller; everybody later learns that it is done', async () => {
+test('I1, I11: an outcome that is too large to be kept is returned to its own caller; later callers learn that it is done', async () => {
   const once = setup.once()
   const key = randomUUID()
   let runs = 0

@@ -1,4 +1,4 @@
-/** The provider answers an owner whose lease is over: it is told so, and the answer is not thrown away. */
+/** The provider answers an owner whose lease is over: the owner gets LEASE_LOST, and the answer is not thrown away. */
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import { type Delivery, notApplied } from '../../src/index.ts'
@@ -40,7 +40,7 @@ function charging(setup: JobSetup, delivery: Delivery, call: (nth: number) => Pr
   return { operation, calls, run }
 }
 
-test.concurrent('I5, I11: an answer that comes after its owner was replaced settles the effect that nobody knew of; the owner is told LEASE_LOST', async ({
+test.concurrent('I5, I11: an answer that comes after its owner was replaced settles the unknown effect; the owner gets LEASE_LOST', async ({
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]
@@ -83,7 +83,7 @@ test.concurrent('I5, I11: an owner that finds itself replaced when it stores its
   expect(calls.made).toBe(1)
 })
 
-test.concurrent('I11, SC18: an answer that the database could not take before the lease was over is told when it is back', async ({
+test.concurrent('I11, SC18: an answer that the database could not take before the lease was over is stored when it is back', async ({
   setup,
 }) => {
   const proxy = await tcpProxy({ target: { port: Number(new URL(setup.url).port) } })
@@ -106,7 +106,7 @@ test.concurrent('I11, SC18: an answer that the database could not take before th
   await proxy.close()
 })
 
-test.concurrent('I11: where the successor was told that nothing had happened and has called again, the late answer waits for a person', async ({
+test.concurrent('I11: if the successor called again after a wrong "not applied", the late answer waits for a person', async ({
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]
@@ -131,7 +131,7 @@ test.concurrent('I11: where the successor was told that nothing had happened and
   expect(calls.made).toBe(2)
 })
 
-test.concurrent('I11: the late answer ends the attempts of a successor whose own call did nothing; nobody is charged a second time', async ({
+test.concurrent('I11: the late answer ends the attempts of a successor whose own call did nothing; there is no second charge', async ({
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]

@@ -1,4 +1,4 @@
-/** `whenExists: 'latest'`: whatever a job is doing, the newest wish is done after it. */
+/** `whenExists: 'latest'`: the newest payload runs last, in every state of the earlier job. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'

@@ -66,9 +66,7 @@ describe.concurrent('owners that go on', () => {
     await expectOnce(setup, charge)
   }, 60_000)
 
-  test('R12: a connection that is dead without a word costs no lease: the next renewal goes another way', async ({
-    setup,
-  }) => {
+  test('R12: a connection that dies silently costs no lease: the next renewal goes another way', async ({ setup }) => {
     const proxy = await tcpProxy({ target: { port: Number(new URL(setup.url).port) } })
     const once = setup.once({ connectionString: proxy.through(setup.url) })
     const dead = proxy.hold('job.renew')
@@ -124,7 +122,7 @@ describe.concurrent('owners that go on', () => {
     await stopped.stop()
   }, 90_000)
 
-  test('SC7, I5: an owner whose event loop was blocked beyond its lease calls nobody any more and is told', async ({
+  test('SC7, I5: an owner whose event loop was blocked beyond its lease makes no further call and gets LEASE_LOST', async ({
     setup,
   }) => {
     const charge = chargeOf()
@@ -144,7 +142,7 @@ describe.concurrent('owners that go on', () => {
     await Promise.all([blocked.stop(), heir.stop()])
   }, 60_000)
 
-  test('B21, B25, I5: an owner that is cut off has aborted by itself before anybody else goes on', async ({
+  test('B21, B25, I5: an owner that is cut off has aborted by itself before another owner goes on', async ({
     setup,
   }) => {
     const { port } = new URL(setup.url)

@@ -1,4 +1,4 @@
-/** Leases between processes: races for one key, and workers that take up what others left. */
+/** Leases between processes: races for one key, and workers that take up abandoned jobs. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { identify } from '../../src/domain/operation/identity.ts'
@@ -92,7 +92,7 @@ describe('races', () => {
 })
 
 describe('workers', () => {
-  test('I12: what a killed owner left is taken up by a worker of another process, without anybody calling', async () => {
+  test('I12: a worker of another process continues the job of a killed owner, without a new call', async () => {
     const charge = chargeOf()
     const dead = await startJobChild(setup, { KILL_AT: BEFORE_CALL })
     expect(await dead.ask({ act: 'start', charge })).toMatchObject({ value: 'started' })
@@ -106,7 +106,7 @@ describe('workers', () => {
     await worker.stop()
   })
 
-  test('SC54, I15, I16: what kills its workers is parked after N claims, and goes on after an audited redrive only', async () => {
+  test('SC54, I15, I16: a job that kills its workers is parked after N claims, and goes on after an audited redrive only', async () => {
     const charge = chargeOf()
     const once = setup.once()
     const kind = defineCharge(once, setup.at)
@@ -143,7 +143,7 @@ describe('workers', () => {
     await expectOnce(charge)
   })
 
-  test('B32: a worker that is told to stop gives back what it has not finished; it is due at once and costs no claim', async () => {
+  test('B32: a stopping worker gives back its unfinished job, which is due at once and costs no claim', async () => {
     const charge = chargeOf()
     setup.provider.fault({ kind: 'heldBefore', reference: charge.reference })
     const deployed: JobChild = await startJobChild(setup)
@@ -162,7 +162,7 @@ describe('workers', () => {
     await next.stop()
   })
 
-  test('B34: a worker whose connections are ended again and again goes on with what is due', async () => {
+  test('B34: a worker whose connections are ended again and again goes on with due jobs', async () => {
     const once = setup.once({ application_name: 'worker-of-b34' }, { answerTimeoutMs: 2_000 })
     const kind = defineCharge(once, setup.at)
     const worker = once.worker({ kinds: [kind], pollMs: 200 })

@@ -112,7 +112,7 @@ test.each(['transaction', 'memo'] as const)(
     await once.stop({ stopTimeoutMs: 0 })
     await told
     goOn()
-    // The handler meets it only now: as the end of its process, or of its lease when its statement is what finds out.
+    // The handler meets it only now: as the end of its process, or of its lease if its statement notices first.
     expect(await ended).toBeInstanceOf(Error)
     process.off('unhandledRejection', note)
     expect(unhandled).toEqual([])

@@ -75,7 +75,7 @@ test('I11: an answer is kept as long as the lease lasts, however long the databa
   expect(calls.made).toBe(1)
 })
 
-test('I11: an answer that its owner cannot store for a reason that does not pass is told: the next attempt finds it', async () => {
+test('I11: an answer that its owner cannot store because of a lasting error is submitted as proof, and the next attempt finds it', async () => {
   const store = failing()
   const { calls, run } = charging(store, new Error('the row of this owner cannot be written'))
   await expect(run()).rejects.toThrow('cannot be written')

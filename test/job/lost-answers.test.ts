@@ -58,7 +58,7 @@ describe.each([
           return true
         } catch (error) {
           told = error
-          // Whatever it is, it says that asking again is safe.
+          // Every such error must be retryable.
           expect(error, statement).toMatchObject({ retryable: true })
           return false
         }

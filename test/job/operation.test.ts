@@ -79,7 +79,7 @@ describe('once.run', () => {
     expect(await run(later)).toMatchObject({ value: 8 })
   })
 
-  test('I4: while it runs, the same payload is told that it is in progress, and another one that it is a mismatch', async () => {
+  test('I4: while it runs, the same payload is refused as in progress, and another one as a mismatch', async () => {
     const once = setup.once()
     const charge = chargeOf()
     setup.provider.fault({ kind: 'heldBefore', reference: charge.reference })
@@ -101,7 +101,7 @@ describe('once.run', () => {
     expect(await waiting).toEqual({ ...first, replayed: true })
   })
 
-  test('an operation whose handler throws is resumed behind its last finished step', async () => {
+  test('an operation whose handler throws is resumed after its last finished step', async () => {
     const once = setup.once()
     const charge = chargeOf()
     let memos = 0
@@ -167,7 +167,7 @@ describe('once.run', () => {
     expect(await setup.booked(key)).toHaveLength(1)
   })
 
-  test('R13: a rejection is an outcome, and a provider’s final no is one too', async () => {
+  test('R13: a rejection is an outcome, and a provider’s final refusal is one too', async () => {
     const once = setup.once()
     const operation = { scope: SCOPE, key: randomUUID(), payload: 1 }
     const no = await once.run(operation, () => rejected({ code: 'CREDIT_LIMIT' }))
@@ -187,7 +187,7 @@ describe('once.run', () => {
     expect(setup.provider.count(charge.reference)).toBe(0)
   })
 
-  test('a handler may catch the provider’s no and go on; the no is found again when it is resumed', async () => {
+  test('a handler may catch a refusal and go on, and gets the same refusal when it is resumed', async () => {
     const once = setup.once()
     const charge = chargeOf()
     const run = (fails: boolean) =>
@@ -232,7 +232,7 @@ describe('once.run', () => {
     expect(posts(charge.reference)).toHaveLength(1)
   })
 
-  test('B16: lease lengths that are none are refused, and a claim has a finite lease in the future', async () => {
+  test('B16: invalid lease lengths are refused, and a claim has a finite lease in the future', async () => {
     const once = setup.once()
     const operation = { scope: ['acme', 'leases'], key: randomUUID(), payload: 1 }
     for (const leaseMs of [0, -1, Number.NaN, 1, 1.5, 315_360_000_000, Number.POSITIVE_INFINITY]) {
@@ -257,7 +257,7 @@ describe('once.run', () => {
     expect(leases).toEqual([{ isLive: true }])
   })
 
-  test('a job takes scope, key and payload, and a delay that is given beside them is refused', async () => {
+  test('a job takes scope, key and payload, and a delay among them is refused', async () => {
     const kind = setup.once().define('charge.later', { handler: () => 1 })
     const job = { scope: SCOPE, key: randomUUID(), payload: null }
     const later = { ...job, delayMs: 600_000 }
@@ -312,7 +312,7 @@ describe('kinds', () => {
     await expect(kind.start(other)).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
     const another = once.define('charge.another', { handler: (_op, _payload: Charge) => 'never' })
     await expect(another.start(job)).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
-    // While somebody holds it nothing more is told; what matters is that its own handler goes on.
+    // The exact error does not matter while the job is held; its own handler must go on.
     await expect(another.run(job)).rejects.toMatchObject({
       code: expect.stringMatching(/^(IDEMPOTENCY_KEY_REUSED|OPERATION_IN_PROGRESS)$/),
     })

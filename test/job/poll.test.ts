@@ -34,7 +34,7 @@ test('B36: forty workers released from one stall are spread over the next minute
     return sleeps(poll, 60).map((ms) => (atMs += ms))
   }).flat()
   const buckets = new Map<number, number>()
-  // Behind the first five looks, in which the pauses grow.
+  // After the first five looks, in which the pauses grow.
   for (const atMs of looks.filter((at) => at > 5_000)) {
     const bucket = Math.floor(atMs / 20)
     buckets.set(bucket, (buckets.get(bucket) ?? 0) + 1)
@@ -42,7 +42,7 @@ test('B36: forty workers released from one stall are spread over the next minute
   expect(Math.max(...buckets.values())).toBeLessThanOrEqual(8)
 })
 
-test('B36: a job that is due and held by somebody is looked for less and less often, up to a bound, and not the next one', () => {
+test('B36: polls for a due but locked job back off up to a bound, without delaying the next job', () => {
   const poll = new IdlePoll(MAX_MS)
   const held = Array.from({ length: 12 }, () => poll.untilDue(0))
   expect(held[0]).toBeLessThan(5)

@@ -50,7 +50,7 @@ test('R16, I10: a keyed effect whose answer was lost is charged once', async () 
   expect(runs).toBe(1)
 })
 
-test('I11: an effect that nobody knows of is unknown until reconcile finds it', async () => {
+test('I11: an effect without an answer is unknown until reconcile finds it', async () => {
   await using w = await world({ keys: 'none' })
   w.provider.fault({ kind: 'answerLost', reference: 'o2' })
   let ask = 0
@@ -103,7 +103,7 @@ test('SC49: a worker does each started job once, and another payload is a mismat
   expect(events.length).toBe(20)
 })
 
-test('I10: what an attempt does to its request, the next attempt does not send', async () => {
+test('I10: changes that an attempt makes to its request are not sent by the next attempt', async () => {
   await using w = await world()
   const sent: number[] = []
   const outcome = await w.once.run({ scope: 'invoice', key: 'frozen', payload: null }, (op) =>
@@ -123,7 +123,7 @@ test('I10: what an attempt does to its request, the next attempt does not send',
   expect(sent).toEqual([1, 1])
 })
 
-test('SC52: who runs a job that is replaced at that moment is refused, and the newer content is what is done', async () => {
+test('SC52: running a job that is replaced at that moment is refused, and the newer content runs', async () => {
   for (const moment of ['lookup', 'find'] as const) {
     await using w = await world()
     const { operations, jobs } = w.store
@@ -151,7 +151,7 @@ test('SC52: who runs a job that is replaced at that moment is refused, and the n
   }
 })
 
-test('SC50: who waits for a job gets the outcome of its second attempt, not the pause between them', async () => {
+test('SC50: a caller that waits for a job gets the outcome of its second attempt, not the pause between them', async () => {
   await using w = await world()
   let runs = 0
   const kind = w.once.define('sometimes', {

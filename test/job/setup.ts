@@ -1,6 +1,4 @@
-/**
- * A database of its own with our tables and one of bookings, a provider that can fail, and what tests ask of both.
- */
+/** A database of its own with our tables and one of bookings, a provider that can fail, and queries for both. */
 import pg from 'pg'
 import { type PostgresOptions, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../src/index.ts'

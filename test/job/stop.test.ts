@@ -1,4 +1,4 @@
-/** What `once.stop` leaves behind: no handler starts behind it, and nothing stays held. */
+/** After `once.stop` no handler starts and no lease stays held. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { memory } from '../../src/adapters/stores/memory/index.ts'

@@ -1,4 +1,4 @@
-/** Calls that return what they should not, and code that was changed while an effect was open. */
+/** Calls that return unexpected values, and code that was changed while an effect was open. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Delivery } from '../../src/index.ts'
@@ -13,7 +13,7 @@ beforeAll(async () => {
 
 afterAll(() => setup.close())
 
-/** A call that hands on what `fetch` gives, as it is. */
+/** A call that returns the Response of `fetch` unchanged. */
 const fetching: Change = {
   call: async (request, { idempotencyKey, signal }) => {
     const headers = { 'content-type': 'application/json', 'idempotency-key': idempotencyKey }
@@ -32,7 +32,7 @@ function charging() {
   return { key, run }
 }
 
-test('I11: an answer of fetch that is no success is judged, and not taken for a result', async () => {
+test('I11: a failed Response of fetch is classified, and not taken for a result', async () => {
   const { key, run } = charging()
   setup.provider.fault({ kind: 'rateLimited', reference: key })
   setup.provider.fault({ kind: 'errorAfter', reference: key })
@@ -41,7 +41,7 @@ test('I11: an answer of fetch that is no success is judged, and not taken for a 
   expect(setup.provider.count(key)).toBe(1)
 })
 
-test('I11, B19: a Response that JSON would make nothing of is no result, and its charge is known to be made', async () => {
+test('I11, B19: a Response is not stored as an empty result, and its charge counts as made', async () => {
   const { key, run } = charging()
   const message = expect.stringContaining('has happened')
   await expect(run('at-most-once', fetching)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message })
@@ -59,7 +59,7 @@ test('R17, R18: code that allows an effect to happen twice goes on from the inte
   expect(setup.provider.count(key)).toBe(1)
 })
 
-test('I11: a classifier that says no kind of answer, such as a promise, has not said anything', async () => {
+test('I11: an invalid result of classify, such as a promise, is ignored', async () => {
   for (const said of ['declined', Promise.resolve('refused'), null]) {
     const { key, run } = charging()
     setup.provider.fault({ kind: 'errorAfter', reference: key })

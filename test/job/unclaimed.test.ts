@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => setup.close())
 
-test('I11: a worker tells of jobs that are due and that nobody has a handler for, and not of those that wait for a moment', async () => {
+test('I11: a worker reports overdue jobs without a handler, and not jobs that have only just become due', async () => {
   const once = setup.once()
   const define = (name: string, version: number) => once.define(name, { version, handler: () => null })
   const job = { scope: 'unclaimed', payload: null }

@@ -64,7 +64,7 @@ describe.each(POOLS)('%s pool', (_name, config) => {
     expect(ends).toEqual(all.map((_, n) => (n % 2 === 0 ? 'stored' : 'fenced')))
   })
 
-  test('SC8, I16: a lost answer is told as such, and asking again says what was found', async () => {
+  test('SC8, I16: a lost answer is reported as unresolved, and a repeat returns the stored state', async () => {
     const proxy = await tcpProxy({ target: { port: Number(new URL(database.url).port) } })
     const jobs = database.jobs({ ...config, connectionString: proxy.through(database.url) })
     const job = newJob({ kind: `lost ${_name}` })
@@ -132,7 +132,7 @@ test('R11: leases are renewed while every connection of the pool is at work, als
 })
 
 test.each([4, 2])(
-  'R12: a short lease is renewed behind a long one that waits for a dead connection, in a pool of %i',
+  'R12: a short lease is renewed while a long one waits for a dead connection, in a pool of %i',
   async (max) => {
     const proxy = await tcpProxy({ target: { port: Number(new URL(database.url).port) } })
     const jobs = database.jobs({ max, connectionString: proxy.through(database.url) }, { answerTimeoutMs: 600_000 })
@@ -157,7 +157,7 @@ test('a pool of two keeps none of them for renewals', async () => {
   expect(jobs.pool.idleCount).toBe(jobs.pool.totalCount)
 })
 
-test('a renewal does not wait for a step that is committing, and tells it from a lost lease', async () => {
+test('a renewal does not wait for a step that is committing, and distinguishes it from a lost lease', async () => {
   const jobs = database.jobs()
   const [job, other] = [newJob(), newJob()]
   await Promise.all([jobs.claim(job, 60_000), jobs.claim(other, 60_000)])
@@ -171,7 +171,7 @@ test('a renewal does not wait for a step that is committing, and tells it from a
   expect(await jobs.renew(leases)).toEqual(['renewed', 'renewed', 'lost'])
 })
 
-test('names of statements that somebody else has taken are done without', async () => {
+test('statements are sent unprepared if their names are taken', async () => {
   const pool = new pg.Pool({ connectionString: database.url, max: 4, pipeline: true })
   pool.on('connect', (client) => {
     for (const name of ['insert_1', 'insert', 'complete_1', 'find']) {

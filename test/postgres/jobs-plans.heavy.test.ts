@@ -107,7 +107,7 @@ test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name,
   }
 })
 
-/** Statements that are one call of a function of ours; what the function reads is counted. */
+/** Statements that are one call of a function of ours; its scans are counted. */
 const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['gate', () => sql.gate({ ...step, timeoutMs: '1000' })],
   ['seal', () => sql.seal({ ...step, transactionId: null })],

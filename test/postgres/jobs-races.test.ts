@@ -1,4 +1,4 @@
-/** Leased operations under real concurrency: one owner, no deadlock, no step beside a takeover. */
+/** Leased operations under real concurrency: one owner, no deadlock, no step during a takeover. */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -37,7 +37,7 @@ test('SC3: of 32 contenders in two processes for each of 20 ended leases exactly
   }
 })
 
-/** 16 contenders for each operation in a process of their own; what each was answered. */
+/** 16 contenders for each operation in a process of their own; returns their answers. */
 async function contend(all: readonly NewJob[]): Promise<Record<string, string[]>> {
   const program = await programOf('job-contenders.ts')
   const operations = all.map(({ id, token }) => `${id}/${token}`)
@@ -106,7 +106,7 @@ test('renewals, completions, claims, hand-backs and step commits of the same ope
 test('I5: a step that is committing when its lease ends is not taken over before, and the next owner finds it', async () => {
   const { admin } = database
   const jobs = database.jobs()
-  // A deferred constraint of the application, which takes as long as somebody holds a lock.
+  // A deferred constraint of the application, which takes as long as the test holds a lock.
   await admin.query('create table slow (name text)')
   await admin.query(
     `create function wait() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock(42); return new; end'`,

@@ -1,4 +1,4 @@
-/** Leased operations on PostgreSQL: what an open transaction and an expired record do to a claim. */
+/** Leased operations on PostgreSQL: how an open transaction and an expired record affect a claim. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { rawClients } from '../raw-client.ts'
 import { type JobsDatabase, newJob, newStep, openJobs } from './jobs.ts'
@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => database.close())
 
-test('B27: while a transaction has an uncommitted job, others are told to ask again, and nobody waits for it', async () => {
+test('B27: while a transaction has an uncommitted job, other callers get `busy` without waiting', async () => {
   const jobs = database.jobs()
   const job = newJob({ kind: 'invoice' })
   const neighbour = newJob()

@@ -1,4 +1,4 @@
-/** Leased operations on a database of their own, for what is PostgreSQL's alone. */
+/** Leased operations on a database of their own, for tests that are specific to PostgreSQL. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { Connections } from '../../src/adapters/stores/postgres/connection/connections.ts'

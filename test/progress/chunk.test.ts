@@ -79,7 +79,7 @@ test('R37: a processor that dies in a chunk leaves neither its writes nor its po
   expect(await loaded('killed')).toEqual([0])
 })
 
-test('R37: a second processor is told that the stream is worked on, and goes on behind it', async () => {
+test('R37: a second processor finds the stream in progress, and continues after the first', async () => {
   const stream = { scope: 'etl', name: 'busy' }
   const [first, second] = [processor().once, processor().once]
   let inside = () => {}
@@ -104,13 +104,13 @@ test('R37: a second processor is told that the stream is worked on, and goes on 
   expect(await loaded('busy')).toEqual([0, 1])
 })
 
-test('R37: who goes on from an old position, when nothing tells any more that its chunk was done, is rolled back', async () => {
+test('R37: a chunk from an old position is rolled back, even after the record of that chunk has expired', async () => {
   const stream = { scope: 'etl', name: 'slow' }
   const { once, pool } = processor()
   await once.chunk<number>(stream, load('slow', 9))
   await once.chunk<number>(stream, load('slow', 9))
   await pool.query('delete from effectively_once.operation')
-  // What it had read before it was stopped for so long.
+  // The position that it read before its long pause.
   const old = { number: 0 }
   const again = advance<pg.PoolClient>(
     engineOf('test', once),

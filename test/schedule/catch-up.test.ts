@@ -8,7 +8,7 @@ const at = (text: string) => new Date(`2026-03-29T${text}Z`)
 const times = (ticks: readonly { readonly at: Date }[]) => ticks.map((tick) => tick.at.toISOString().slice(11, 16))
 const DAY = 86_400_000
 
-test('R37: all missed ticks, the last one, or only what is hardly late', () => {
+test('R37: all missed ticks, the last one, or only ticks that are barely late', () => {
   const due = (catchUp: 'all' | 'last' | 'none') =>
     times(dueTicks(minute, at('10:00:00'), at('10:03:30'), { catchUp, catchUpMaxMs: DAY }))
   expect(due('all')).toEqual(['10:01', '10:02', '10:03'])
@@ -16,7 +16,7 @@ test('R37: all missed ticks, the last one, or only what is hardly late', () => {
   expect(due('none')).toEqual(['10:03'])
 })
 
-test('R37: what is missed for longer than the bound stays missed, and much comes in portions', () => {
+test('R37: ticks older than the bound stay missed, and many ticks come in portions', () => {
   const policy = { catchUp: 'all', catchUpMaxMs: 120_000 } as const
   expect(times(dueTicks(minute, at('08:00:00'), at('10:00:30'), policy))).toEqual(['09:59', '10:00'])
   const many = dueTicks(minute, at('00:00:00'), at('10:00:00'), { catchUp: 'all', catchUpMaxMs: DAY })
@@ -60,7 +60,7 @@ test('R37, SC57: a clock that was set back makes nothing due again', () => {
   }
 })
 
-test('R37: a time of day that the clocks skip is due once, whoever looks when', () => {
+test('R37: a time of day that the clocks skip is due once, at any time of polling', () => {
   const nightly = cronSchedule('30 2 * * *', { timeZone: 'Europe/Berlin' })
   const policy = { catchUp: 'all', catchUpMaxMs: 3 * DAY } as const
   const whole = dueTicks(nightly, at('00:00:00'), new Date('2026-03-30T12:00:00Z'), policy)

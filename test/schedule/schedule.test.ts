@@ -255,7 +255,7 @@ describe('each tick once', () => {
     fc.integer({ min: Date.parse('2005-01-01'), max: Date.parse('2040-01-01') }),
   )
 
-  test('SC57: whoever stops and starts again anywhere sees the same ticks, none twice and none left out', () => {
+  test('SC57: a scheduler that stops and starts again anywhere sees the same ticks, none twice and none left out', () => {
     fc.assert(
       fc.property(
         crons,
@@ -314,7 +314,7 @@ describe('each tick once', () => {
     )
   })
 
-  test('every hour: as many ticks as hours have passed, whatever clocks do', () => {
+  test('every hour: as many ticks as hours have passed, also when clocks change', () => {
     fc.assert(
       fc.property(
         fc.constantFrom('UTC', 'Europe/Berlin', 'America/New_York', 'Asia/Beirut', 'Pacific/Apia', 'Africa/Casablanca'),
@@ -404,7 +404,7 @@ test.each(['Europe/Nowhere', '', 7 as unknown as string])('the time zone %j is r
   expect(() => cronSchedule('@daily', { timeZone })).toThrow(/timeZone takes a name/)
 })
 
-test('wrong instants, limits and options are told', () => {
+test('wrong instants, limits and options are refused', () => {
   const schedule = cronSchedule('@daily')
   expect(() => schedule.next(new Date(Number.NaN))).toThrow('after takes a Date')
   expect(() => schedule.between(at('2026-01-01'), 'now' as unknown as Date, 1)).toThrow('until takes a Date')

@@ -122,7 +122,7 @@ test('R37: a restart repeats nothing, also when the jobs of the ticks are long f
   expect(await position('restart')).toBe(before)
 })
 
-test('R37: only what is hardly late is started with catchUp none, and nothing after a clock was set back', async () => {
+test('R37: only ticks that are barely late are started with catchUp none, and nothing after a clock was set back', async () => {
   await begun('none', node('none').schedule)
   await setBack('none', 5 * 24 * HOUR)
   const late = node('none', { catchUp: 'none', everyMs: 24 * HOUR })
@@ -149,7 +149,7 @@ test('R37, SC57: a schedule that was ahead by days, for the clock was wrong, say
   expect((await jobs('ahead')).length).toBeGreaterThan(0)
 })
 
-test('R37: a worker does what was due, and a tick that somebody has started by hand with other content holds up nothing', async () => {
+test('R37: a worker runs the due ticks, and a tick that was started by hand with other content holds up nothing', async () => {
   const n = node('work', { catchUp: 'all' })
   await begun('work', node('work').schedule)
   await setBack('work', 2 * HOUR)
@@ -219,7 +219,7 @@ test.concurrent('SC52: with overlap skip no tick is started while the one before
   for (const { tick } of n.told('skipped')) expect(n.ran).not.toContain(tick.at.toISOString())
 })
 
-test.concurrent('SC52, I11: with overlap skip a run that waits for a person, because nobody knows of its call, leaves no tick out', async () => {
+test.concurrent('SC52, I11: with overlap skip a run that waits for a person, because its call is unknown, leaves no tick out', async () => {
   const n = await overlapping('asks', 'skip', (op) =>
     op.effect('call', {
       request: null,
@@ -232,7 +232,7 @@ test.concurrent('SC52, I11: with overlap skip a run that waits for a person, bec
   expect((await n.outcome(n.ran[0] as string))?.state).toBe('unknown')
 })
 
-test.concurrent('SC52, SC47, I5: with overlap replace the older run is ended: it is told, and nothing that it does later is stored', async () => {
+test.concurrent('SC52, SC47, I5: with overlap replace the older run is ended: it loses its lease, and nothing that it does later is stored', async () => {
   const go = latch()
   const done = latch()
   let late: unknown
@@ -263,7 +263,7 @@ test.concurrent('SC52, SC47, I5: with overlap replace the older run is ended: it
   expect((await admin.query('select what from written')).rows).toEqual([{ what: 'first' }])
 })
 
-test.concurrent('SC52, I11: with overlap replace a run whose call may have got through goes on beside the next one', async () => {
+test.concurrent('SC52, I11: with overlap replace a run whose call may have got through goes on alongside the next one', async () => {
   const go = latch()
   const n = await overlapping('kept', 'replace', (op) =>
     op.effect('call', { request: null, call: () => go.opened.then(() => 'done'), delivery: 'at-most-once' }),
@@ -297,7 +297,7 @@ test.concurrent('SC52: with overlap replace a tick whose job is there already, a
   expect(await n.kind.run(jobAt(before))).toMatchObject({ state: 'succeeded', value: before })
 })
 
-test('wrong options are told at once', () => {
+test('wrong options are refused at once', () => {
   const { once, kind } = node('options')
   const make = (options: object) => () => once.schedule('x', { kind, payload: null, ...options })
   expect(make({})).toThrow(/cron \(with timeZone\) or everyMs/)

@@ -1,7 +1,7 @@
 /**
  * Replacing: a newer job takes the place of an older one, before the older has started or while it runs. (SC52)
  *
- * Both acts are decided where owners are: whoever has claimed the older one comes before, or is refused.
+ * The store orders a replacement and a concurrent claim: the claim either comes first or is refused.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { NewRecord } from './operation.ts'
 /**
  * - `replaced`: the job that waited has the new content.
  * - `started`: it was claimed before, is finished, or is another kind's: nothing was changed.
- * - `missing`: there is none.
+ * - `missing`: there is no such job.
  * - `busy`: another transaction has an uncommitted claim on the key.
  */
 export type ReplaceAnswer = 'replaced' | 'started' | 'missing' | 'busy'
@@ -21,7 +21,7 @@ export type ReplaceAnswer = 'replaced' | 'started' | 'missing' | 'busy'
  * - `ended`: it has this outcome now, and its owner, if it had one, is fenced.
  * - `kept`: one of its effects may have happened, or it is parked: it goes on, or waits for a person (I11).
  * - `decided`: it had its outcome already.
- * - `missing`: there is none.
+ * - `missing`: there is no such operation.
  */
 export type EndAnswer = 'ended' | 'kept' | 'decided' | 'missing'
 
@@ -35,9 +35,9 @@ export type LatestAnswer = 'started' | 'replaced' | 'busy' | 'other'
 
 export interface JobReplacing<Tx> {
   /**
-   * What is wanted now is done after this call, once: a job that nobody has ever claimed gets the new content; behind one
-   * that was claimed or is finished another one is stored, under an id of its own, which `claimDue` does not give out while
-   * the one before it is held. Stores may lack it: then `whenExists: 'latest'` is refused.
+   * Makes sure that the newest payload runs once after this call. A job that was never claimed gets the new content. If
+   * the job was claimed or is finished, another one is stored under a new id, and `claimDue` skips it while the earlier
+   * one is held. Optional: without it, `whenExists: 'latest'` is refused.
    */
   latest?(job: NewJob, delayMs: number): Promise<LatestAnswer>
   /** The same in the caller's own transaction; waits for another one that decides about this key. */
@@ -45,16 +45,16 @@ export interface JobReplacing<Tx> {
   /** As `endIn`, in a transaction of the store. */
   end?(record: NewRecord, by: string): Promise<EndAnswer>
   /**
-   * Gives a job that nobody has ever claimed another token, fingerprint, version and payload. It is then due in `delayMs`;
-   * null = when it was.
+   * Gives a job that was never claimed another token, fingerprint, version and payload. It is then due in `delayMs`;
+   * null keeps its due time.
    */
   replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer>
   /** The same in the caller's own transaction. */
   replaceIn(tx: Tx, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer>
   /**
-   * Ends an unfinished operation in the caller's own transaction, whoever works on it. What its steps have committed stays.
+   * Ends an unfinished operation in the caller's own transaction, even if it has an owner. Its committed steps stay.
    *
-   * @param by - What has replaced it, for its history.
+   * @param by - The name of its replacement, for the history.
    */
   endIn(tx: Tx, record: NewRecord, by: string): Promise<EndAnswer>
 }

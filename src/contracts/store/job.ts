@@ -1,13 +1,13 @@
 /**
  * Store contract, job half: operations that are claimed by a committed lease and worked on in steps.
  *
- * A leased operation lies in the table of records from its first claim on, as `processing`, so one constraint decides
+ * A leased operation is in the table of records from its first claim on, as `processing`, so one constraint decides
  * between every kind of attempt. The fence grows with each ownership; token and fence and a live lease are compared in
  * the very statement that writes, and the answer `fenced` means that nothing was written. Leases, ages and due times
- * are the database's; callers keep a local deadline from a monotonic clock that they started BEFORE calling.
- * (I1, I5, I11, I12, I14, I15)
+ * are the database's; callers keep a local deadline from a monotonic clock that they started BEFORE calling. (I1, I5,
+ * I11, I12, I14, I15)
  *
- * A method may be called again when its answer was lost: every one says what it found the second time.
+ * A method may be called again if its answer was lost. The second call reports the state that it found.
  *
  * @module
  */
@@ -29,7 +29,7 @@ export interface Lease {
   readonly token: string
   /** Greater than every fence given out before for this operation. */
   readonly fence: bigint
-  /** The operation's scope: whoever waits for a connection is served in turns, one of each scope. */
+  /** The operation's scope. Scopes take turns while they wait for a connection. */
   readonly scope?: string | undefined
 }
 
@@ -87,7 +87,7 @@ export interface ClaimableKind {
   readonly kind: string
   readonly version: number
   readonly leaseMs: number
-  /** Unreported claims from which on it is parked instead of claimed. */
+  /** With this many unreported claims, a job is parked instead of claimed. */
   readonly claimsMax: number
 }
 
@@ -95,7 +95,7 @@ export interface ClaimableKind {
  * - `claimed`: this attempt is the first; its fence is 1.
  * - `exists`: there is a record or a job: look it up. An expired record has been removed: claim again.
  * - `busy`: a transaction works under this key, or has an uncommitted record or job of it: ask again later.
- * - `unresolved`: the answer was lost; whoever finds its own token there has claimed. (SC8)
+ * - `unresolved`: the answer was lost; the claim succeeded if the stored token is the caller's. (SC8)
  */
 export type ClaimAnswer =
   | { readonly kind: 'claimed'; readonly fence: bigint }
@@ -103,7 +103,7 @@ export type ClaimAnswer =
 
 /**
  * - `claimed`: the lease of a silent or gone owner is ours.
- * - `busy`: somebody holds it, was faster, or it is finished: look it up.
+ * - `busy`: another owner holds it or was faster, or it is finished: look it up.
  * - `parked`: it has killed `claimsMax` owners and now waits for a person.
  */
 export type TakeOverAnswer =
@@ -126,7 +126,7 @@ export type StepType = 'transaction' | 'effect' | 'memo'
  */
 export type StepState = 'intended' | 'done' | 'refused' | 'unknown'
 
-/** What is stored about an effect besides its result. */
+/** The data that is stored about an effect before its call. */
 export interface EffectIntent {
   /** keyed | reconciled | at-most-once | at-least-once */
   readonly delivery: string
@@ -180,15 +180,15 @@ export interface StoredEffect extends EffectIntent {
  */
 export type EffectChange =
   /**
-   * Counts another attempt, whose call follows, and begins a new row of looks. Refused as `expired` when the key is older
-   * than `keyAgeMaxMs`. How long it has been unknown goes on counting when it becomes so again, unless the last look said
-   * "not applied". `attempt` is its number: a write that is repeated counts once.
+   * Counts attempt number `attempt` before its call, and resets `looks`. A repeated write counts once. Returns
+   * `expired` if the key is older than `keyAgeMaxMs`. An effect that becomes unknown again keeps the age of its doubt,
+   * unless the last look said "not applied".
    */
   | { readonly to: 'attempt'; readonly attempt: number; readonly keyAgeMaxMs: number | null }
   /** A proven "nothing happened" allows a new key. The next attempt is the first with it. The former one still names the effect. */
   | { readonly to: 'newKey'; readonly providerKey: string }
   | { readonly to: 'looked'; readonly looks: number }
-  /** `attempt`: the one whose call has given this answer. Without it, it was found by asking. */
+  /** `attempt` is the attempt whose call returned the result. It is absent if `reconcile` found the result. */
   | {
       readonly to: 'done' | 'refused'
       readonly result: string | null
@@ -219,7 +219,7 @@ export interface StepOpenOptions {
   readonly idleTimeoutMs: number
 }
 
-/** Names an effect for whoever resolves it. */
+/** Names the effect to resolve. */
 export type EffectReference =
   | { readonly id: string; readonly name: string }
   /** Any key that the provider was ever given for it; webhooks carry it. */
@@ -232,7 +232,7 @@ export interface FoundEffect {
   readonly requestHash: string
 }
 
-/** One call of an effect, as the owner knows it that has made it. */
+/** One call of an effect, as described by the owner that made it. */
 export interface EffectCall {
   readonly id: string
   readonly name: string
@@ -240,7 +240,7 @@ export interface EffectCall {
   readonly providerKey: string
   /** Which attempt of the effect it was; the first is 1. */
   readonly attempt: number
-  /** Whole milliseconds since its start, rather less than more. */
+  /** Milliseconds since its start, rounded down. */
   readonly ageMs: number
 }
 
@@ -252,19 +252,19 @@ export type EffectProof =
    */
   | { readonly state: 'notApplied' }
 
-/** `looks` of an effect of which it is proven that it was not applied: more than any number that can be asked for. */
+/** `looks` of an effect that is proven not to have been applied. It exceeds every value of the option `looks`. */
 export const LOOKS_PROVEN = 32_767
 
 /**
- * `looks` of an effect of which the provider has said that it was applied, without its result: that a look does not find it
- * proves nothing.
+ * `looks` of an effect that the provider reported as applied, without a result. A later "not applied" then proves
+ * nothing.
  */
 export const LOOKS_REFUTED = -32_768
 
 /** `resultVersion` of an effect that is done without a result that could be kept: a proof may still bring one. */
 export const NO_RESULT = 0
 
-/** Versions of results and outcomes from here on are those below, encrypted: 1001 is version 1. */
+/** Added to the version of an encrypted result or outcome: 1001 is version 1, encrypted. */
 export const ENCRYPTED = 1_000
 
 /**
@@ -326,23 +326,23 @@ export interface JobStore<Tx>
     Unaccounted,
     Overdue {
   /**
-   * Claims an operation that nobody has claimed before: inserts it as `processing` under the unique constraint.
-   * Claims of one moment share a statement; each has its own answer and its own error.
+   * Claims a new operation: inserts it as `processing` under the unique constraint. Concurrent claims share a
+   * statement; each has its own answer and its own error.
    */
   claim(job: NewJob, leaseMs: number): Promise<ClaimAnswer>
   /** Stores a job without claiming it; due in `delayMs`. Grouped like `claim`. */
   enqueue(job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy' | 'unresolved'>
   /**
-   * The same in the caller's own transaction. `busy`: another transaction has an uncommitted claim on it, so nobody
-   * knows yet whether it exists (B27).
+   * The same in the caller's own transaction. `busy`: another transaction has an uncommitted claim on it, so it is not
+   * known yet whether it exists (B27).
    */
   enqueueIn(tx: Tx, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'>
   /** The unfinished operation; undefined when there is none, or it is finished. */
   find(id: string): Promise<JobRecord | undefined>
   /**
-   * Takes an operation whose lease is over or given back, if it is still as it was read: `former` is the token that `find`
-   * has told, and every owner, every replacement and every life of the key has another one. Of any number of callers exactly
-   * one is `claimed`. (SC3)
+   * Takes an operation whose lease is over or given back, if it is still as it was read: `former` is the token that
+   * `find` returned. Every takeover, replacement and reuse of the key changes the token. Of any number of callers
+   * exactly one is `claimed`. (SC3)
    */
   takeOver(job: TakeOver): Promise<TakeOverAnswer>
   /**
@@ -373,37 +373,32 @@ export interface JobStore<Tx>
    */
   release(lease: Lease, release: Release): Promise<FencedAnswer>
   /**
-   * The effect that `resolveEffect` would change. Stores may lack it: then results that come from outside of an encrypted
-   * operation are not encrypted.
+   * The effect that `resolveEffect` would change. Optional: without it, proofs for an encrypted operation are stored
+   * unencrypted.
    */
   effect?(reference: EffectReference): Promise<FoundEffect | undefined>
   /**
-   * Attaches a proven result to an effect that is unknown, that is done without one (`NO_RESULT`), or whose call has not been
-   * answered yet, also while an owner works; only `notApplied` is `busy` then, for a call may be on its way. Audited.
-   * A result that belongs to a former key is attached too; where the present one may have been applied as well, that is
-   * noted in `unaccounted`.
-   * `busy` too when its row is locked for longer than an act waits; nothing is changed later.
+   * Applies a proof to an effect by the table in ./effect-resolution.ts, even while an owner works. Audited. Also
+   * returns `busy` if the row stays locked for too long; the act then never takes effect.
    */
   resolveEffect(effect: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer>
   /**
-   * Attaches the answer to a call whose owner may have been replaced meanwhile: as `resolveEffect` does for its key, and
-   * audited. Where the provider does not drop repeats (any delivery but `keyed`), two calls can both have happened: a later
-   * attempt that was counted and may have been applied is noted in `unaccounted`, and where the result of another call is
-   * stored, the answer is `unaccounted`; one that was found by asking may be this call's own. `notFound` when the key names
-   * another operation by now: another request, or one that was first claimed after the call.
+   * Like `resolveEffect`, for the answer to a call whose owner may have lost its lease. Unless the delivery is `keyed`,
+   * two attempts can both take effect, so the table also compares their numbers. Returns `notFound` if the key now
+   * names another request, or an operation that was first claimed after the call.
    */
   resolveCall(call: EffectCall, result: Pick<StepRecord, 'result' | 'resultVersion'>, act: Act): Promise<ResolveAnswer>
   /**
-   * Attaches an outcome to an unfinished operation that nobody holds. `record.token` is new. Audited. `busy` while an owner
-   * works.
+   * Attaches an outcome to an unfinished operation without an owner. `record.token` is new. Audited. `busy` while an
+   * owner works.
    */
   resolveOperation(record: NewRecord, act: Act): Promise<ResolveAnswer>
-  /** Makes an unfinished operation that nobody holds due now, with a fresh budget of claims and failures (SC54). Audited. */
+  /** Makes an unfinished operation without an owner due now, with a fresh budget of claims and failures (SC54). Audited. */
   redrive(id: string, act: Act): Promise<'redriven' | 'notFound' | 'busy'>
   /**
-   * Unfinished operations in these states, oldest first, after the one with id `after`. At most `limit`. With those that are
-   * unknown come closures (in state `processing`) that nobody holds and that are half done, or whose call may have got
-   * through: no worker goes on with them, and their caller may never come back. (I11)
+   * Unfinished operations in these states, oldest first, after the one with id `after`. At most `limit`. `unknown`
+   * includes closures in the state `processing` that have no owner and are, or may be, half done: no worker continues
+   * them, and their caller may never come back. (I11)
    */
   list(filter: {
     readonly states: readonly JobRecord['state'][]

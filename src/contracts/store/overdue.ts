@@ -1,8 +1,8 @@
 /**
- * Overdue: jobs that are due and that nobody takes, by kind and version.
+ * Overdue: jobs that are due and that no worker takes, by kind and version.
  *
- * A job waits for a process that knows its kind in its version. When that was renamed, or left out of a deployment, it would
- * wait for ever, and nothing would fail. (I11)
+ * A job waits for a process that knows its kind in its version. If the kind was renamed, or left out of a deployment,
+ * it would wait for ever, and nothing would fail. (I11)
  *
  * @module
  */
@@ -16,6 +16,6 @@ export interface OverdueKind {
 }
 
 export interface Overdue {
-  /** One for each kind and version with jobs that are due. Reads one row for each that waits, however many jobs there are. */
+  /** One entry for each kind and version with due jobs. Reads one row for each kind and version, however many jobs wait. */
   overdue(): Promise<readonly OverdueKind[]>
 }

@@ -1,8 +1,8 @@
 /**
- * Store contract, progress: how far a stream or a schedule has come, stored with what was done on the way.
+ * Store contract, progress: how far a stream or a schedule has come, committed with the work.
  *
- * A line of progress has a number that grows by one with each advance. An advance names the number that it goes on from,
- * so of all that go on from the same place one commits, and nobody goes back. (R37)
+ * A line of progress has a number that grows by one with each advance. An advance names the number that it starts from,
+ * so only one of several concurrent advances commits, and progress never goes back. (R37)
  *
  * @module
  */

@@ -1,9 +1,9 @@
 /**
- * Unaccounted: what has happened at a provider, or may have, without an outcome of ours that accounts for it.
+ * Unaccounted: calls that took effect at a provider, or may have, and that no stored outcome accounts for.
  *
- * An effect gives a key up when it is proven that nothing has happened with it. A proof can be wrong: a webhook may tell
- * later that the first call was applied, when the second one is on its way or done. That is money, so it is neither lost nor
- * made into an answer: it is listed until a person has accounted for it, however old it gets. (I11)
+ * An effect gives a key up when it is proven that nothing has happened with it. A proof can be wrong: a webhook may
+ * report later that the first call was applied, when the second one is on its way or done. Such a call may have moved
+ * money, so it is listed until a person has accounted for it, however old it gets. (I11)
  *
  * @module
  */
@@ -27,6 +27,6 @@ export interface UnaccountedEffect {
 export interface Unaccounted {
   /** Oldest first, at most `limit`. */
   unaccounted(limit: number): Promise<readonly UnaccountedEffect[]>
-  /** A person has undone or accepted what has happened with this key. Audited. */
+  /** A person has undone or accepted the call with this key. Audited. */
   accountFor(providerKey: string, act: Act): Promise<'accounted' | 'notFound' | 'busy'>
 }

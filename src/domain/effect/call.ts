@@ -1,5 +1,5 @@
 /**
- * Call: runs the user's `call` and `reconcile` with a bound, and says what their ends mean.
+ * Call: runs the user's `call` and `reconcile` with a time limit, and classifies how they end.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { refuseFailed } from './fetched.ts'
 import { type CallContext, type EffectSettings, isReconciled } from './options.ts'
 import { type Classified, classifyFailure, isAnswerKind } from './provider/index.ts'
 
-export type Answer =
+export type CallEnd =
   | { readonly kind: 'result'; readonly value: unknown }
   | { readonly kind: 'failed'; readonly failure: Classified; readonly error: unknown }
 
@@ -23,7 +23,7 @@ export async function attemptCall<Request, Result>(
   settings: EffectSettings<Request, Result>,
   context: CallContext,
   givenUp: (running: Promise<Result>) => void = ignore,
-): Promise<Answer> {
+): Promise<CallEnd> {
   const call = async (inner: CallContext) => refuseFailed(await settings.call(frozen(settings.request), inner))
   try {
     const value = await inTime(settings, context, call, givenUp)
@@ -38,7 +38,7 @@ export type Reconciliation =
   | { readonly kind: 'notApplied' }
   | { readonly kind: 'stillUnknown'; readonly reason: string }
 
-/** One question. Never rejects: a question without an answer leaves it unknown. */
+/** Calls `reconcile` once. Never rejects: a failure leaves the effect unknown. */
 export async function askReconcile<Request, Result>(
   settings: EffectSettings<Request, Result>,
   context: CallContext,
@@ -68,12 +68,12 @@ function classified<Request, Result>(settings: EffectSettings<Request, Result>, 
     const said: unknown = settings.classify?.(error)
     if (isAnswerKind(said)) kind = said
   } catch {
-    // A classifier that fails has not said anything, nor has one that says something else, such as a promise.
+    // If `classify` throws or returns an invalid value, such as a promise, the profile decides.
   }
   return kind === undefined ? byProfile : { ...byProfile, kind, decides: 'attempt' }
 }
 
-/** The frozen request, a new copy for each call: what one attempt does to it, the next does not see. */
+/** Each call gets its own copy, so that one attempt cannot change the request of the next. */
 function frozen<Request>(request: string): Request {
   return JSON.parse(request) as Request
 }
@@ -104,7 +104,7 @@ async function inTime<T>(
   }
 }
 
-/** Rejects when the signal aborts: a call that does not listen must not hold the handler. */
+/** Rejects when the signal aborts: a call that ignores it must not hold the handler. */
 function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     const fail = () => {

@@ -1,10 +1,10 @@
 /**
- * Decide: what to do next about an effect. Pure: no clock, no I/O.
+ * Decide: the next act for an effect. Pure: no clock, no I/O.
  *
- * The one question is doubt: can an attempt have happened whose fate nobody knows? A crash, a time-out and a 5xx leave
- * doubt; an answer that speaks for the attempt alone does not remove the doubt of an earlier one. Without doubt an effect
- * may be attempted. With doubt it depends on the delivery, and nothing else: the same key while the provider remembers
- * it, a question, or a person. (R17, I10, I11)
+ * The one question is doubt: may an earlier attempt have been applied? A crash, a time-out and a 5xx leave doubt; an
+ * answer that speaks for the attempt alone does not remove the doubt of an earlier one. Without doubt an effect may be
+ * attempted. With doubt it depends on the delivery, and nothing else: the same key while the provider remembers it,
+ * `reconcile`, or a person. (R17, I10, I11)
  *
  * @module
  */
@@ -38,15 +38,15 @@ export type NextAct = 'call' | 'newKey' | 'reconcile' | 'unknown'
 
 export function nextAct({ delivery, hasReconcile, doubt, keyAlive, keySpoiled }: Situation): NextAct {
   const keyed = delivery === 'keyed'
-  // Whatever is promised, a repeat with a key that only gets its stored failure again would never end (B86). One under which
-  // it has happened is kept: the provider drops its repeats.
+  // A key that only returns its stored failure would be repeated for ever (B86). A key that was applied is kept,
+  // because the provider drops its repeats.
   if (delivery === 'at-least-once') return keySpoiled === 'useless' ? 'newKey' : 'call'
   if (!doubt) return keySpoiled || (keyed && !keyAlive) ? 'newKey' : 'call'
   if (keyed && keyAlive && !keySpoiled) return 'call'
   return hasReconcile ? 'reconcile' : 'unknown'
 }
 
-/** What an attempt that did not give a result leaves behind. */
+/** The consequences of an attempt without a result. */
 export interface Aftermath {
   /** A final "no" of the provider. */
   readonly refused: boolean
@@ -71,7 +71,7 @@ export function aftermath(
       return { refused: settled, doubt: before, keySpoiled: false }
     case 'transient':
       return { refused: false, doubt: !settled, keySpoiled: false }
-    // What is repeated is the failure of an attempt before the proof; this one did nothing.
+    // After a proof, the replayed failure belongs to an earlier attempt. This one did nothing.
     case 'storedFailure':
       return { refused: false, doubt: !proven, keySpoiled: 'useless' }
     case 'mismatch':
@@ -88,8 +88,8 @@ export function aftermath(
 /**
  * Whether reconcile's "not applied" may be believed now.
  *
- * Each further look counts when another `settleAfterMs` is over, whoever asks: callers that come one after the other would
- * else make one look of several.
+ * Each further look counts only after another `settleAfterMs`. Otherwise callers in quick succession would count as
+ * separate looks.
  *
  * @returns `early`: the last attempt may still be under way; ask again in `waitMs`. `again`: look once more.
  */

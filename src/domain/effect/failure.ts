@@ -41,8 +41,8 @@ export interface RefusedEffect extends Refusal {
 }
 
 /**
- * The operation cannot go on now and is given back: the provider is not available (`processing`), or nobody knows
- * whether the effect has happened, or what it came to (`unknown`). Never an outcome, even when the handler catches it.
+ * The operation cannot go on now and is given back: the provider is not available (`processing`), or the fate or the
+ * result of the effect is not known (`unknown`). Never an outcome, even when the handler catches it.
  */
 export class Suspended extends Error {
   readonly state: 'processing' | 'unknown'
@@ -59,8 +59,8 @@ export class Suspended extends Error {
     reason: string,
     { message, cause }: { readonly message?: string; readonly cause?: unknown } = {},
   ) {
-    const told = message ?? `effect "${effect}" is ${state === 'unknown' ? 'unknown' : 'not done yet'}: ${reason}`
-    super(told, cause === undefined ? undefined : { cause })
+    const text = message ?? `effect "${effect}" is ${state === 'unknown' ? 'unknown' : 'not done yet'}: ${reason}`
+    super(text, cause === undefined ? undefined : { cause })
     this.name = 'Suspended'
     this.effect = effect
     this.state = state
@@ -69,7 +69,7 @@ export class Suspended extends Error {
     Object.defineProperty(this, SUSPENDED, { value: true })
   }
 
-  /** Two copies of the package agree on what a Suspended is. */
+  /** True for errors of another installed copy of the package as well. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && SUSPENDED in value
   }

@@ -1,8 +1,8 @@
 /**
  * Fetched: a Response of `fetch`, returned by a call as it is.
  *
- * `fetch` resolves whatever the provider has answered, also a declined card; and JSON makes `{}` of its Response. Neither may
- * be taken for a result.
+ * `fetch` resolves for every status, even for a declined card; and JSON makes `{}` of its Response. Neither may be
+ * taken for a result.
  *
  * @module
  */
@@ -26,7 +26,7 @@ export function isFetched(value: unknown): value is Fetched {
   )
 }
 
-/** Throws a Response that is no success as clients throw it, so that it is judged as an answer. */
+/** Throws a failed Response in the shape that HTTP clients use, so that it is classified as the provider's answer. */
 export async function refuseFailed<Result>(result: Result): Promise<Result> {
   if (!isFetched(result) || result.ok) return result
   const { status, headers } = result

@@ -1,8 +1,8 @@
 /**
- * Key: what names one effect of one operation to the outside, the same on every attempt and for ever.
+ * Key: identifies one effect of one operation to the outside, the same on every attempt and for ever.
  *
  * A version 8 UUID over the operation's id, the effect's name and the generation of the key: it fits wherever a
- * provider takes a UUID, tells nothing about scope or key, and needs nothing stored to be made again. (R16)
+ * provider takes a UUID, reveals nothing about scope or key, and needs nothing stored to be made again. (R16)
  *
  * @module
  */

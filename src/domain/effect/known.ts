@@ -78,7 +78,7 @@ export function beginning(providerKey: string, nowMs: number): Known {
 }
 
 /**
- * What an earlier owner left: its last attempt may have happened, unless it is proven that it has not.
+ * The state that an earlier owner left: its last attempt may have happened, unless it is proven that it has not.
  *
  * @param looks - How often "not applied" has to be said.
  */
@@ -94,8 +94,8 @@ export function resumed(effect: StoredEffect, state: StepState, looks: number, n
     doubt: effect.looks < looks,
     proven: effect.looks >= looks,
     refused: false,
-    // Keyed, it became unknown because a repeat with this key was of no use any more; nor is it now. (B86) Otherwise nobody
-    // has tried, and the provider may know the key as that of what has happened.
+    // A keyed effect became unknown because repeating its key was useless, and it still is (B86). With other deliveries
+    // the key was never repeated, so the provider may know it as applied.
     keySpoiled:
       state === 'unknown' && (effect.delivery !== 'keyed' || effect.looks === LOOKS_REFUTED ? 'applied' : 'useless'),
   }

@@ -5,13 +5,13 @@
  */
 
 import { backoffMs, pause } from '../../shared/waiting.ts'
-import type { Answer } from './call.ts'
+import type { CallEnd } from './call.ts'
 import type { EffectPort } from './record.ts'
 
 /** Attempts that one owner makes. */
 const ATTEMPTS_MAX = 5
 const RETRY = { minMs: 100, maxMs: 5_000 }
-/** When nobody knows, it is asked about again after half its age, within these bounds. Milliseconds. */
+/** An unknown effect is reconciled again after half its age, within these bounds. Milliseconds. */
 const ASK_AGAIN = { minMs: 1_000, maxMs: 300_000 }
 
 export class Patience {
@@ -32,7 +32,7 @@ export class Patience {
   }
 
   /** How long to wait after an attempt that has failed, milliseconds. */
-  after({ failure }: Extract<Answer, { readonly kind: 'failed' }>): number {
+  after({ failure }: Extract<CallEnd, { readonly kind: 'failed' }>): number {
     this.#failures += 1
     return Math.max(failure.retryAfterMs ?? 0, backoffMs(this.#failures, RETRY))
   }
@@ -56,13 +56,13 @@ export class Patience {
   }
 }
 
-/** When it is worth asking again about what is unknown for `ageMs`. */
+/** The pause before an effect that has been unknown for `ageMs` is reconciled again. */
 export function askAgainInMs(ageMs: number): number {
   return Math.min(ASK_AGAIN.maxMs, Math.max(ASK_AGAIN.minMs, ageMs / 2))
 }
 
 /** Why an attempt has failed, for people. */
-export function reasonOf({ failure }: Extract<Answer, { readonly kind: 'failed' }>): string {
+export function failureReason({ failure }: Extract<CallEnd, { readonly kind: 'failed' }>): string {
   const status = failure.status === undefined ? '' : ` ${failure.status}`
   return `${failure.kind}${status}${failure.codes.length === 0 ? '' : ` ${failure.codes.slice(0, 3).join(' ')}`}`
 }

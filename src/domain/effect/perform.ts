@@ -1,10 +1,9 @@
 /**
  * Perform: one effect, from its intent to its answer, across any number of attempts and owners.
  *
- * The intent (request, key) is committed before the first call, and each attempt is counted before it starts. What is
- * done next is decided by ./decide.ts from what is stored and what was seen. Between the last check of the lease and the
- * call lies an instant in which an owner can be replaced; only the provider's key, or asking it, makes such a late call
- * harmless.
+ * The intent (request, key) is committed before the first call, and each attempt is counted before it starts.
+ * ./decide.ts chooses each act from the knowledge in ./known.ts. An owner can be replaced between its last check of the
+ * lease and the call; only the provider's key, or `reconcile`, makes such a late call harmless.
  *
  * @module
  */
@@ -12,21 +11,21 @@
 import { LOOKS_PROVEN, LOOKS_REFUTED, type StepRecord } from '../../contracts/store/job.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
-import { type Answer, askReconcile, attemptCall } from './call.ts'
+import { askReconcile, attemptCall, type CallEnd } from './call.ts'
 import { judgeNotApplied, nextAct } from './decide.ts'
 import { EffectRefused, Suspended } from './failure.ts'
 import { downstreamKey } from './key.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
 import type { EffectSettings } from './options.ts'
-import { askAgainInMs, Patience, reasonOf } from './patience.ts'
+import { askAgainInMs, failureReason, Patience } from './patience.ts'
 import { type Classified, providerKey } from './provider/index.ts'
-import { changeEffect, type EffectPort, readAgain, readStep, tellAnswer, tellProof, writeStep } from './record.ts'
+import { changeEffect, type EffectPort, readAgain, readStep, submitAnswer, submitProof, writeStep } from './record.ts'
 import { repeatEffect } from './repeat.ts'
 import { findResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 
 const NOT_APPLIED = { state: 'notApplied' } as const
 
-/** The answer of an effect, whatever it is. */
+/** Wraps the result, which can be any value. */
 interface Answered {
   readonly value: unknown
 }
@@ -44,7 +43,7 @@ export async function performEffect<Request, Result>(
   if (stored !== undefined && lacksResult(stored)) return await findResult(port, stored, settings)
   if (stored !== undefined && isAnswered(stored)) return storedAnswer(stored)
   const keyOf = (generation: number) => providerKey(downstreamKey(port.operationId, name, generation), settings.profile)
-  // With an intent of code that was more careful, it is gone on from there.
+  // If earlier code with a stricter delivery stored an intent, the effect continues from that intent.
   if (settings.delivery === 'at-least-once' && stored === undefined)
     return await repeatEffect(port, step, settings, keyOf)
   return await new Effect(port, step, settings, keyOf).run(stored)
@@ -62,7 +61,7 @@ class Effect<Request, Result> {
   readonly #keyOf: (generation: number) => string
   readonly #patience: Patience
   /** An attempt of this owner that has failed and was not followed by a pause yet. */
-  #failed: Extract<Answer, { readonly kind: 'failed' }> | undefined
+  #failed: Extract<CallEnd, { readonly kind: 'failed' }> | undefined
 
   constructor(
     port: EffectPort,
@@ -114,13 +113,13 @@ class Effect<Request, Result> {
     }
   }
 
-  /** Commits the intent. Undefined = it is ours and new; a step = it was there (an answer of ours had been lost). */
+  /** Commits the intent. Returns the stored step if it already exists, and undefined otherwise. */
   async #intend(): Promise<StepRecord | undefined> {
     const { delivery, request, requestHash } = this.#settings
     const effect = { delivery, request, requestHash, providerKey: this.#keyOf(0) }
     const intent = { name: this.#name, position: this.#position, type: 'effect', state: 'intended', effect } as const
     const answer = await writeStep(this.#port, { ...intent, result: null, resultVersion: OUTCOME_VERSION })
-    // Found there although nothing was stored at the start: our own write, twice. Nothing was called in between.
+    // An existing step is our own write, repeated after a lost answer. No call was made in between.
     return answer === 'stored' ? undefined : await readStep(this.#port, this.#name)
   }
 
@@ -153,11 +152,11 @@ class Effect<Request, Result> {
   async #attempt(known: Known): Promise<Turn> {
     this.#patience.count()
     const answer = await this.#call(known)
-    if (answer.kind === 'result') return { value: await this.#keepOrTell(known, answer.value as Result) }
+    if (answer.kind === 'result') return { value: await this.#keepOrSubmit(known, answer.value as Result) }
     const { existingId } = answer.failure
     if (existingId !== undefined && this.#settings.reconcile === undefined) {
-      // The provider names what is there; nobody can be asked for more.
-      return { value: await this.#keepOrTell(known, { id: existingId } as Result) }
+      // The provider names an existing object, and there is no `reconcile` to fetch it.
+      return { value: await this.#keepOrSubmit(known, { id: existingId } as Result) }
     }
     const next = after(known, { kind: 'failed', failure: answer.failure })
     if (next.refused) return await this.#refuse(next, answer.failure)
@@ -167,14 +166,14 @@ class Effect<Request, Result> {
     return next
   }
 
-  async #call(known: Known): Promise<Answer> {
+  async #call(known: Known): Promise<CallEnd> {
     const { signal } = this.#port.held
     if (signal.aborted) {
       this.#port.held.check()
       if (!known.doubt) await this.#settleProof(known)
       signal.throwIfAborted()
     }
-    // The last look before something leaves that cannot be taken back.
+    // The last check before the call, which cannot be taken back.
     this.#port.held.check()
     const call = {
       idempotencyKey: known.providerKey,
@@ -182,8 +181,8 @@ class Effect<Request, Result> {
       signal,
     }
     const answer = await attemptCall(this.#settings, call, (running) => {
-      const told = running.then((value) => this.#tellAnswer(known, value))
-      this.#port.held.pending.add(told).catch(() => {})
+      const submitted = running.then((value) => this.#submitAnswer(known, value))
+      this.#port.held.pending.add(submitted).catch(() => {})
     })
     // A result counts also when the lease is over by now.
     if (answer.kind === 'failed') this.#port.held.check()
@@ -198,13 +197,13 @@ class Effect<Request, Result> {
     const waitMs = this.#patience.after(answer)
     if (this.#patience.allows(waitMs)) return await this.#patience.wait(waitMs)
     if (!known.doubt && known.looks < LOOKS_PROVEN) await this.#settleProof(known)
-    throw new Suspended(this.#name, 'processing', waitMs, reasonOf(answer), { cause: answer.error })
+    throw new Suspended(this.#name, 'processing', waitMs, failureReason(answer), { cause: answer.error })
   }
 
   /** An attempt that certainly did nothing must not be doubted by the next owner. */
   async #settleProof({ providerKey }: Known): Promise<void> {
     const answer = await changeEffect(this.#port, this.#name, { to: 'looked', looks: LOOKS_PROVEN })
-    if (answer === 'decided') await tellProof(this.#port, providerKey, NOT_APPLIED)
+    if (answer === 'decided') await submitProof(this.#port, providerKey, NOT_APPLIED)
   }
 
   async #reconcile(known: Known): Promise<Turn> {
@@ -239,26 +238,26 @@ class Effect<Request, Result> {
     return known
   }
 
-  /** @param dueInMs - undefined: by the age of the doubt; null: nobody can be asked. */
+  /** @param dueInMs - undefined: by the age of the doubt; null: never, because there is no `reconcile`. */
   async #unknown(known: Known, reason: string, dueInMs: number | null | undefined): Promise<Answered> {
     if ((await changeEffect(this.#port, this.#name, { to: 'unknown' })) === 'decided') return await this.#decided()
     const ageMs = known.unknownSinceMs === null ? 0 : performance.now() - known.unknownSinceMs
     throw new Suspended(this.#name, 'unknown', dueInMs === undefined ? askAgainInMs(ageMs) : dueInMs, reason)
   }
 
-  /** A webhook or a person was faster: what they have proven is the answer. */
+  /** A webhook or a person was faster: their proof is the answer. */
   async #decided(): Promise<Answered> {
     return { value: storedAnswer(await readAgain(this.#port, this.#name)) }
   }
 
-  /** Stores the answer to a call. What could not be stored as its owner is told as anybody could. */
-  async #keepOrTell(known: Known, value: Result): Promise<unknown> {
+  /** Stores the answer to a call. If the fenced write fails, the answer is submitted as a proof, which needs no lease. */
+  async #keepOrSubmit(known: Known, value: Result): Promise<unknown> {
     try {
       return await this.#keep(known, value)
     } catch (error) {
-      // Those two speak of what is stored.
+      // These two errors come from an answer that is stored.
       const isStored = error instanceof Suspended || error instanceof EffectRefused
-      if (!isStored) await this.#tellAnswer(known, value)
+      if (!isStored) await this.#submitAnswer(known, value)
       throw error
     }
   }
@@ -273,34 +272,34 @@ class Effect<Request, Result> {
     const first = await readAgain(this.#port, this.#name)
     if (first.effect?.providerKey !== providerKey) {
       // It was the proof for an earlier key: the effect has happened twice.
-      await tellProof(this.#port, providerKey, { state: 'done', ...result.stored })
+      await submitProof(this.#port, providerKey, { state: 'done', ...result.stored })
     } else if (attempt !== undefined && this.#settings.delivery !== 'keyed') {
-      // The stored one may be that of an earlier call, which came late: no key makes the two one effect.
-      await this.#tellStored(known, result.stored)
+      // The stored result may belong to an earlier call that was answered late. Without a key these are two effects.
+      await this.#submitStored(known, result.stored)
     }
     // Our own write, whose answer was lost.
     return lacksResult(first) ? result.give() : storedAnswer(first)
   }
 
-  /** Nobody is to ask for what this process has been told, although the effect is not its own any more. */
-  async #tellAnswer(known: Known, value: Result): Promise<void> {
+  /** Submits an answer that this owner cannot store, so that the effect does not stay unknown. */
+  async #submitAnswer(known: Known, value: Result): Promise<void> {
     const { stored } = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
-    await this.#tellStored(known, stored)
+    await this.#submitStored(known, stored)
   }
 
-  async #tellStored(
+  async #submitStored(
     { providerKey, attempts: attempt, lastAttemptMs }: Known,
     stored: Pick<StepRecord, 'result' | 'resultVersion'>,
   ): Promise<void> {
     const { requestHash } = this.#settings
-    await tellAnswer(this.#port, { name: this.#name, requestHash, providerKey, attempt }, lastAttemptMs, stored)
+    await submitAnswer(this.#port, { name: this.#name, requestHash, providerKey, attempt }, lastAttemptMs, stored)
   }
 
   async #refuse({ providerKey }: Known, failure: Classified): Promise<Answered> {
     const { refusal, result } = refusalOf(failure, this.#port.resultBytesMax)
     const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION } as const
     if ((await changeEffect(this.#port, this.#name, change)) === 'decided') {
-      await tellProof(this.#port, providerKey, NOT_APPLIED)
+      await submitProof(this.#port, providerKey, NOT_APPLIED)
       return await this.#decided()
     }
     throw new EffectRefused(this.#name, refusal)

@@ -17,7 +17,10 @@ export interface EffectPort {
   readonly resultBytesMax: number
 }
 
-/** How long a write that the store does not take is repeated; what a call has come to, as long as the lease lasts. */
+/**
+ * How long a failing write is repeated. The answer to a call is repeated for the length of the lease, if that is
+ * longer.
+ */
 const WRITE_MS = 60_000
 const PAUSE_MS = 200
 
@@ -37,22 +40,22 @@ export async function changeEffect(
 }
 
 /**
- * Tells what became of a call when the effect was decided by the proof for another of its keys: it is then known to have
- * happened twice, or no longer doubted. Not fenced, for it is the truth whoever says it. Never rejects: what is not told stays
- * listed as something that may have happened.
+ * Submits the result of a call after a proof for another key has decided the effect. That confirms or clears a possible
+ * second effect. Not fenced, because a fact needs no lease. Never rejects: if it fails, the call stays listed as
+ * possibly applied.
  */
-export async function tellProof({ store }: EffectPort, providerKey: string, proof: EffectProof): Promise<void> {
+export async function submitProof({ store }: EffectPort, providerKey: string, proof: EffectProof): Promise<void> {
   const act = { actor: 'effectively-once', reason: 'the provider answered the call with this key' }
   await store.resolveEffect({ providerKey }, proof, act).catch(() => {})
 }
 
 /**
- * Tells the answer to a call that its owner could not store, or may not any more. Not fenced, for the same reason. Never rejects: without it
- * the effect is as unknown as it would be if the answer had not come.
+ * Submits the answer to a call that its owner could not store, or may not any more. Not fenced, for the same reason.
+ * Never rejects: if it fails, the effect stays unknown.
  *
  * @param startedMs - Monotonic: when the call was made.
  */
-export async function tellAnswer(
+export async function submitAnswer(
   { store, operationId: id }: EffectPort,
   call: Omit<EffectCall, 'id' | 'ageMs'>,
   startedMs: number,
@@ -65,8 +68,8 @@ export async function tellAnswer(
   const untilMs = performance.now() + WRITE_MS
   for (;;) {
     const ageMs = Math.floor(performance.now() - startedMs)
-    // A store that was away is often why the lease was lost.
-    const answer = await store.resolveCall({ ...call, id, ageMs }, result, act).catch(passes)
+    // The lease was often lost because the store is unavailable, so keep trying.
+    const answer = await store.resolveCall({ ...call, id, ageMs }, result, act).catch(isTransient)
     const isAway = answer === true || answer === 'busy'
     if (!isAway || performance.now() > untilMs) return
     await pause(PAUSE_MS)
@@ -87,9 +90,10 @@ export async function readAgain(port: EffectPort, name: string): Promise<StepRec
 }
 
 /**
- * Repeats a write until the store has answered. Repeating is safe: each write says what it found.
+ * Repeats a write until the store has answered. Repeating is safe: each write reports the state that it found.
  *
- * @param isAnswer - Only this process knows it. It is not given up before a lease is over that could not be renewed either.
+ * @param isAnswer - The write holds an answer that only this process knows, so it is tried for at least the length of
+ *   the lease.
  */
 async function untilAnswered<Answer>(
   port: EffectPort,
@@ -108,7 +112,7 @@ async function untilAnswered<Answer>(
         held.check()
       } else if (answer !== 'unresolved') return answer as Exclude<Answer, 'fenced' | 'unresolved'>
     } catch (error) {
-      if (!passes(error)) throw error
+      if (!isTransient(error)) throw error
       failure = error
     }
     // A process that ends may have closed its pool for good.
@@ -120,8 +124,8 @@ async function untilAnswered<Answer>(
   }
 }
 
-/** Whether the same write may be taken later. Also by a server that takes none for now, as after a failover. */
-function passes(error: unknown): boolean {
+/** Whether the same write may succeed later. That includes a server that is read-only for now, as after a failover. */
+function isTransient(error: unknown): boolean {
   if (!isOnceError(error) || error.code === 'LEASE_LOST' || error.code === 'SECRET_MISSING') return false
   return error.retryable || error.code === 'REPLICA_REFUSED'
 }

@@ -10,7 +10,7 @@ import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { attemptCall } from './call.ts'
 import { EffectRefused, Suspended } from './failure.ts'
 import type { EffectSettings } from './options.ts'
-import { Patience, reasonOf } from './patience.ts'
+import { failureReason, Patience } from './patience.ts'
 import type { AnswerKind } from './provider/index.ts'
 import { type EffectPort, readAgain, writeStep } from './record.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
@@ -28,7 +28,7 @@ export async function repeatEffect<Request, Result>(
   const { held, resultBytesMax } = port
   const patience = new Patience(port, settings.patienceMs)
   let generation = 0
-  /** The provider has said so of the present key. */
+  /** The provider reported the present key as applied. */
   let applied = false
   for (let attempt = 1; ; attempt++) {
     held.check()
@@ -43,7 +43,7 @@ export async function repeatEffect<Request, Result>(
     held.check()
     const existingId = answer.kind === 'failed' ? answer.failure.existingId : undefined
     if (answer.kind === 'result' || existingId !== undefined) {
-      // A provider that names what is there has done it.
+      // If the provider names an existing object, the effect was applied.
       const value = answer.kind === 'result' ? answer.value : { id: existingId }
       const result = await resultOf(name, settings, value as Result, resultBytesMax)
       if (await store({ state: 'done', ...result.stored })) return result.give()
@@ -58,13 +58,13 @@ export async function repeatEffect<Request, Result>(
       }
       return storedAnswer(await readAgain(port, name))
     }
-    // It may happen again, and with this key it never will. What an earlier owner has sent under it may have been another
-    // request: nothing of it is stored. Where it has happened, this key is the one whose repeats the provider drops.
+    // Repeats are allowed, and a spoiled key can never succeed. An earlier owner may have used it for another request,
+    // since nothing was stored. A key that was applied is kept, because the provider drops its repeats.
     applied ||= failure.kind === 'applied'
     if (!applied && SPOILS_KEY.has(failure.kind)) generation += 1
     const waitMs = patience.after(answer)
     if (!patience.allows(waitMs)) {
-      throw new Suspended(name, 'processing', waitMs, reasonOf(answer), { cause: answer.error })
+      throw new Suspended(name, 'processing', waitMs, failureReason(answer), { cause: answer.error })
     }
     await patience.wait(waitMs)
   }

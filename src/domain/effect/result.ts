@@ -1,10 +1,10 @@
 /**
- * Result: how the answer of a provider is stored, and what the handler gets of it.
+ * Result: how the answer of a provider is stored and passed to the handler.
  *
- * By then the effect has happened, so nothing about its result may make it fail or happen again. One that is too large, or
- * no JSON, is recorded as done without it (NO_RESULT). The attempt that has it goes on with it where it has a JSON form; a
- * later one asks `reconcile`, and where nobody can be asked the result waits for `once.admin.resolve`. The call is never repeated
- * for its answer.
+ * By then the effect has happened, so nothing about its result may make it fail or happen again. One that is too large,
+ * or not JSON, is recorded as done without it (NO_RESULT). The current attempt continues with the result if it has a
+ * JSON form. A later one asks `reconcile`; without that, the result waits for `once.admin.resolve`. The call is never
+ * repeated for its answer.
  *
  * @module
  */
@@ -22,13 +22,16 @@ import type { EffectPort } from './record.ts'
 /** A result on its way into the store. */
 export interface Result {
   readonly stored: StoredResult
-  /** What the handler gets. @throws {Suspended} when there is nothing that it could get again. */
+  /** The value for the handler. @throws {Suspended} if the result has no JSON form. */
   give(): unknown
 }
 
 type StoredResult = Pick<StepRecord, 'result' | 'resultVersion'>
 
-/** The result of an effect that has happened. Never fails, whatever `call` and `keep` have returned. */
+/**
+ * The result of an effect that has happened. Never fails, even if `call` or `keep` return a value that cannot be
+ * stored.
+ */
 export async function resultOf<Request, R>(
   name: string,
   settings: Pick<EffectSettings<Request, R>, 'keep'>,
@@ -55,7 +58,7 @@ export async function resultOf<Request, R>(
   }
 }
 
-/** The final no of a provider, and how it is stored. */
+/** A provider's final refusal, and its stored form. */
 export function refusalOf(
   { status, codes }: Pick<Classified, 'status' | 'codes'>,
   bytesMax: number,
@@ -64,7 +67,7 @@ export function refusalOf(
   return { refusal, result: encodeOutcome(refusal, bytesMax) }
 }
 
-/** The stored answer of an effect. @throws {EffectRefused} when that is a no. */
+/** The stored answer of an effect. @throws {EffectRefused} if it is a refusal. */
 export function storedAnswer(step: StepRecord): unknown {
   const encoded = { outcome: step.result, outcomeVersion: step.resultVersion }
   if (step.state === 'refused') throw new EffectRefused(step.name, decodeOutcome(encoded) as Refusal)
@@ -76,7 +79,7 @@ export function lacksResult({ state, resultVersion }: Pick<StepRecord, 'state' |
   return state === 'done' && resultVersion === NO_RESULT
 }
 
-/** Asks for a result that was not kept. @throws {Suspended} while nobody has it. */
+/** Asks for a result that was not kept. @throws {Suspended} if it cannot be found. */
 export async function findResult<Request, R>(
   port: EffectPort,
   { name, effect }: StepRecord,
@@ -103,7 +106,7 @@ function storedResult({ outcome, outcomeVersion }: EncodedOutcome): StoredResult
   return { result: outcome, resultVersion: outcomeVersion }
 }
 
-/** The operation waits for the result as it would for the answer to whether it has happened. */
+/** A missing result suspends the operation in the same way as an unknown effect. */
 function missing(name: string, why: string, dueInMs: number | null, cause?: unknown): Suspended {
   const message = `effect "${name}" has happened, but ${why}`
   return new Suspended(name, 'unknown', dueInMs, `${name}: ${why}`, { message, cause })

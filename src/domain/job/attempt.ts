@@ -1,9 +1,9 @@
 /**
  * Attempt: one ownership of a leased operation, from a claimed lease to an outcome or to giving it back.
  *
- * Every end is reported to the store: completed, failed, unknown, handed back. What is not reported is a death, and that
- * is what `claims` counts (I15). Nothing that a handler returns counts when its lease was lost or one of its effects is
- * open, also when the handler has not waited for it.
+ * Every end is reported to the store: completed, failed, unknown, handed back. `claims` counts the unreported ends,
+ * which are crashes (I15). A handler's return value is ignored if its lease was lost or one of its effects is open,
+ * even one that the handler did not await.
  *
  * @module
  */
@@ -32,17 +32,20 @@ export interface Claimed {
   readonly lease: Lease
   /** Monotonic instant from before the statement that took the lease. */
   readonly startedMs: number
-  /** What was there; undefined = this claim is the first. */
+  /** The operation before this claim; undefined for the first claim. */
   readonly job: JobRecord | undefined
   readonly key: string
 }
 
-/** How an attempt ended. `released`: given back; `error` is what its caller is told. */
+/** How an attempt ended. `released`: given back; `error` is thrown to its caller. */
 export type Attempted =
   | {
       readonly kind: 'completed'
       readonly record: OperationRecord
-      /** The store could not take it yet (`saveLater`). Resolves with what is stored in the end; never rejects. */
+      /**
+       * The store could not take it yet (`saveLater`). Resolves with the record that is stored in the end; never
+       * rejects.
+       */
       readonly saving?: Promise<OperationRecord | undefined>
     }
   | { readonly kind: 'released'; readonly state: JobRecord['state']; readonly reason: string; readonly error: unknown }
@@ -51,13 +54,13 @@ export type Attempted =
 
 /** Backoff between failed attempts of a job. */
 const FAILED = { minMs: 1_000, maxMs: 300_000 }
-/** When an operation that this process cannot read is due again, for one that can, milliseconds. */
+/** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
 const UNREADABLE_MS = 5_000
 /** How often a write whose answer was lost is repeated at the end of an attempt. */
 const WRITES_MAX = 5
 const WRITE_PAUSE = { minMs: 20, maxMs: 1_000 }
 /** With `saveLater`: how long a caller waits for a store that does not take the outcome, milliseconds. */
-const TOLD_AFTER_MS = 1_000
+const SAVE_WAIT_MS = 1_000
 
 export async function runClaimed<Tx>(
   engine: Engine<Tx>,
@@ -98,7 +101,7 @@ class JobAttempt<Tx> {
       const ending = await this.#handle(handler)
       return ending instanceof Ending ? await this.#complete(ending) : await this.#giveBack(ending.cause)
     } catch (error) {
-      // Not the handler's: the store could not be asked, or the outcome cannot be stored.
+      // Not an error of the handler: the store is unavailable, or the outcome cannot be stored.
       return await this.#giveBack(error)
     }
   }
@@ -119,7 +122,7 @@ class JobAttempt<Tx> {
       history.end()
       return ending
     } catch (error) {
-      // An answer that comes now need not be asked for by the next owner.
+      // An answer that arrives now saves the next owner from reconciling it.
       await this.#leftRunning(run).catch(() => {})
       if (run.suspended !== undefined) return { cause: run.suspended }
       if (error instanceof EffectRefused) {
@@ -130,13 +133,13 @@ class JobAttempt<Tx> {
     }
   }
 
-  /** Waits for steps that the handler has started and not waited for: what they come to belongs to the operation. (I11) */
+  /** Waits for steps that the handler has started and not waited for: their results belong to the operation. (I11) */
   async #leftRunning(run: OpRun<Tx>): Promise<void> {
     run.end()
     if (!run.isIdle) await this.#inTime(() => run.idle(), this.#settings.timeoutMs)
   }
 
-  /** A handler that does not listen to its signal must not keep anybody waiting for more than it was given. */
+  /** Rejects after `timeoutMs` even if the handler ignores its signal. */
   #inTime(handle: () => unknown, timeoutMs: number): Promise<unknown> {
     const held = this.#held
     return new Promise((resolve, reject) => {
@@ -166,7 +169,7 @@ class JobAttempt<Tx> {
   async #complete(ending: Ending): Promise<Attempted> {
     const { secrets, outcomeBytesMax, store } = this.#engine
     const { attempt, lease, job } = this.#claimed
-    // Its steps are done: the size of what it returns can't undo them.
+    // The steps are committed, so a result that is too large must not fail the operation.
     const { stored, told } = encodeDone(ending.value, outcomeBytesMax)
     const options = { secrets, retentionMs: this.#settings.retentionMs }
     const made = recordWith({ ...attempt, token: lease.token }, ending.state, stored, options)
@@ -181,11 +184,11 @@ class JobAttempt<Tx> {
     const sinceMs = performance.now()
     let unresolved = false
     for (let tries = 1; tries <= WRITES_MAX; tries++) {
-      if (saveLater && tries > 1 && (this.#held.isOver || performance.now() - sinceMs > TOLD_AFTER_MS)) break
+      if (saveLater && tries > 1 && (this.#held.isOver || performance.now() - sinceMs > SAVE_WAIT_MS)) break
       this.#held.check()
       const answer = await store.jobs.complete(lease, record).catch(saveLater ? () => 'unavailable' : unavailable)
       if (answer === 'stored') return completed
-      // After a lost answer perhaps because that one had done it.
+      // After a lost answer, our own earlier write may have ended the lease.
       if (answer === 'fenced') return unresolved && (await this.#isCompleted()) ? completed : this.#lost()
       unresolved ||= answer === 'unresolved'
       await pause(backoffMs(tries, WRITE_PAUSE))
@@ -219,7 +222,7 @@ class JobAttempt<Tx> {
       for (let tries = 1; tries <= WRITES_MAX; tries++) {
         const answer = await this.#engine.store.jobs.release(this.#claimed.lease, release)
         if (answer === 'stored') break
-        // Perhaps the lost answer had done it. Either way the lease is not ours any more.
+        // An earlier write whose answer was lost may have released it. Either way the lease is not ours any more.
         if (answer === 'fenced') return tries > 1 ? this.#released(release, cause) : this.#lost()
         await pause(backoffMs(tries, WRITE_PAUSE))
       }
@@ -231,11 +234,11 @@ class JobAttempt<Tx> {
 
   #released({ state, reason }: Release, cause: unknown): Attempted {
     const lease = cause instanceof Suspended || cause instanceof Stopping
-    return { kind: 'released', state, reason, error: lease ? this.#told(cause, state) : cause }
+    return { kind: 'released', state, reason, error: lease ? this.#callerError(cause, state) : cause }
   }
 
-  /** What a caller is told about an operation that was given back. */
-  #told(cause: Error, state: JobRecord['state']): unknown {
+  /** The error for the caller of an operation that was given back. */
+  #callerError(cause: Error, state: JobRecord['state']): unknown {
     if (state === 'unknown') return new OnceError('OUTCOME_UNKNOWN', cause.message, { cause })
     if (cause instanceof Stopping) return new OnceError('LEASE_LOST', cause.message, { cause })
     return cause.cause ?? new OnceError('TOO_BUSY', cause.message, { cause })

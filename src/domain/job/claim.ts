@@ -1,7 +1,7 @@
 /**
- * Claim: how a caller comes to own an operation, or to its outcome, or to why it gets neither.
+ * Claim: a caller gets the lease of an operation, its stored outcome, or an error.
  *
- * A bare closure is resumed only here, when somebody calls again with the same key; defined kinds are also taken by
+ * A bare closure is resumed only here, when it is called again with the same key; defined kinds are also taken by
  * workers (./worker.ts). Waiting holds no connection.
  *
  * @module
@@ -25,8 +25,8 @@ export type ClaimedOrFound =
 
 const POLL = { minMs: 50, maxMs: 500 }
 /**
- * How often the store may change its mind (record gone, owner gone) before it is called busy. It also looks like that while
- * somebody holds the operation's row: a step of the former owner whose COMMIT takes its time.
+ * Immediate retries when the operation changes between two statements. A locked row looks the same, for example while a
+ * step of the former owner commits slowly.
  */
 const TURNS_MAX = 10
 
@@ -54,7 +54,7 @@ export async function claim<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: Ru
   return result
 }
 
-/** A process that ends its work waits for what it does itself, and for nobody else. */
+/** A stopping process waits only for its own attempts. */
 function isEnding<Tx>({ runs, inFlight }: Engine<Tx>, { attempt }: Wanted): boolean {
   return runs.isStopping && inFlight.get(attempt.id) === undefined
 }
@@ -64,7 +64,7 @@ type Busy = { readonly kind: 'busy'; readonly retryAfterMs: number }
 const AGAIN: Busy = { kind: 'busy', retryAfterMs: 0 }
 const BUSY_MS = 1_000
 
-/** Whoever waits for an attempt of this process is told by it, and does not have to ask. */
+/** Ends early if the attempt runs in this process and finishes. */
 async function waited<Tx>(
   engine: Engine<Tx>,
   { attempt }: Wanted,
@@ -101,7 +101,7 @@ async function again<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettin
   return found.kind === 'busy' && found.retryAfterMs === 0 ? await insert(engine, wanted, settings) : found
 }
 
-/** The claim of an operation that nobody has claimed before. */
+/** Claims a new operation. */
 async function insert<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettings): Promise<ClaimedOrFound | Busy> {
   const job = newJob(engine, wanted, settings.version)
   const startedMs = performance.now()
@@ -120,7 +120,7 @@ async function insert<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSetti
   }
 }
 
-/** The answer to our claim was lost: our token tells whether it came through. (SC8) */
+/** The answer to our claim was lost: our token shows whether it came through. (SC8) */
 async function ourOwn<Tx>(
   engine: Engine<Tx>,
   wanted: Wanted,
@@ -133,7 +133,7 @@ async function ourOwn<Tx>(
   return claimed(wanted, { id, token, fence: job.fence }, startedMs, undefined)
 }
 
-/** The outcome, or the operation of an owner that is silent or gone. */
+/** Reads the outcome, or takes the operation over if that is allowed. */
 async function look<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettings): Promise<ClaimedOrFound | Busy> {
   const { store, secrets } = engine
   const record = await store.operations.lookup(wanted.attempt.id)

@@ -1,5 +1,5 @@
 /**
- * Makes a worker. Its code is loaded when it is first asked for something.
+ * Makes a worker. Its code is loaded at its first use.
  *
  * @module
  */

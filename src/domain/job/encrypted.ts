@@ -1,9 +1,9 @@
 /**
- * Encrypted: the store as the owner of an operation sees it whose route or kind has `encryption`.
+ * Encrypted: a wrapper of the store for routes and kinds with `encryption`.
  *
- * Requests and results of effects, memos and results of steps are encrypted on their way into the store and decrypted on their
- * way back, so the rest of src/domain/job and src/domain/effect works with plain steps. The hash of a request is encrypted as well: a card
- * number can be guessed from it (T4).
+ * Requests and results of effects, memos and results of steps are encrypted on their way into the store and decrypted
+ * on their way back, so the rest of src/domain/job and src/domain/effect works with plain steps. The hash of a request
+ * is encrypted as well: a card number can be guessed from it (T4).
  *
  * @module
  */
@@ -18,7 +18,7 @@ import { OnceError } from '../../shared/errors.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { EncodedOutcome } from '../operation/outcome.ts'
 
-/** How what an operation stores is encrypted. */
+/** How an operation's data is encrypted. */
 export interface Encryption {
   readonly ring: KeyRing
   /** false: the outcome is a route's summary of its answer, which is read before rights are checked. */
@@ -88,7 +88,8 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     async resolveEffect(reference, proof, act) {
       if (proof.state === 'notApplied') return await jobs.resolveEffect(reference, proof, act)
       const stored = await jobs.effect?.(reference)
-      // Nowhere to be found: the answer says so. In a store that cannot look, it is done, and its result is not kept.
+      // If the effect does not exist, the store answers `notFound`. If the store cannot look it up, it is done without
+      // a result.
       const result =
         stored === undefined
           ? { result: null, resultVersion: NO_RESULT }
@@ -145,7 +146,10 @@ export function encryptedResult({ result, resultVersion }: Result, id: string, n
   return { result: encryptText(result, place, ring), resultVersion: resultVersion + ENCRYPTED }
 }
 
-/** Refuses to begin where another process has encrypted what this one would have to read. @throws {OnceError} SECRET_MISSING. */
+/**
+ * Refuses to begin if another process has encrypted steps that this one cannot read. @throws {OnceError}
+ * SECRET_MISSING.
+ */
 export function refuseEncrypted(steps: readonly StepRecord[]): void {
   const isUnreadable = ({ resultVersion, effect }: StepRecord) =>
     resultVersion >= ENCRYPTED || isEncrypted(effect?.requestHash)

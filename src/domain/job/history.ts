@@ -1,9 +1,9 @@
 /**
  * History: a resumed handler has to take the steps that its predecessor took.
  *
- * A step is known by its name and stored with its place. Code that was changed between two attempts, or that decides
- * by something it did not get from a step (the time, a random number, a flag), would skip what was done or do it twice
- * under another name. That is told as STEP_CHANGED instead.
+ * A step is known by its name and stored with its place. Code that was changed between two attempts, or that decides by
+ * something it did not get from a step (the time, a random number, a flag), would skip a finished step or run it twice
+ * under another name. It fails with STEP_CHANGED instead.
  *
  * @module
  */
@@ -22,7 +22,7 @@ const NAME = /^[\w.:/-]+$/
 export interface StartedStep {
   readonly name: string
   readonly position: number
-  /** What an earlier attempt stored. */
+  /** The step as an earlier attempt stored it. */
   readonly stored: StepRecord | undefined
 }
 
@@ -35,7 +35,7 @@ export class StepHistory {
   readonly #started: Set<string> = new Set()
   readonly #ordered: boolean
 
-  /** @param ordered - Whether places are compared too; false when steps run beside each other. */
+  /** @param ordered - Whether places are compared too; false if steps run concurrently. */
   constructor(stored: readonly StepRecord[], ordered: boolean) {
     this.#ordered = ordered
     // A first attempt has none.

@@ -1,6 +1,6 @@
 /**
- * Kind: a handler with a name and a version, whose payload is stored, so that any process that knows the kind can resume
- * what another one has left.
+ * Kind: a handler with a name and a version, whose payload is stored, so that any process that knows the kind can
+ * resume the jobs of another one.
  *
  * @module
  */
@@ -121,7 +121,7 @@ const STARTS_MAX = 5
 
 const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
 
-/** The kind behind what `once.define` made. @throws {TypeError} for anything else. */
+/** The kind inside a result of `once.define`. @throws {TypeError} for anything else. */
 export function definedKind<Tx>(given: object): DefinedKind<Tx> {
   const kind = typeof given === 'object' && given !== null ? kinds.get(given) : undefined
   if (kind === undefined) throw new TypeError('once.worker takes kinds from once.define()')
@@ -145,10 +145,10 @@ export function defineKind<Tx, Payload, Result>(
   const settings: LeaseSettings = { ...checked, encryption }
   const handlers = handlersOf(options, settings.version)
   const wantedOf = (job: Job<Payload>): Wanted => {
-    // A delay that is given here would be none.
+    // A delay passed here by mistake would otherwise be ignored.
     refuseUnknownOptions(`a job of ${name}`, job, ['scope', 'key', 'payload'])
     const { scope, key, payload } = job
-    // The kind belongs to what is compared: another kind under this key is a mismatch, also when the first has finished.
+    // The kind is part of the fingerprint: another kind under this key is a mismatch, also when the first has finished.
     const attempt = newAttempt({ scope, key, payload: { kind: name, payload } }, engine.reporter)
     return {
       attempt,
@@ -204,7 +204,7 @@ export function defineKind<Tx, Payload, Result>(
   return kind
 }
 
-/** What is stored as a job's payload: the key is not in its row otherwise, and the handler is to have it. */
+/** Reads a job's stored payload. It includes the key, which the handler needs and the row has only as a hash. */
 export function jobOf(payload: string | null): { readonly key: string; readonly payload: unknown } {
   const stored: unknown = payload === null ? null : JSON.parse(payload)
   if (typeof stored !== 'object' || stored === null || !('key' in stored) || typeof stored.key !== 'string') {
@@ -280,7 +280,7 @@ function handlersOf<Tx, Payload, Result>(
 
 interface StartSettings {
   readonly delayMs: number
-  /** When a job that this one replaces is due, milliseconds; null = when it was; undefined = nothing is replaced. */
+  /** When a job that this one replaces is due, milliseconds; null keeps its due time; undefined = nothing is replaced. */
   readonly replaceInMs: number | null | undefined
   readonly latest: boolean
 }

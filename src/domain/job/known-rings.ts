@@ -1,6 +1,6 @@
 /**
- * Known rings: the keys of all routes and kinds of this process, for results that come from outside of an operation: from a
- * webhook or a person. Which keys are those of an operation is told by what it has stored.
+ * Known rings: the keys of all routes and kinds of this process, for results that come from outside of an operation:
+ * from a webhook or a person. An operation's stored data shows which keys it uses.
  *
  * @module
  */

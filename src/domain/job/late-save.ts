@@ -1,9 +1,9 @@
 /**
- * Late save: an outcome that the store could not take when the work was over, and that its caller has been told.
+ * Late save: stores an outcome that the caller already got while the store was unavailable.
  *
- * The claim stays ours as long as that is possible, so a repeat finds the operation in progress. When the lease ends
- * first, because the store could not be asked to renew it, it is taken over again by whoever told the answer: its token
- * tells that nobody else has begun. So the answer that was told becomes the one that is stored.
+ * We keep the lease as long as possible, so a repeat finds the operation in progress. If the lease expires, we take the
+ * operation over again; an unchanged token shows that no other owner has begun. So the stored outcome is the one that
+ * the caller got.
  *
  * @module
  */
@@ -20,10 +20,10 @@ const SAVE_MAX_MS = 600_000
 const HELD_BYTES_MAX = 33_554_432
 const ROW_BYTES = 2_048
 const SAVE_PAUSE = { minMs: 50, maxMs: 2_000 }
-/** Our own takeovers are no deaths of an owner. */
+/** Our own takeovers must not park the operation. */
 const CLAIMS_MAX = 32_000
 
-/** What is saved, and under which lease. */
+/** The outcome to save, and its lease. */
 export interface Unsaved {
   readonly record: NewRecord
   readonly lease: Lease
@@ -35,11 +35,11 @@ export interface Unsaved {
 let heldBytes = 0
 
 /**
- * Offers the outcome until it is stored, somebody else has the operation, or the time is over; then the operation is given
- * back as unknown. Never rejects.
+ * Offers the outcome until it is stored, another owner has the operation, or the time is over; then the operation is
+ * given back as unknown. Never rejects.
  *
- * @returns The stored record, in the end; undefined when it is not stored. Instead of a promise undefined when this process
- *   holds too much already.
+ * @returns The stored record, in the end; undefined when it is not stored. Returns undefined instead of a promise if
+ *   this process already holds too many outcomes.
  */
 export function saveLate<Tx>(
   store: Pick<OwnerStore<Tx>, 'jobs' | 'operations'>,
@@ -59,7 +59,7 @@ async function offer<Tx>(
   { record, lease, leaseMs, stopping }: Unsaved,
 ): Promise<OperationRecord | undefined> {
   const untilMs = performance.now() + SAVE_MAX_MS
-  /** Each may be the one under which a lost answer has stored it. */
+  /** A write whose answer was lost may have stored the outcome under any of these. */
   const tokens = [lease.token]
   let owned = lease
   for (let tries = 1, isLast = false; !isLast; tries++) {
@@ -89,7 +89,7 @@ async function offer<Tx>(
   return undefined
 }
 
-/** The answer to our takeover was lost: our token tells whether it came through. */
+/** The answer to our takeover was lost: our token shows whether it came through. */
 async function ourTakeOver<Tx>(jobs: OwnerStore<Tx>['jobs'], id: string, token: string): Promise<Lease | undefined> {
   const job = await jobs.find(id)
   return job?.token === token ? { id, token, fence: job.fence } : undefined

@@ -1,10 +1,9 @@
 /**
- * Lease: who may work on an operation, until when, and how the owner notices that it may not any more.
+ * Lease: the right to work on an operation for a time, and how an owner notices that it has lost it.
  *
- * The store decides by its own clock. This process keeps a deadline from a monotonic clock that was started before the
- * statement was sent that took or renewed the lease, so the deadline lies before the store's. It is looked at by a timer
- * and by every act of the owner: a process that was stopped, or whose event loop was blocked, finds out before it does
- * anything else. Losing a lease is never a matter of a renewal's answer alone (B25).
+ * The store decides by its own clock. This process counts on a monotonic clock from before it sent the claim or
+ * renewal, so its deadline is earlier than the store's. A timer and every act of the owner check that deadline: a
+ * paused or blocked process finds out before it does anything else, even if a renewal is never answered (B25).
  *
  * @module
  */
@@ -30,7 +29,7 @@ export class HeldLease {
   deadlineMs = 0
   renewAtMs = 0
   renewing = false
-  /** The process ends its work, whatever has stopped this owner before. */
+  /** The process is stopping. Also set if this owner was already stopped for another reason. */
   isEnding = false
   /** Outlives the lease. */
   readonly pending: Pending
@@ -63,12 +62,12 @@ export class HeldLease {
     return this.#controller.signal
   }
 
-  /** Why the work has to stop; what `signal` aborts with. */
+  /** The reason that `signal` aborts with. */
   get stopped(): Error | undefined {
     return this.#stopped
   }
 
-  /** Tells the listener when `signal` would abort, at once when it has. */
+  /** Calls the listener when `signal` would abort, or at once if that has happened. */
   listen(listener: (reason: Error) => void): void {
     if (this.#stopped === undefined) this.#listeners.push(listener)
     else listener(this.#stopped)
@@ -93,7 +92,7 @@ export class HeldLease {
     return this.#lost !== undefined || performance.now() >= this.deadlineMs
   }
 
-  /** Refuses to go on when the lease is over, whatever any answer has said so far. @throws {OnceError} LEASE_LOST. */
+  /** Checks the local deadline, without asking the store. @throws {OnceError} LEASE_LOST. */
   check(): void {
     const late = performance.now() - this.deadlineMs
     if (late >= 0) this.lose(`the lease of ${this.leaseMs} ms was not renewed in time`)
@@ -151,7 +150,7 @@ export class LeaseKeeper {
     this.#held.delete(held)
   }
 
-  /** Tells every owner to stop. */
+  /** Stops every owner. */
   stop(reason: Error): void {
     for (const held of this.#held) {
       held.isEnding = true
@@ -163,7 +162,7 @@ export class LeaseKeeper {
     clearTimeout(this.#timer)
     this.#tickMs = tickMs
     this.#timer = setTimeout(() => this.#tick(), tickMs)
-    // A process that has nothing left to do but to renew has lost its work.
+    // Renewals alone must not keep the process alive.
     this.#timer.unref()
   }
 
@@ -180,7 +179,7 @@ export class LeaseKeeper {
       this.#schedule(this.#tickMs)
       return
     }
-    // Not by whoever drops the last one: where operations follow each other, each would stop and start the timer.
+    // Done here and not in `drop`, where consecutive operations would each stop and start the timer.
     this.#timer = undefined
     this.#tickMs = TICK_MAX_MS
   }

@@ -1,5 +1,5 @@
 /**
- * Op: what a leased handler works with. Every act is a step: named, stored, and done once however often the handler is
+ * Op: the argument of a leased handler. Every act is a step: named, stored, and done once however often the handler is
  * started again.
  *
  * @module
@@ -69,7 +69,7 @@ export interface Op<Tx> {
 
 type Acts<Tx> = Pick<Op<Tx>, 'transaction' | 'effect' | 'memo' | 'downstreamKey'>
 
-/** Its signal is made when it is asked for. A class, for a getter in a literal would give each operation a shape of its own. */
+/** Creates its signal on demand. A class, because a getter in an object literal would give each op its own hidden class. */
 class OpOf<Tx> implements Op<Tx> {
   readonly key: string
   readonly fence: bigint
@@ -128,7 +128,7 @@ export class OpRun<Tx> {
     })
   }
 
-  /** Why a step of this attempt is neither done nor refused, whatever the handler made of that. */
+  /** Why a step of this attempt is neither done nor refused, even if the handler caught the error. */
   get suspended(): Error | undefined {
     return this.#suspended
   }
@@ -152,8 +152,8 @@ export class OpRun<Tx> {
   }
 
   /**
-   * A promise of its own for the handler: where it is not waited for, its failure is still an unhandled one. Not so when the
-   * handler has to stop, which is no failure of the step and is told by the operation.
+   * The handler gets its own promise, so a failed step that it does not await is still an unhandled rejection. A stop
+   * is excepted: it is not the step's failure, and the operation reports it.
    */
   #counted<T>(step: Promise<T>): Promise<T> {
     this.#open += 1
@@ -187,7 +187,7 @@ export class OpRun<Tx> {
     try {
       return decoded(await runStepTransaction(this.#engine, this.#held, started, work, options)) as T
     } catch (error) {
-      // It may have been committed: whoever goes on as if it was not would be wrong half of the time.
+      // The step may have committed, so the handler must not continue as if it had failed.
       if (isOnceError(error, 'COMMIT_UNRESOLVED')) this.#suspended ??= error
       throw error
     }
@@ -208,7 +208,7 @@ export class OpRun<Tx> {
         reconcile: reconcile && ((request, context) => runStep(this, () => reconcile(request, context))),
       })) as Result
     } catch (error) {
-      // Only a no of the provider is an end that a handler may go on from: behind anything else it may have happened.
+      // A handler may continue only after a refusal. After any other error the effect may have happened.
       if (!(error instanceof EffectRefused)) this.#suspended ??= error as Error
       throw error
     }
@@ -237,7 +237,7 @@ export class OpRun<Tx> {
     refuseNestedStep(this)
     this.#held.check()
     if (this.#held.stopped !== undefined) throw this.#held.stopped
-    // An operation that is to be given back does nothing more, whatever its handler caught.
+    // An operation that is to be given back does nothing more, even if its handler caught the error.
     if (this.#suspended !== undefined) throw this.#suspended
     return this.#history.start(name, type)
   }

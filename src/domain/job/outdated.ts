@@ -18,7 +18,7 @@ export function replacedRecord({ id, scope, fingerprint }: JobRecord, by: string
   return { ...record, retentionMs: RETENTION_DEFAULT_MS }
 }
 
-/** Ends the job that a newer one was started behind, when that begins. One of which nobody knows what it has done is kept. */
+/** Ends the earlier job when its replacement begins. A job with an effect in doubt is kept. */
 export async function endOutdated<Tx>({ store }: Engine<Tx>, id: string, by: string): Promise<void> {
   const job = await store.jobs.find(id)
   if (job !== undefined) await store.jobs.end?.(replacedRecord(job, by), by)

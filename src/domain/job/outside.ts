@@ -1,7 +1,8 @@
 /**
- * Outside: results that `once.admin.resolve` attaches are encrypted with the keys of their operation, where this process knows them.
+ * Outside: results that `once.admin.resolve` attaches are encrypted with the keys of their operation, if this process
+ * knows them.
  *
- * Where it does not, they are stored as they are, and that is reported: an operation whose payment is proven has to go on.
+ * Otherwise they are stored as they are, and that is reported: an operation whose payment is proven has to go on.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Owner: how an operation comes to be owned, and what its owner does. Loaded at its first use.
+ * Owner: the code that claims and runs an operation. Loaded at its first use.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Pending: effects whose answer may still come, or is on its way into the store, when their handler has ended.
  *
- * A process that stops waits for them: behind that it closes its pool, and the only proof of a payment would be gone.
+ * A process that stops waits for them: afterwards it closes its pool, and the only proof of a payment would be gone.
  *
  * @module
  */
@@ -25,7 +25,7 @@ export class Pending {
     return effect
   }
 
-  /** Resolves when none is left. A call may never end: who waits needs a bound. */
+  /** Resolves when none is left. A call may never end: the caller needs a bound. */
   none(): Promise<void> {
     return this.#size === 0 ? Promise.resolve() : new Promise((resolve) => this.#waiting.push(resolve))
   }

@@ -1,9 +1,9 @@
 /**
  * Poll: how long an idle worker sleeps before it looks by itself.
  *
- * It looks often after work, for more comes where some was, and less and less while there is none; with jitter, so that
- * workers released from one common stall do not look in step (B36). It never sleeps longer than it was told: a job that
- * another process has stored or given back is taken up within that.
+ * It polls often after work, when more is likely, and less often while idle. Jitter keeps workers from polling in step
+ * after a common stall (B36). It never sleeps longer than its configured bound: a job that another process has stored
+ * or given back is taken up within that.
  *
  * @module
  */
@@ -26,7 +26,7 @@ export class IdlePoll {
     this.#random = random
   }
 
-  /** There was work, or somebody has rung. */
+  /** Called after work, or when this process starts a job. */
   reset(): void {
     this.#idle = 0
   }
@@ -39,8 +39,8 @@ export class IdlePoll {
   }
 
   /**
-   * Milliseconds until it is worth looking for a job that is due in so many. One that is due and was not taken is held by
-   * somebody, such as a step that commits slowly: it is looked for less and less often.
+   * The pause before polling for a job that is due in `inMs`. A due job that was not taken is locked, for example by a
+   * slow commit, so its polls back off.
    */
   untilDue(inMs: number): number {
     this.#held = inMs > 0 ? 0 : this.#held + 1

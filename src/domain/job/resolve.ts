@@ -1,8 +1,8 @@
 /**
- * Resolve: a proven result is attached to what is unknown, by a webhook, by a program or by a person.
+ * Resolve: a proven result is attached to an unknown effect or operation, by a webhook, by a program or by a person.
  *
- * Nobody sets an operation to succeeded without saying what it came to, who says so and why; the audit row is written in
- * the same transaction. (R46, I11, I16)
+ * Every resolution names its result, its actor and its reason; the audit row is written in the same transaction. (R46,
+ * I11, I16)
  *
  * @module
  */
@@ -31,7 +31,7 @@ export type ResolveReference =
 /** Names an operation. */
 export type OperationReference = { readonly scope: ScopeInput; readonly key: string } | { readonly id: string }
 
-/** Attaches what is proven. `found(value)` or `notApplied()`. */
+/** Attaches a proof: `found(value)` or `notApplied()`. */
 export async function resolve<Tx>(
   engine: Engine<Tx>,
   reference: ResolveReference,
@@ -96,7 +96,7 @@ export async function unaccounted<Tx>(
   return await engine.store.jobs.unaccounted(limitOf(filter))
 }
 
-/** A person has undone or accepted what has happened with a key. */
+/** A person has undone or accepted the call with this key. */
 export async function accountFor<Tx>(
   engine: Engine<Tx>,
   { providerKey }: { readonly providerKey: string },
@@ -142,7 +142,7 @@ function effectProof(proof: Reconciled<unknown>, result: string | null): EffectP
   return proof.kind === 'found' ? { state: 'done', result, resultVersion: OUTCOME_VERSION } : { state: 'notApplied' }
 }
 
-/** false: no effect can be called so. A webhook brings what somebody sent to it, and stores refuse some of that. */
+/** False if no effect can have this name. Webhooks carry untrusted text, some of which stores refuse. */
 function isName(option: string, name: unknown): boolean {
   if (typeof name !== 'string') throw new TypeError(`${option} takes text, got ${describe(name)}`)
   return name !== '' && !name.includes('\0') && name.isWellFormed()

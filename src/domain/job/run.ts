@@ -1,7 +1,7 @@
 /**
  * Run: work with effects outside the database, for one caller.
  *
- * Reading order: ./claim.ts (who may work), ./attempt.ts (one ownership), ./op.ts (what the handler works with),
+ * Reading order: ./claim.ts (getting the lease), ./attempt.ts (one ownership), ./op.ts (the handler's steps),
  * ../effect/perform.ts (one call that leaves the database).
  *
  * @module
@@ -36,7 +36,7 @@ export type OutcomeOfRun<W> = Outcome<Exclude<Awaited<W>, Rejected<unknown>>, Re
 
 export const owner: FirstUse<typeof Owner> = new FirstUse(() => import('./owner.ts'))
 
-/** The flow behind `once.run`; its promises are documented there. */
+/** The flow of `once.run`; its promises are documented there. */
 export async function runLeased<Tx, T, R>(
   engine: Engine<Tx>,
   operation: Operation,
@@ -109,7 +109,7 @@ async function settle<Tx>(
   raise(ended.error)
 }
 
-/** What the handler threw comes through as it is. */
+/** Rethrows the handler's error unchanged. */
 function raise(error: unknown): never {
   throw error
 }

@@ -11,7 +11,7 @@ import { STOP_OPTIONS, type StopOptions } from './settings.ts'
 import { Stopping } from './stopping.ts'
 
 const STOP_POLL_MS = 20
-/** How long aborted handlers, calls that do not listen, and claims without an answer are waited for. */
+/** How long aborted handlers, calls that ignore their signal, and claims without an answer are waited for. */
 const STOP_ABORTED_MS = 2_000
 
 export async function stopRuns<Tx>(engine: Engine<Tx>, options: StopOptions = {}): Promise<void> {

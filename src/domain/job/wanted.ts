@@ -1,5 +1,5 @@
 /**
- * Wanted: a leased operation as its caller names it, and what is stored of it first.
+ * Wanted: a leased operation as its caller names it, and its first stored form.
  *
  * @module
  */
@@ -14,11 +14,11 @@ export interface Wanted {
   readonly key: string
   /** null = a closure. */
   readonly kind: string | null
-  /** What a worker would give to the kind's handler, JSON text. */
+  /** The payload that a worker passes to the kind's handler, JSON text. */
   readonly payload: string | null
 }
 
-/** What is stored for an operation that is claimed or enqueued for the first time. */
+/** The stored form of an operation that is claimed or enqueued for the first time. */
 export function newJob<Tx>(engine: Engine<Tx>, { attempt, kind, payload }: Wanted, version: number): NewJob {
   const { id, scope, token, fingerprint } = attempt
   return { id, scope, token, fingerprint: storedFingerprint(fingerprint, engine.secrets), kind, version, payload }

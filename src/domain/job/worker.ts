@@ -53,7 +53,7 @@ export interface WorkerHealth {
   readonly lastAnswerAgeMs: number | null
 }
 
-/** How often is looked for jobs that nobody takes, and for how long those are due, milliseconds. */
+/** Interval of the check for jobs that no worker takes, and how long they must be overdue, milliseconds. */
 const UNCLAIMED_MS = 60_000
 /** How often a drain looks whether it is over, milliseconds. */
 const DRAIN_POLL_MS = 20
@@ -103,7 +103,7 @@ export class JobWorker<Tx> implements Worker {
     const { signal, timeoutMs: given } = waitOptions('worker.drain', options, ['timeoutMs', 'signal'])
     const timeoutMs = integerOption('timeoutMs', given, { min: 0, max: 86_400_000, default: 60_000 })
     const untilMs = performance.now() + timeoutMs
-    // A look that began before this call may have been too early for what its caller has just started.
+    // A poll that began before this call may have missed a job that the caller has just started.
     const before = this.#look
     while (!(this.#quietLook > before && this.#running.size === 0)) {
       signal?.throwIfAborted()
@@ -148,13 +148,13 @@ export class JobWorker<Tx> implements Worker {
           failures = 0
           if (taken > 0) idle.reset()
           sleepMs = idle.next()
-          // A full hand: there may be more.
+          // Every free slot was filled, so more jobs may be due.
           if (taken === free) continue
           if (nextDueInMs !== null) sleepMs = Math.min(sleepMs, idle.untilDue(nextDueInMs))
         } catch (error) {
           failures += 1
           sleepMs = lookAgainMs(failures, this.#settings.pollMs)
-          this.#tell({ event: 'storeUnavailable', error, retryInMs: sleepMs })
+          this.#emit({ event: 'storeUnavailable', error, retryInMs: sleepMs })
         }
       }
       if (await this.#loop.wake.sleep(sleepMs)) idle.reset()
@@ -167,7 +167,7 @@ export class JobWorker<Tx> implements Worker {
     const startedMs = performance.now()
     const { claimed, parked, nextDueInMs } = await this.#engine.store.jobs.claimDue(this.#claimable, free)
     this.#answeredMs = performance.now()
-    for (const { id, kind, claims } of parked) this.#tell({ event: 'parked', id, kind, claims })
+    for (const { id, kind, claims } of parked) this.#emit({ event: 'parked', id, kind, claims })
     for (const job of claimed) {
       const run = this.#run(job, startedMs).finally(() => {
         this.#running.delete(run)
@@ -179,7 +179,7 @@ export class JobWorker<Tx> implements Worker {
     return { taken: claimed.length, nextDueInMs }
   }
 
-  /** Tells of jobs that wait for a handler that nobody seems to have. */
+  /** Reports jobs for which no process seems to have a handler. */
   async #lookAround(): Promise<void> {
     const nowMs = performance.now()
     if (this.#settings.onEvent === undefined || nowMs - this.#lookedAroundMs < UNCLAIMED_MS) return
@@ -189,7 +189,7 @@ export class JobWorker<Tx> implements Worker {
     this.#lookedAroundMs = nowMs
     for (const { kind, version, overdueMs } of waiting) {
       const isOurs = this.#claimable.some((one) => one.kind === kind && one.version === version)
-      if (!isOurs && overdueMs >= UNCLAIMED_MS) this.#tell({ event: 'unclaimed', kind, version, overdueMs })
+      if (!isOurs && overdueMs >= UNCLAIMED_MS) this.#emit({ event: 'unclaimed', kind, version, overdueMs })
     }
   }
 
@@ -203,9 +203,9 @@ export class JobWorker<Tx> implements Worker {
       // Nothing could be reported: the lease runs out by itself.
       ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
     }
-    if (ended.kind === 'completed') this.#tell({ event: 'completed', ...facts })
-    else if (ended.kind === 'lost') this.#tell({ event: 'leaseLost', ...facts })
-    else this.#tell({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
+    if (ended.kind === 'completed') this.#emit({ event: 'completed', ...facts })
+    else if (ended.kind === 'lost') this.#emit({ event: 'leaseLost', ...facts })
+    else this.#emit({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
   }
 
   async #attempt(job: DueJob, startedMs: number): Promise<Attempted> {
@@ -214,7 +214,7 @@ export class JobWorker<Tx> implements Worker {
     if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
     // Its payload is outdated: it must not be done after this one.
     if (typeof job.behind === 'string') await endOutdated(this.#engine, job.behind, job.id)
-    // What cannot be read fails as a handler would: counted, told, and parked in the end.
+    // An unreadable payload fails like a handler: it is counted, reported, and finally parked.
     const stored = readable(job, kind.settings)
     const run =
       stored instanceof Error
@@ -235,7 +235,7 @@ export class JobWorker<Tx> implements Worker {
     )
   }
 
-  #tell(event: WorkerReport): void {
+  #emit(event: WorkerReport): void {
     tell(this.#settings.onEvent, workerEvent(event))
     if (this.#settings.onEvent !== undefined || event.event !== 'released' || event.error === undefined) return
     const { kind, state, error } = event

@@ -1,8 +1,8 @@
 /**
  * Progress: one step of a stream or a schedule, as an operation whose key is the step's number.
  *
- * The gate of operations keeps two that go on from the same number apart, decides a lost answer to COMMIT, and tells one of
- * them that the step was done. What was read before may be old all the same; then the advance itself is fenced.
+ * The operation's gate separates two processes that start from the same number, and settles a lost answer to COMMIT. If
+ * the number that was read is stale, the advance itself is fenced.
  *
  * @module
  */
@@ -14,27 +14,27 @@ import type { TransactionOptions } from '../operation/options.ts'
 import { runTransaction } from '../operation/transaction.ts'
 import type { WorkContext } from '../transaction/context.ts'
 
-/** Where a work goes on from, and how. */
+/** The result of a step's work. */
 export interface Advance {
-  /** JSON text of the next position; undefined = there is nothing to do, and what the work has written is rolled back. */
+  /** JSON text of the next position; undefined = there is nothing to do, and the work's writes are rolled back. */
   readonly position: string | undefined
 }
 
 /**
  * - `advanced`: the work and the next position have committed.
  * - `idle`: the work found nothing to do; rolled back.
- * - `overtaken`: somebody else was faster; nothing of the work is there. Read again.
+ * - `overtaken`: another process was faster; nothing of the work is there. Read again.
  */
 export type Advanced = 'advanced' | 'idle' | 'overtaken'
 
-/** Steps are told apart by their numbers for ever; their records are for whoever has not heard of the commit. */
+/** The number fences a step for ever. Its record is only needed by a caller that missed the commit. */
 const RECORD_MS = 3_600_000
 
 export function progressOf(kind: string, scope: ScopeInput, name: string): ProgressIdentity {
   return { ...identify([kind, ...[scope].flat()], name), name }
 }
 
-/** @throws what `once.transaction` throws. */
+/** @throws The errors of `once.transaction`. */
 export async function advance<Tx>(
   engine: Engine<Tx>,
   identity: ProgressIdentity,
@@ -64,5 +64,5 @@ export async function advance<Tx>(
   }
 }
 
-/** Rolls the step back without being anybody's failure. */
+/** Rolls the step back without reporting a failure. */
 class Undone extends Error {}

@@ -15,8 +15,8 @@ export const TICKS_MAX = 100
 const WALK = 1_000
 
 /**
- * Ticks after `last` up to `now` that are to be started, oldest first, at most TICKS_MAX; more of them come with the next
- * call, after the last of these. None when a clock was set back behind `last`.
+ * Ticks after `last` up to `now` that are to be started, oldest first, at most TICKS_MAX; more of them come with the
+ * next call, after the last of these. None if a clock was set back to before `last`.
  */
 export function dueTicks(
   schedule: Pick<Schedule, 'between'>,
@@ -30,8 +30,8 @@ export function dueTicks(
 }
 
 /**
- * The latest tick, looked for from the end on: an outage can hold millions of them, and while they are walked over this process
- * does nothing else, not even renew its leases.
+ * Searches backwards for the latest tick. An outage can span millions of ticks, and walking over them would block this
+ * process, including its lease renewals.
  */
 function lastTick(schedule: Pick<Schedule, 'between'>, from: Date, now: Date): readonly Tick[] {
   for (let backMs = LATE_MS; ; backMs *= 8) {

@@ -10,7 +10,7 @@
 
 import { describe } from '../../shared/options.ts'
 
-/** What an expression matches. */
+/** The times that an expression matches. */
 export interface CronFields {
   readonly minutes: readonly number[]
   readonly hours: readonly number[]

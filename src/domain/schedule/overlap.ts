@@ -1,8 +1,7 @@
 /**
- * Overlap: what becomes of a tick's job that is still there when the next tick is due. (SC52)
+ * Overlap: the policy for a tick's job that is unfinished when the next tick is due. (SC52)
  *
- * Nothing is ended about which somebody would have to ask: a job that is parked, or one of whose effects may have
- * happened, goes on beside its successor (I11).
+ * A job that is parked or has an effect in doubt is never ended. It continues alongside its successor (I11).
  *
  * @module
  */
@@ -30,7 +29,7 @@ export async function earlierTick<Tx>(
   return await engine.store.jobs.find(identify(scope, key).id)
 }
 
-/** Nothing but an act of a person, or a webhook, makes it go on. */
+/** Only an operator or a webhook can make such a job continue. */
 export function waitsForPerson({ state, dueInMs }: Pick<JobRecord, 'state' | 'dueInMs'>): boolean {
   return state === 'parked' || (state === 'unknown' && dueInMs === null)
 }

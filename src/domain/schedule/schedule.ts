@@ -1,13 +1,13 @@
 /**
- * Schedule: the instants at which a cron expression is due in a time zone. Pure: the same arguments give the same instants in
- * every process, so whoever starts again, or runs beside another, names the same ticks.
+ * Schedule: the instants at which a cron expression is due in a time zone. Pure: the same arguments give the same
+ * instants in every process, so a restarted or concurrent scheduler names the same ticks.
  *
- * Where clocks are set, one of two rules holds, by what the expression says:
+ * When clocks change, one of two rules holds, depending on the expression:
  *
- * - **Times of day** (`30 2 * * *`, `0 8-18 * * 1-5`): each named time of each day is due exactly once. Clocks that show it
- *   twice: the first time. Clocks that skip it: at the end of the gap, once for all that were skipped.
- * - **Every hour** (all 24 hours, such as a `*` there): time goes on. Each minute that clocks really show and that matches
- *   is due, in both passes of a repeated hour, and none in a gap; so a quarter of an hour stays one.
+ * - **Times of day** (`30 2 * * *`, `0 8-18 * * 1-5`): each named time of each day is due exactly once. Clocks that
+ *   show it twice: the first time. Clocks that skip it: at the end of the gap, once for all that were skipped.
+ * - **Every hour** (all 24 hours, such as a `*` there): time goes on. Each minute that clocks really show and that
+ *   matches is due, in both passes of a repeated hour, and none in a gap; so a quarter of an hour stays one.
  *
  * Own code, because the libraries at hand were found to skip or repeat ticks at changes of the clock.
  *
@@ -35,8 +35,8 @@ export interface Schedule {
   /** The first tick after an instant (not at it); undefined when there is none within a hundred years. */
   next(after: Date): Tick | undefined
   /**
-   * Ticks after `after` up to and with `until`, oldest first, at most `limit`. None when `until` is not after `after`, as
-   * when a clock was set back: what was due before is not due again.
+   * Ticks after `after` up to and with `until`, oldest first, at most `limit`. None when `until` is not after `after`,
+   * as when a clock was set back: past ticks are not due again.
    */
   between(after: Date, until: Date, limit: number): readonly Tick[]
 }
@@ -88,19 +88,19 @@ export function cronSchedule(expression: string, options: ScheduleOptions = {}):
 
 /** Each named time of each matching day, once. Later local times are never due earlier, so the order is right. */
 function* timesOfDay(fields: CronFields, zone: Zone, after: number): Generator<Tick> {
-  // A gap of a whole day (a change of the date line) lies between an instant and its local time at most.
+  // A gap is at most one day long (a change of the date line).
   const firstDay = Math.floor((after + zone.offsetAt(after)) / DAY_MS) - 2
   let last = after
   for (let day = firstDay; day < firstDay + DAYS_MAX; day += 1) {
     if (!matches(fields, day * DAY_MS)) continue
     const offsets = offsetsAround(zone, day * DAY_MS)
     const lowest = Math.min(...offsets)
-    // On nearly every day clocks are not set: then nobody has to be asked about each minute.
+    // On most days the offset is constant, so `Intl` is not needed for each minute.
     const instantOf = (local: number) => (offsets.size === 1 ? local - lowest : firstInstantOf(zone, local))
     for (const hour of fields.hours) {
       for (const minute of fields.minutes) {
         const local = day * DAY_MS + hour * HOUR_MS + minute * MINUTE_MS
-        // Nor about what is over with any of these offsets.
+        // Skip times that are past with any of these offsets.
         if (local - lowest <= last) continue
         const at = instantOf(local)
         // Not after the last one: several times that one gap has skipped are one tick.
@@ -118,7 +118,7 @@ function* everyHour(fields: CronFields, zone: Zone, after: number): Generator<Ti
   const first = Math.floor(after / HOUR_MS)
   for (let index = first; index < first + DAYS_MAX * 24; index += 1) {
     const hour = index * HOUR_MS
-    // Whatever the zone, clocks show this day of UTC, the one before or the one after.
+    // In every zone, clocks show this day of UTC, the one before or the one after.
     if (![hour - DAY_MS, hour, hour + DAY_MS].some((near) => matches(fields, near))) continue
     const offset = zone.offsetAt(hour)
     const steady = isSteady(zone, hour)
@@ -141,7 +141,7 @@ function tick(at: number, local: number): Tick {
 
 function instant(where: string, value: Date): number {
   const at = value instanceof Date ? value.getTime() : Number.NaN
-  // Year 1 to 9000: what `Intl` and ISO texts of four digits agree on, with room for a search.
+  // Year 1 to 9000: the range that `Intl` and ISO texts of four digits agree on, with room for a search.
   if (!(at >= -62_000_000_000_000 && at <= 221_845_000_000_000)) {
     throw new TypeError(`${where} takes a Date between the years 5 and 9000, got ${describe(value)}`)
   }

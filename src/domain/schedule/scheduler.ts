@@ -1,8 +1,8 @@
 /**
  * Scheduler: starts a job for each tick of a schedule, once, from any number of processes.
  *
- * A tick is a job whose key is the schedule's name and the tick's instant, and the jobs are stored in the transaction that
- * moves the schedule on. Whoever is slow, starts again or runs beside another finds it moved. What is due is decided by the
+ * A tick is a job whose key is the schedule's name and the tick's instant, and the jobs are stored in the transaction
+ * that moves the schedule on. A slow, restarted or concurrent scheduler finds that it has moved. Ticks are due by the
  * database's clock; a process only sleeps by its own. (R37, I14)
  *
  * @module
@@ -93,16 +93,19 @@ export class TickLoop<Tx, Payload> implements Scheduler {
         failures = 0
       } catch (error) {
         failures += 1
-        // Another process is at it.
+        // Another process is advancing the schedule.
         const busy = isOnceError(error, 'OPERATION_IN_PROGRESS')
         sleepMs = busy ? backoffMs(failures, BUSY) : lookAgainMs(failures, this.#settings.pollMs)
-        if (!busy) this.#tell({ event: 'storeUnavailable', name: this.name, error, retryInMs: sleepMs })
+        if (!busy) this.#emit({ event: 'storeUnavailable', name: this.name, error, retryInMs: sleepMs })
       }
       if (sleepMs > 0) await this.#loop.wake.sleep(sleepMs)
     }
   }
 
-  /** Starts what is due. @returns how long to sleep, milliseconds; 0 = there may be more. */
+  /**
+   * Starts the due ticks.
+   * @returns how long to sleep, milliseconds; 0 = there may be more.
+   */
   async #turn(): Promise<number> {
     const at = await this.#engine.store.progress.read(this.#settings.identity.id)
     const now = new Date(at.nowMs)
@@ -117,7 +120,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     if (aheadMs > LATE_MS) {
       const position = JSON.stringify({ at: now, started })
       const ended = await advance(this.#engine, this.#settings.identity, at, async () => ({ position }))
-      if (ended === 'advanced') this.#tell({ event: 'clockSetBack', name: this.name, byMs: Math.round(aheadMs) })
+      if (ended === 'advanced') this.#emit({ event: 'clockSetBack', name: this.name, byMs: Math.round(aheadMs) })
       return 0
     }
     const ticks = dueTicks(this.#settings.schedule, last, now, this.#settings.policy)
@@ -138,13 +141,13 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     if (earlier === undefined || waitsForPerson(earlier)) return false
     const position = JSON.stringify({ at: tick.at, started })
     const ended = await advance(this.#engine, this.#settings.identity, at, async () => ({ position }))
-    if (ended === 'advanced') this.#tell({ event: 'skipped', name: this.name, tick })
+    if (ended === 'advanced') this.#emit({ event: 'skipped', name: this.name, tick })
     return true
   }
 
   async #tick(at: ProgressRecord, ticks: readonly Tick[], latest: Tick, before: string | undefined): Promise<void> {
     const earlier = this.#settings.overlap === 'replace' ? await this.#earlier(before) : undefined
-    // The work may run again in a fresh transaction: only what the last run has seen is told.
+    // The work may run again in a fresh transaction: only the events of the last run are reported.
     let events: SchedulerReport[] = []
     const ended = await advance(this.#engine, this.#settings.identity, at, async ({ tx }) => {
       events = []
@@ -164,11 +167,11 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     })
     if (ended !== 'advanced') return
     this.#workers.ring()
-    for (const event of events) this.#tell(event)
-    this.#tell({ event: 'ticked', name: this.name, ticks })
+    for (const event of events) this.#emit(event)
+    this.#emit({ event: 'ticked', name: this.name, ticks })
   }
 
-  /** @returns `mismatch` when a job of other content lies there. */
+  /** @returns `mismatch` if a job with another payload has the key. */
   async #startIn(tx: Tx, tick: Tick, events: SchedulerReport[]): Promise<Started | 'mismatch'> {
     const { kind, payload } = this.#options
     const given = typeof payload === 'function' ? (payload as (tick: Tick) => Payload)(tick) : payload
@@ -176,7 +179,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
       const key = this.#keyOf(tick.at.toISOString())
       return await kind.startIn(tx, { scope: this.#settings.scope, key, payload: given })
     } catch (error) {
-      // Somebody has started this tick by hand, with other content: it must not hold up the ticks to come.
+      // This tick was started by hand, with other content: it must not hold up the ticks to come.
       if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) throw error
       events.push({ event: 'mismatch', name: this.name, tick })
       return 'mismatch'
@@ -193,7 +196,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     return `${this.name}@${at}`
   }
 
-  #tell(event: SchedulerReport): void {
+  #emit(event: SchedulerReport): void {
     tell(this.#options.onEvent, schedulerEvent(event))
   }
 }

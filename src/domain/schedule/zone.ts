@@ -1,5 +1,5 @@
 /**
- * Zone: what the clocks of a time zone show at an instant, from the rules that Node.js brings (`Intl`).
+ * Zone: the local time of a zone at an instant, from the rules that Node.js brings (`Intl`).
  *
  * @module
  */
@@ -12,7 +12,7 @@ const DAY_MS = 86_400_000
 
 export interface Zone {
   readonly name: string
-  /** What is added to an instant to get what the clocks show, milliseconds. Both as milliseconds since 1970. */
+  /** Local time minus UTC at an instant, milliseconds. */
   offsetAt(at: number): number
 }
 
@@ -50,7 +50,7 @@ function formatOf(timeZone: string): Intl.DateTimeFormat {
   }
 }
 
-/** What the clocks show, as if it were UTC. */
+/** The local time, as if it were UTC. */
 function shown(format: Intl.DateTimeFormat, at: number): number {
   const parts: Partial<Record<Intl.DateTimeFormatPartTypes, number>> = {}
   for (const { type, value } of format.formatToParts(at)) parts[type] = Number(value)
@@ -59,8 +59,8 @@ function shown(format: Intl.DateTimeFormat, at: number): number {
 }
 
 /**
- * The instant at which clocks show a local time (milliseconds as if UTC): the first one when they show it twice, and the
- * end of the gap when they never do, which is when a clock that nobody had set would have shown it, or shortly after.
+ * The instant at which clocks show a local time (milliseconds as if UTC): the first one when they show it twice, and
+ * the end of the gap when they never do, which is when an unchanged clock would have shown it, or shortly after.
  */
 export function firstInstantOf(zone: Zone, local: number): number {
   // No clock is further from UTC than a day, so both sides of a change near this time are seen.

@@ -1,5 +1,5 @@
 /**
- * What people and webhooks do to leased operations in memory; every act that changes something is audited.
+ * Acts of operators and webhooks on leased operations in memory. Every change is audited.
  *
  * @module
  */
@@ -156,7 +156,7 @@ export class MemoryJobOperator implements Unaccounted {
     return this.#table.records.job(id)?.events ?? []
   }
 
-  /** Whether it is a closure that no owner has and no worker takes, and half done, or perhaps so. */
+  /** A closure without an owner that is, or may be, half done. No worker will take it. */
   #isLeftOpen(job: JobRow): boolean {
     if (job.kind !== null || job.state !== 'processing' || this.#table.isHeld(job)) return false
     return [...job.steps.values()].some(
@@ -179,13 +179,13 @@ export class MemoryJobOperator implements Unaccounted {
     return { job, step, effect, facts: { ...step, ...effect, operation, operationAgeMs } }
   }
 
-  /** Nobody's, and ready to be taken. */
+  /** The job without a lease, and due now. */
   #due(job: JobRow): JobRow {
     return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs: this.#table.now }
   }
 }
 
-/** Tells one life of an operation's key from the next. */
+/** Distinguishes an operation from a later one that reuses its expired key. */
 function lifeOf({ createdAtMs }: JobRow): string {
   return String(createdAtMs)
 }
@@ -195,12 +195,12 @@ function hasKey({ effect }: StepRow, providerKey: string): boolean {
 }
 
 function summaryOf(job: JobRow, isHeld: boolean, nowMs: number): JobSummary {
-  const { payload, fingerprint: _fingerprint, token: _token, ...told } = recordOf(job, nowMs)
+  const { payload, fingerprint: _fingerprint, token: _token, ...visible } = recordOf(job, nowMs)
   const unknownEffects = [...job.steps.values()].flatMap((step) => {
     const { name, state, effect } = step
     if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
     const ageMs = nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs ?? nowMs)
     return [{ name, ageMs, providerKey: effect.providerKey }]
   })
-  return { ...told, key: keyInPayload(payload), unknownEffects }
+  return { ...visible, key: keyInPayload(payload), unknownEffects }
 }

@@ -1,5 +1,5 @@
 /**
- * Replacing in memory. What is decided in a transaction of the caller is kept from owners until that ends.
+ * Replacing jobs in memory. A caller's transaction locks the job against its owner until the transaction ends.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import type { JobRow } from './records.ts'
 
 export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   readonly #table: JobTable
-  /** The newest job of a key, by the id that the key has by itself. */
+  /** The id of a key's newest job, by the id derived from that key. */
   readonly #latest: Map<string, string> = new Map()
 
   constructor(table: JobTable) {
@@ -29,7 +29,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   async replaceIn(tx: MemoryTx, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
-    // Enqueued by this very transaction: it is there when that commits.
+    // A job that this same transaction enqueued exists only after the commit.
     const isOwn = this.#table.operations.hasKey(tx, job.id)
     const found = isOwn ? undefined : this.#waiting(job)
     if (typeof found === 'string') return found
@@ -50,7 +50,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     await this.#table.operations.assertTransaction(tx)
     const answer = this.#wanted(job)
     if (answer === 'busy' || answer === 'other') return answer
-    // What has happened to the jobs until the commit is looked at then.
+    // Decide again at the commit, because the jobs may change until then.
     this.#table.operations.atEnd(tx, (committed) => {
       if (committed) this.#want(job, delayMs)
     })

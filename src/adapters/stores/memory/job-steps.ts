@@ -1,5 +1,5 @@
 /**
- * Steps in memory: every write compares the lease, and a step's writes become true together with the step.
+ * Steps in memory: every write compares the lease, and a step's writes commit together with the step.
  *
  * @module
  */
@@ -92,7 +92,7 @@ function changed(step: StepRow, effect: EffectRow, change: EffectChange, nowMs: 
       const firstAttemptAtMs = effect.unused ? nowMs : effect.firstAttemptAtMs
       const started = { unused: false, firstAttemptAtMs, lastAttemptAtMs: nowMs }
       const counted = { attempts: Math.max(effect.attempts, change.attempt), looks: 0 }
-      // The doubt goes on, from the instant at which it began, unless the last look has ended it.
+      // The doubt keeps its age, unless the last look ended it.
       const unknownSinceMs = effect.looks > 0 ? null : effect.unknownSinceMs
       return { ...step, state: 'intended', effect: { ...effect, ...started, ...counted, unknownSinceMs } }
     }
@@ -134,9 +134,9 @@ function firstAttempt({ state }: NewStep, intent: EffectIntent, nowMs: number): 
 
 function effectOf(effect: EffectRow, isUnknown: boolean, nowMs: number): StoredEffect {
   const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, ...known } = effect
-  const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...told } = known
+  const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known
   return {
-    ...told,
+    ...visible,
     firstAttemptAgeMs: unused ? 0 : nowMs - firstAttemptAtMs,
     lastAttemptAgeMs: nowMs - lastAttemptAtMs,
     unknownAgeMs: isUnknown && unknownSinceMs !== null ? nowMs - unknownSinceMs : null,

@@ -1,5 +1,5 @@
 /**
- * Progress in memory: it lies among the application's own data, so it commits with them.
+ * Progress in memory. It is stored with the application's data, so both commit together.
  *
  * @module
  */

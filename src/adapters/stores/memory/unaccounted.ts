@@ -1,5 +1,5 @@
 /**
- * What has happened at providers without an outcome that accounts for it, in memory.
+ * Unaccounted calls in memory.
  *
  * @module
  */
@@ -17,7 +17,7 @@ interface Row extends Omit<UnaccountedEffect, 'ageMs'> {
 export class MemoryUnaccounted implements Unaccounted {
   readonly #now: () => number
   readonly #audit: Audit
-  /** By operation, its beginning, effect and key: a key of ours can have several lives. */
+  /** By operation, its start, effect and provider key. The start is needed because an expired key can be reused. */
   readonly #rows: Map<string, Row> = new Map()
 
   constructor(now: () => number, audit: Audit) {
@@ -29,7 +29,7 @@ export class MemoryUnaccounted implements Unaccounted {
     return [...this.#rows.values()]
       .filter(({ isOpen }) => isOpen)
       .slice(0, limit)
-      .map(({ foundAtMs, isOpen: _isOpen, ...told }) => ({ ...told, ageMs: this.#now() - foundAtMs }))
+      .map(({ foundAtMs, isOpen: _isOpen, ...visible }) => ({ ...visible, ageMs: this.#now() - foundAtMs }))
   }
 
   async accountFor(providerKey: string, act: Act): Promise<'accounted' | 'notFound'> {
@@ -41,7 +41,7 @@ export class MemoryUnaccounted implements Unaccounted {
     return 'accounted'
   }
 
-  /** Notes it. `isNew` = it was not known, or only as something that may have happened. */
+  /** Lists a call. `isNew`: it was not listed yet, or it was only possible and is now certain. */
   note(life: string, row: Omit<UnaccountedEffect, 'ageMs'>): { readonly isNew: boolean; readonly isOpen: boolean } {
     const name = nameOf(life, row)
     const known = this.#rows.get(name)
@@ -50,7 +50,7 @@ export class MemoryUnaccounted implements Unaccounted {
     return { isNew: true, isOpen: true }
   }
 
-  /** It is proven that it has not happened. false = there was no such doubt. */
+  /** Removes a possible call that is proven not to have been applied. False if none was listed. */
   deny(life: string, key: Pick<UnaccountedEffect, 'id' | 'effect' | 'providerKey'>): boolean {
     const name = nameOf(life, key)
     const known = this.#rows.get(name)

@@ -1,5 +1,5 @@
 /**
- * Answers that come to an owner when it is none any more: they prove what has become of its own call, and of no other one.
+ * Answers that reach an owner after it lost its lease. They prove the result of its own call only.
  *
  * @module
  */
@@ -84,7 +84,7 @@ export const jobCallCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: where no key holds two calls together, the answer to the former one ends the attempts, and a person sees the later one',
+    name: 'I11: without a provider key, a late answer ends the attempts and the later call is listed as unaccounted',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -106,7 +106,7 @@ export const jobCallCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: where no key holds two calls together, a later attempt that is proven to have done nothing raises no doubt',
+    name: 'I11: without a provider key, a later attempt that is proven to have done nothing raises no doubt',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -120,7 +120,7 @@ export const jobCallCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: where no key holds two calls together, the answer to the former one waits for a person beside the result of the later',
+    name: 'I11: without a provider key, a late answer is unaccounted if the result of a later call is stored',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -137,7 +137,7 @@ export const jobCallCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: a result that was found by asking may be that of the former call, whose answer is listed as no certain second charge',
+    name: 'I11: a late answer is listed as only a possible second charge if reconcile found the stored result',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -179,7 +179,7 @@ export const jobCallCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal(await jobs.complete(next, recordOf(job, next.token)), 'stored')
         await opened.advance(DAY_MS + 1)
         const anew = again(job)
-        // The first claim removes what has expired.
+        // The first claim removes the expired record.
         await jobs.claim(anew, 1_000)
         const { token, fence } = await bench.find(job.id)
         const { providerKey, requestHash } = call

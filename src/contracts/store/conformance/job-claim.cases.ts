@@ -1,3 +1,9 @@
+/**
+ * Ownership of a leased operation: the first claim, expiry, takeover, and the fencing of former owners.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
@@ -111,7 +117,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC8: a caller whose answer was lost claims again, is told `exists`, and finds its own token there',
+    name: 'SC8: a caller whose answer was lost claims again, gets `exists`, and finds its own token there',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claim, find }) => {
         const job = jobOf()
@@ -142,7 +148,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I4: a transaction on a leased key is refused before its first statement, and look-ups tell what holds it',
+    name: 'I4: a transaction on a leased key is refused before its first statement, and look-ups return its state',
     run: (harness) =>
       withJobs(harness, async ({ opened, claim }) => {
         const job = jobOf()
@@ -237,7 +243,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC3, I5, T12: who was late in a former life of the key finds its fence there again, and changes nothing',
+    name: 'SC3, I5, T12: an owner from before the key expired changes nothing, even if its fence matches again',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -332,7 +338,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC3, SC5, SC47, B23: after takeover nothing that the former owner does has an effect, and it is told',
+    name: 'SC3, SC5, SC47, B23: after a takeover every write of the former owner is fenced',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -377,7 +383,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I5: an owner that gave its operation back is an owner no more',
+    name: 'I5: an owner that gave its operation back is fenced',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         for (const state of ['processing', 'unknown', 'parked'] as const) {
@@ -424,7 +430,7 @@ export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC57, SC9, I14: leases are counted by the store’s clock, whatever the clocks of the processes say',
+    name: 'SC57, SC9, I14: leases are counted by the store’s clock, not by those of the processes',
     needs: 'own-clock',
     run: (harness) =>
       withJobs(harness, async ({ claim, expire, takeOver, jobs }) => {

@@ -42,7 +42,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: what is due and taken by nobody is told by kind and version, with the age of the oldest',
+    name: 'I11: overdue jobs are listed by kind and version, with the age of the oldest',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, claim }) => {
@@ -103,7 +103,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B27: while a job is uncommitted nobody is told that it exists, and afterwards it is there exactly once',
+    name: 'B27: an uncommitted job is not reported as existing, and exists exactly once after its commit',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, find }) => {
         for (const commits of [true, false]) {
@@ -140,7 +140,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'a job is not due before its delay, and workers are told when it will be',
+    name: 'a job is not due before its delay, and workers get its due time',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, find }) => {
@@ -179,7 +179,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'the oldest due jobs are claimed first, and what is left is due now',
+    name: 'the oldest due jobs are claimed first, and the rest are due now',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs }) => {
@@ -243,7 +243,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I12: a worker takes over what a silent owner left, once its lease is over and not before',
+    name: 'I12: a worker takes over the job of a silent owner, once its lease is over and not before',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -264,7 +264,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I12: a closure is nobody’s work but that of a caller: workers never claim it',
+    name: 'I12: workers never claim a closure',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claim, expire, successor, claimDue, find }) => {
@@ -314,7 +314,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B32: what is given back needs no end of a lease, and a caller may take it before it is due',
+    name: 'B32: a caller may take a released operation at once, even before it is due',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claim, takeOver }) => {
         for (const state of ['processing', 'unknown'] as const) {
@@ -326,7 +326,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'failures are counted by who reports them, claims by who makes them',
+    name: 'failures are counted when they are reported, and claims when they are made',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claim, expire, successor, find }) => {
@@ -366,7 +366,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11, I12: what is given back as unknown after a proof came during the ownership is due at once',
+    name: 'I11, I12: an operation that is given back as unknown after a proof came during the ownership is due at once',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claimWithEffect, find, claimDue, takeOver }) => {
         const paid = { state: 'done', result: '"paid"', resultVersion: 1 } as const
@@ -421,7 +421,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I15: a worker parks what has killed its owners, and is told so; others are claimed',
+    name: 'I15: a worker parks and returns a job that has killed its owners, and claims the others',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ jobs, expire, find, claimDue, happened }) => {
@@ -457,7 +457,7 @@ export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'an owner parks what has failed too often, with its reason, and no worker takes it',
+    name: 'an owner parks a job that has failed too often, with its reason, and no worker takes it',
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claim, find, takeOver, claimDue }) => {
         const lease = await claim()

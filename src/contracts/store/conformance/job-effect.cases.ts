@@ -1,5 +1,5 @@
 /**
- * Effects outside the database: an intent before each call, one answer for ever, and doubt that is told as doubt.
+ * Effects outside the database: an intent before each call, one answer for ever, and doubt that is stored.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { ACT, effectOf, jobOf, present, recordOf, withJobs } from './job-setup.t
 const HOUR_MS = 3_600_000
 const ATTEMPT: EffectChange = { to: 'attempt', attempt: 2, keyAgeMaxMs: null }
 
-/** An age is at least what has been let pass, and not more than the case can have taken on top. */
+/** An age is at least the time that the clock was advanced, and at most that plus the duration of the case. */
 function assertAge(ageMs: number | null | undefined, passedMs: number): void {
   assert(typeof ageMs === 'number' && ageMs >= passedMs && ageMs < passedMs + 10 * 60_000, `age ${String(ageMs)}`)
 }
@@ -150,7 +150,7 @@ export const jobEffectCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: an answer that a webhook brings first is kept, and the owner is told that it is decided',
+    name: 'I11: an answer that a webhook brings first is kept, and the owner gets `decided`',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claimWithEffect, step }) => {
         const lease = await claimWithEffect({ providerKey: 'key of the webhook' })
@@ -173,7 +173,7 @@ export const jobEffectCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'R19, I11: doubt is told with its age, which saying it again does not make younger',
+    name: 'R19, I11: an unknown effect has an age, which marking it unknown again does not reset',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claimWithEffect, successor, step }) => {
@@ -194,7 +194,7 @@ export const jobEffectCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'looks are counted behind the last attempt: another attempt starts them anew',
+    name: 'each attempt resets the count of looks',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claimWithEffect, step }) => {
         const lease = await claimWithEffect()

@@ -1,5 +1,5 @@
 /**
- * Keys that an effect has given up: each of them still names it, and a charge that nobody expected any more is told.
+ * Keys that an effect has given up: each of them still names it, and an unexpected charge is listed.
  *
  * @module
  */
@@ -122,7 +122,7 @@ export const jobFormerKeyCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B86, I11: a charge with a former key beside the one that is the answer waits for a person, once, and is told each time',
+    name: 'B86, I11: a second charge with a former key is listed once, and each proof of it returns `unaccounted`',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { jobs, opened, step } = bench
@@ -161,7 +161,7 @@ export const jobFormerKeyCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: an effect that was refused, or whose operation was ended as not applied, and has happened all the same is told',
+    name: 'I11: a charge is unaccounted if its effect was refused or its operation was ended as not applied',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { jobs, step } = bench

@@ -1,3 +1,9 @@
+/**
+ * Acts and lists for operators and webhooks. Acts that change something are audited.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
@@ -74,7 +80,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: an effect keeps its first answer; who comes later is told, and nothing is audited',
+    name: 'I11: an effect keeps its first answer; a later proof gets `decided`, and nothing is audited',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { jobs, step } = bench
@@ -111,7 +117,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: of many who resolve one effect at once exactly one is heard',
+    name: 'I11: of many concurrent proofs for one effect exactly one is stored',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { jobs, step } = bench
@@ -147,7 +153,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: nobody can prove that a call which an owner has under way never happens',
+    name: 'I11: "not applied" is refused while an owner may be calling',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -168,7 +174,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
         const { jobs, expire, claimDue, claimWithEffect, find } = bench
         const { id } = await claimWithEffect({ providerKey: 'key of the provider' })
         assert.equal(await jobs.resolveEffect({ providerKey: 'key of the provider' }, PAID, ACT), 'resolved')
-        // The owner may well be alive: its lease is what it was.
+        // The owner may well be alive: its lease is unchanged.
         assert.notEqual((await find(id)).leaseLeftMs, null)
         assert.deepEqual(await claimDue(), [])
         await expire()
@@ -188,7 +194,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11, I16: a person gives an operation that nobody holds its outcome, audited, and everybody gets it',
+    name: 'I11, I16: an operator gives an operation without an owner its outcome, audited, and every caller gets it',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -310,7 +316,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'a redrive makes what nobody holds due now, be it left by a silent owner or waiting for its time',
+    name: 'a redrive makes an operation due now, whether its owner went silent or it waits for its time',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -347,7 +353,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I16: of many who redrive one operation at once, as many are audited as are told that they did',
+    name: 'I16: of many concurrent redrives exactly the successful ones are audited',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { id } = await parkedJob(bench)
@@ -358,7 +364,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'operators see what waits, oldest first, with the age of its doubts, and never a payload or a result',
+    name: 'operators see unfinished operations, oldest first, with the age of their doubts, and never a payload or a result',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -428,7 +434,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11: a closure that was left half done, or whose call may have got through, is listed with what is unknown',
+    name: 'I11: a closure that was left half done, or whose call may have got through, is listed with the unknown operations',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -451,7 +457,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal((await listed(['processing', 'unknown'])).length, 4)
         const proof = { state: 'done', result: '1', resultVersion: 1 } as const
         assert.equal(await jobs.resolveEffect({ id: lease.id, name: 'charge' }, proof, ACT), 'resolved')
-        // What comes behind the charge is still to be done, and no worker does it.
+        // The steps after the charge remain, and no worker runs them.
         assert.deepEqual(await listed(), [[lease.id]])
       }),
   },
@@ -471,7 +477,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I11, I15: what is parked because its owners died in a call says that the call may have got through',
+    name: 'I11, I15: an operation that was parked because its owners died in a call lists that call as unknown',
     run: (harness) =>
       withJobs(harness, async ({ jobs, claimWithEffect }) => {
         const lease = await claimWithEffect()
@@ -484,7 +490,7 @@ export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I15: an operation’s history is told oldest first, with fences and instants of the store',
+    name: 'I15: an operation’s history is returned oldest first, with fences and instants of the store',
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {

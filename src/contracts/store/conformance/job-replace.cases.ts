@@ -1,5 +1,5 @@
 /**
- * A newer job in place of an older one: before the older has started, and while somebody works on it.
+ * A newer job in place of an older one: before the older has started, and while it runs.
  *
  * @module
  */
@@ -44,7 +44,7 @@ function knowsLatest<Tx>(jobs: JobReplacing<Tx>): jobs is KnowsLatest<Tx> {
 
 export const jobReplaceCases: readonly ConformanceCase<StoreHarness>[] = [
   {
-    name: 'SC52: of the wishes for one key the latest is done after each of them, one job at a time',
+    name: 'SC52: after each start for one key the latest payload runs, one job at a time',
     run: (harness) =>
       withJobs(harness, async ({ jobs, find }) => {
         if (!knowsLatest(jobs)) return
@@ -72,7 +72,7 @@ export const jobReplaceCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC52: a wish in a transaction counts when that commits',
+    name: 'SC52: a latest payload that is stored in a transaction counts when that commits',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, claim }) => {
         if (!knowsLatest(jobs)) return
@@ -97,7 +97,7 @@ export const jobReplaceCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC52: a job that nobody has claimed gets the newer content, at once or when the older one was due',
+    name: 'SC52: an unclaimed job gets the newer content, at once or when the older one was due',
     run: (harness) =>
       withJobs(harness, async ({ jobs, find, happened }) => {
         const job = jobOf()
@@ -152,7 +152,7 @@ export const jobReplaceCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC52: who read a job before it was replaced cannot take it over',
+    name: 'SC52: a caller that read a job before it was replaced cannot take it over',
     run: (harness) =>
       withJobs(harness, async ({ jobs, find, takeOver }) => {
         const job = jobOf()

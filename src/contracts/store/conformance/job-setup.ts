@@ -1,3 +1,9 @@
+/**
+ * Setup for the cases of leased operations: a store, new jobs, leases, and short ways to lose one.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
@@ -77,7 +83,7 @@ export function messageOf(): OutboxRow {
 export interface JobBench {
   readonly opened: OpenStore<unknown>
   readonly jobs: JobStore<unknown>
-  /** Claims an operation that nobody has claimed. */
+  /** Claims a new operation. */
   readonly claim: (job?: NewJob) => Promise<Lease>
   /** Claims it with an effect whose call may be on its way. */
   readonly claimWithEffect: (parts?: Partial<EffectIntent>, job?: NewJob) => Promise<Lease>
@@ -158,13 +164,13 @@ export function present<T>(value: T | undefined): T {
   return value
 }
 
-/** Without what changes with time. */
+/** Without the members that change with time. */
 export function still(job: JobRecord): Partial<JobRecord> {
   const { leaseLeftMs: _left, dueInMs: _due, ageMs: _age, ...rest } = job
   return rest
 }
 
-/** Everything that an owner writes changes nothing and says so. The operation has an effect `charge`. */
+/** Every write with this lease is fenced and changes nothing. The operation has an effect `charge`. */
 export async function assertFenced(
   bench: JobBench,
   lease: Lease,

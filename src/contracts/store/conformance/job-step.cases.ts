@@ -1,3 +1,9 @@
+/**
+ * Steps of a leased operation: stored together with their writes, once, by the owner only.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
 import { openStep } from '../legacy.ts'
@@ -100,7 +106,7 @@ export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
             await expire()
             for (let tries = 0; tries < 100; tries += 1) {
               const next = await takeOver(lease.id)
-              // What the successor reads is all that it will ever know about its predecessor.
+              // The successor reads the steps only once, so none may commit later.
               if (typeof next === 'object')
                 return { steps: await jobs.steps(lease.id), writes: await opened.count(name) }
             }

@@ -1,5 +1,5 @@
 /**
- * What every store of leased operations must hold, whatever it is built on.
+ * The cases that every store of leased operations must pass.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * What every store of progress must hold.
+ * The cases that every store of progress must pass.
  *
  * @module
  */
@@ -14,7 +14,7 @@ const line = (): ProgressIdentity => ({ id: randomUUID(), scope: '["conformance"
 
 export const progressCases: readonly ConformanceCase<StoreHarness>[] = [
   {
-    name: 'R37: an advance commits with the writes beside it, or not at all',
+    name: 'R37: an advance commits with the writes of its transaction, or not at all',
     async run(harness) {
       const open = await harness.open()
       try {
@@ -42,7 +42,7 @@ export const progressCases: readonly ConformanceCase<StoreHarness>[] = [
     },
   },
   {
-    name: 'R37: who goes on from an old number is fenced, and nothing goes back',
+    name: 'R37: an advance from an old number is fenced, and nothing goes back',
     async run(harness) {
       const open = await harness.open()
       try {

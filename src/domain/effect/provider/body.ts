@@ -4,14 +4,14 @@
  * @module
  */
 
-/** Longer text is not read: an error that is this long tells nothing more. */
+/** Longer text is not read: it is unlikely to contain an error code. */
 const READ_MAX = 1_048_576
 const CODES_MAX = 64
-/** No code of a provider comes near; what is kept of an answer has to be storable whatever stands there. Characters. */
+/** Longer than any real code. The limit keeps every refusal small enough to store. */
 const CODE_CHARS_MAX = 128
 const XML_CODE = /<Code>([^<>]{1,128})<\/Code>/g
 
-/** Bodies come as text, as bytes, or already parsed. What cannot be read is undefined. */
+/** Bodies come as text, as bytes, or already parsed. Returns undefined for an unreadable body. */
 export function readBody(body: unknown): unknown {
   if (body instanceof Uint8Array) {
     return body.length > READ_MAX ? undefined : readBody(new TextDecoder().decode(body))
@@ -25,7 +25,7 @@ export function readBody(body: unknown): unknown {
   }
 }
 
-/** What stands at a path of names and `*`, in a body that {@link readBody} gave. */
+/** The values at a path of names and `*`, in a body that {@link readBody} gave. */
 export function valuesAt(body: unknown, path: string): readonly unknown[] {
   let found: unknown[] = [body]
   for (const name of path.split('.')) {

@@ -1,9 +1,9 @@
 /**
- * Classify: what the answer to an attempt says about the effect.
+ * Classify: the meaning of a provider's answer for the effect.
  *
- * Two questions are kept apart. What happened (`kind`), and to which attempts that applies (`decides`): a 401 proves that
- * *this* attempt did nothing, and nothing about an earlier one whose answer was lost. An effect with such an earlier
- * attempt is over only by an answer that decides the effect. (B86, B87, R44)
+ * Two questions are kept apart. `kind` is the result, and `decides` names the attempts that it applies to: a 401 proves
+ * that *this* attempt did nothing, and nothing about an earlier one whose answer was lost. An effect with such an
+ * earlier attempt is over only by an answer that decides the effect. (B86, B87, R44)
  *
  * Pure: no clock, no I/O, nothing from the answer is kept but codes and the id of an object.
  *
@@ -27,7 +27,7 @@ export interface ProviderAnswer {
   readonly body?: unknown
 }
 
-/** What the end of an attempt means for the effect. */
+/** The meaning of an attempt's end for the effect. */
 export interface Classified {
   readonly kind: AnswerKind
   /** `effect`: true for every attempt with this key. `attempt`: only true for this one. */
@@ -46,15 +46,15 @@ export interface Classified {
   readonly existingId: string | undefined
 }
 
-/** What holds for a provider of which nothing else is known. */
+/** The rules that apply if the profile has none for an answer. */
 const GENERAL: readonly AnswerRule[] = [
   { kind: 'applied', status: [200, 299] },
-  // A redirect is no answer to the request; where it leads may have been called.
+  // A redirect does not answer the request, and its target may have been called.
   { kind: 'ambiguous', status: [300, 399] },
   // Sent by proxies too, about a request that the provider may have in full.
   { kind: 'ambiguous', status: 408 },
   { kind: 'inProgress', status: 409 },
-  // About our credentials, not about what was asked for: an expired key must not become the outcome of every payment.
+  // About our credentials, not about the request: an expired key must not become the outcome of every payment.
   { kind: 'transient', status: 401 },
   { kind: 'transient', status: 403 },
   { kind: 'transient', status: 407 },
@@ -82,7 +82,7 @@ export function classifyAnswer(profile: ProviderProfile, answer: ProviderAnswer)
   const id = existing.find((value) => typeof value === 'string')
   return {
     kind: rule.kind,
-    // A replay is what became of the first attempt, so it speaks for all of them.
+    // A replay is the result of the first attempt, so it speaks for all of them.
     decides: rule.decides ?? (replayed || SPEAKS_FOR_ALL.has(rule.kind) ? 'effect' : 'attempt'),
     replayed,
     status: answer.status,

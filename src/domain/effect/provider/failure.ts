@@ -1,12 +1,12 @@
 /**
- * Failure: what it means that a call threw.
+ * Failure: classifies the error that a call threw.
  *
- * Clients throw answers too (a declined card, a 429), each in its own shape; those are read and classified as answers. What
- * is left are failures of the network, of which only those *before* the request could leave are certain: name look-up,
+ * Clients throw answers too (a declined card, a 429), each in its own shape; those are read and classified as answers.
+ * The rest are failures of the network, of which only those *before* the request could leave are certain: name look-up,
  * connecting, the certificate. A time-out or a reset afterwards says nothing.
  *
- * A client that repeats calls by itself throws the failure of its last attempt, and an earlier one may have got through.
- * Turn its own retries off (`maxNetworkRetries: 0`), or rely on the key.
+ * A client that repeats calls by itself throws the failure of its last attempt, and an earlier one may have got
+ * through. Turn its own retries off (`maxNetworkRetries: 0`), or rely on the key.
  *
  * @module
  */
@@ -62,8 +62,8 @@ export function classifyFailure(profile: ProviderProfile, thrown: unknown): Clas
 }
 
 /**
- * The answer that an error of a client carries, for the shapes in use: a status beside (or in `response`, `$metadata`),
- * headers, and a body, parsed or not. Undefined when there is none.
+ * The answer that an error of a client carries, for the shapes in use: a status on the error (or in `response`,
+ * `$metadata`), headers, and a body, parsed or not. Undefined without an answer.
  */
 export function answerOf(thrown: unknown): ProviderAnswer | undefined {
   const response = objectAt(thrown, 'response') ?? objectAt(thrown, '$response')
@@ -79,16 +79,16 @@ export function answerOf(thrown: unknown): ProviderAnswer | undefined {
 function bodyOf(thrown: unknown, response: object | undefined): unknown {
   const whole = member(thrown, 'body') ?? member(thrown, 'responseBody') ?? member(response, 'data')
   if (whole !== undefined) return whole
-  // stripe: `raw` is what stood under `error`.
+  // stripe: `raw` is the body's `error`.
   const raw = objectAt(thrown, 'raw')
   if (raw !== undefined) return { error: raw }
-  // AWS: the error's name is the code. Others: lists of errors beside the status.
+  // AWS: the error's name is the code. Others: lists of errors next to the status.
   const name = member(thrown, 'name')
   const errors = member(thrown, 'errors')
   return { ...(typeof name === 'string' ? { __type: name } : {}), ...(Array.isArray(errors) ? { errors } : {}) }
 }
 
-/** Every failure in the chain of causes that says where it comes from says that nothing was sent. */
+/** Whether every cause with a known origin shows that nothing was sent. */
 function neverSent(thrown: unknown): boolean {
   let error = thrown
   for (let depth = 0; depth < CAUSES_MAX && error !== undefined && error !== null; depth += 1) {

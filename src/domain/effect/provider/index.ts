@@ -1,5 +1,5 @@
 /**
- * Providers of APIs: what each promises about keys, our keys as they can take them, and what their answers mean. Data and
+ * Providers of APIs: their promises about keys, the keys that they accept, and the meaning of their answers. Data and
  * pure functions.
  *
  * @module

@@ -1,6 +1,7 @@
 /**
- * Profiles of payment providers, from what they publish. Where a provider is silent, the profile is cautious: keys are short,
- * lifetimes are the shortest published, and an answer that could mean two things means the one that calls nobody again.
+ * Profiles of payment providers, from their documentation. Where a provider is silent, the profile is cautious: keys
+ * are short, lifetimes are the shortest published, and an ambiguous answer is read in the way that causes no second
+ * call.
  *
  * @module
  */
@@ -26,7 +27,7 @@ export const stripeV1: ProviderProfile = {
     { kind: 'inProgress', codes: ['idempotency_key_in_use'] },
     { kind: 'mismatch', codes: ['idempotency_error'] },
     { kind: 'transient', status: 429 },
-    // A declined card is told by the code that executes the request: with this key nothing has gone through before.
+    // A card is declined only when the request is executed, so no earlier call with this key succeeded.
     { kind: 'refused', status: 402, decides: 'effect' },
   ],
   lookUp: {

@@ -1,9 +1,9 @@
 /**
- * Provider profile: what one provider of an API promises about keys, as data.
+ * Provider profile: a provider's promises about keys, as data.
  *
- * A profile answers five questions that decide whether a call may be repeated: where does the key go and what fits there,
- * how long is it remembered, what does a replay look like, which answers mean "not yet" or "never", and how is the
- * truth looked up when no answer came. Everything else is code that reads profiles: `./key.ts` and `./classify.ts`.
+ * A profile has the facts that decide whether a call may be repeated: the place, form and lifetime of the key, the
+ * marks of a replay, the answers that mean "not yet" or "never", and the way to look up a call without an answer.
+ * Everything else is code that reads profiles: `./key.ts` and `./classify.ts`.
  *
  * Yours differs from one of ours? `{ ...providers.paypal, keyLifetimeMs: 21_600_000 }`.
  *
@@ -38,7 +38,7 @@ export interface KeyPlace {
   readonly charset: KeyCharset
 }
 
-/** What a response says about the effect. */
+/** The meaning of a response for the effect. */
 export type AnswerKind =
   /** It has happened, by this attempt or an earlier one with the same key. */
   | 'applied'
@@ -112,7 +112,7 @@ export interface ProviderProfile {
    */
   readonly keyLifetimeMs?: number | null | undefined
   /**
-   * What happens when a key is repeated whose first attempt failed with a 5xx.
+   * The provider's behaviour if a key is repeated whose first attempt failed with a 5xx.
    *
    * - `replays`: the provider returns the same failure again.
    * - `continues`: it continues the work, or starts it again.
@@ -121,7 +121,7 @@ export interface ProviderProfile {
    */
   readonly storedFailures: 'replays' | 'continues' | 'refuses' | 'unknown'
   /**
-   * What a repeat of a successful call returns: the `first` response again, or the `current` state of the object, whose
+   * A repeat of a successful call returns the `first` response again, or the `current` state of the object, whose
    * amount may have been refunded since.
    */
   readonly replays: 'first' | 'current' | 'reference'
@@ -144,7 +144,7 @@ export interface ProviderProfile {
 }
 
 /**
- * What is assumed about a provider that does not publish how long it remembers keys: the shortest time that one of the
+ * The assumption for a provider that does not publish how long it remembers keys: the shortest time that one of the
  * payment providers here publishes. Milliseconds: three hours.
  */
 export const KEY_LIFETIME_ASSUMED_MS = 10_800_000

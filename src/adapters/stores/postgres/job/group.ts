@@ -1,9 +1,9 @@
 /**
- * Group: callers of one moment share one statement of many rows, and one commit.
+ * Group: concurrent callers share one statement of many rows, and one commit.
  *
- * While two statements of a sort are under way the next callers gather; one caller alone waits for nothing. Rows are
- * sorted by their key, and the same key never lies twice in one statement. Each caller has its own answer: when the
- * server refuses a statement, its rows are halved until the bad one is alone.
+ * While statements are in flight, the next callers gather. A single caller never waits. Rows are sorted by key, and a
+ * key appears only once in a statement. If the server refuses a statement, its rows are halved until the bad one fails
+ * alone.
  *
  * @module
  */
@@ -22,8 +22,9 @@ export interface GroupOptions<T, A> {
   /** About how many characters it sends, beyond a constant. */
   sizeOf(item: T): number
   /**
-   * Sends one statement; the answers in the order of `items`. It rejects only when nothing was written for any of them: it
-   * may be run again for a part of them. What has to be asked for one item alone is answered with a promise.
+   * Sends one statement and returns the answers in the order of `items`. It may reject only if nothing was written,
+   * because it can be called again with some of the items. An item that needs a statement of its own is answered with a
+   * promise.
    */
   run(items: readonly T[]): Promise<readonly (A | Promise<A>)[]>
 }
@@ -55,7 +56,7 @@ export class Group<T, A> {
   #schedule(): void {
     if (this.#scheduled || this.#inFlight >= IN_FLIGHT_MAX || this.#gathered.length === 0) return
     this.#scheduled = true
-    // Behind what runs now and the promises that it settles: whoever they bring shares the statement.
+    // Flush on the next tick, so that callers resumed in this one join the same statement.
     process.nextTick(() => {
       this.#scheduled = false
       const batch = this.#next()
@@ -69,7 +70,7 @@ export class Group<T, A> {
     })
   }
 
-  /** Takes what goes into the next statement; the rest stays in its order. */
+  /** Takes the rows of the next statement. The others keep their order. */
   #next(): readonly Waiting<T, A>[] {
     const taken = new Map<string, Waiting<T, A>>()
     const left: Waiting<T, A>[] = []
@@ -88,7 +89,7 @@ export class Group<T, A> {
     return [...taken.values()].sort((one, other) => (one.key < other.key ? -1 : 1))
   }
 
-  /** Never rejects: every caller is told. */
+  /** Never rejects: errors go to the callers. */
   async #settle(batch: readonly Waiting<T, A>[]): Promise<void> {
     try {
       const answers = await this.#options.run(batch.map((waiting) => waiting.item))

@@ -1,5 +1,5 @@
 /**
- * Inserting operations: claims and jobs of one moment go as a group, as if all were new.
+ * Inserting operations. Concurrent claims and jobs share a statement.
  *
  * @module
  */
@@ -23,7 +23,7 @@ const INSERTED: Readonly<Record<string, InsertAnswer | 'expired'>> = {
   x: 'expired',
 }
 const CLAIMING = 'claiming operations'
-/** How many groups of claims expect repeats when one was met. */
+/** After a repeated key, this many groups use the slower statement that expects repeats. */
 const REPEATS = 32
 
 export class JobInserts<C extends PgClient> {
@@ -44,7 +44,7 @@ export class JobInserts<C extends PgClient> {
     })
   }
 
-  /** An expired record in the way makes room, once. */
+  /** If an expired record has the key, removes it and tries once more. */
   async insert(job: JobValues): Promise<InsertAnswer> {
     const answer = await this.#group.add(job)
     if (answer !== 'expired') return answer
@@ -59,7 +59,7 @@ export class JobInserts<C extends PgClient> {
       const one = await this.#runner.write(this.#sql.insert1(only), CLAIMING)
       if (one === 'unresolved') return [one]
       if (one.rows.length === 1) return ['stored']
-      // The rare case asks again, for why.
+      // Rare: the statement for groups finds out why the row was not stored.
       this.#repeats ||= 1
     }
     const result = await this.#insertMany(items)
@@ -68,7 +68,7 @@ export class JobInserts<C extends PgClient> {
     return items.map((_, n) => INSERTED[flags[n] ?? ''] ?? 'exists')
   }
 
-  /** As if all were new, which costs the server less; where one was there lately, whatever is new. */
+  /** Assumes that all rows are new, which costs the server less, unless a key was repeated recently. */
   async #insertMany(items: readonly JobValues[]): Promise<PgResult | 'unresolved'> {
     const columns = columnsOf(items, ['mode', 'scope', 'version', 'leaseMs', 'dueInMs'])
     if (this.#repeats === 0) {
@@ -83,7 +83,7 @@ export class JobInserts<C extends PgClient> {
     return await this.#runner.write(this.#sql.insertNew(columns), CLAIMING)
   }
 
-  /** The first constraint of a row that is there: the whole statement was undone. */
+  /** Whether the statement was rolled back because one of its operations exists. */
   #isThere(error: unknown): boolean {
     const constraint = violatedConstraint(error, this.#settings.schema.replaceAll('"', ''))
     return sqlState(error) === '23505' && constraint === 'operation_pkey'

@@ -1,5 +1,5 @@
 /**
- * What people and webhooks do to leased operations. Every act writes its audit row in its own transaction.
+ * Acts of operators and webhooks on leased operations. Each act commits together with its audit row.
  *
  * @module
  */
@@ -38,7 +38,7 @@ const READS_MAX = 10
 
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
 
-interface UnfinishedFilter {
+interface ListFilter {
   readonly states: readonly JobRecord['state'][]
   readonly limit: number
   readonly after?: string | undefined
@@ -83,7 +83,7 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
     return answer as 'redriven' | 'notFound' | 'busy'
   }
 
-  async list({ states, limit, after }: UnfinishedFilter): Promise<readonly JobSummary[]> {
+  async list({ states, limit, after }: ListFilter): Promise<readonly JobSummary[]> {
     const { rows } = await this.#runner.ask(
       this.#sql.list({ states, limit, after: after ?? null }),
       'listing operations',

@@ -1,5 +1,5 @@
 /**
- * Progress on PostgreSQL: one row a line, compared and replaced in the caller's transaction.
+ * Progress on PostgreSQL: one row for each stream or schedule, compared and replaced in the caller's transaction.
  *
  * @module
  */

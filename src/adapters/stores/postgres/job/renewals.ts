@@ -1,10 +1,10 @@
 /**
  * Renewals: leases are renewed on a connection that no other work can take.
  *
- * A pool whose connections are all at work must not cost anybody a lease, so the connection is taken at the first
- * renewal, outside the limit on our transactions, and kept. It is replaced when it dies, and given back when no renewal
- * came for as long as a lease lasts, or when the application ends its pool, which waits for it. A small pool keeps its
- * connections for work: there an ordinary one is used each time.
+ * A busy pool must not make an owner lose its lease, so the connection is taken at the first renewal, outside the limit
+ * on our transactions, and kept. It is replaced when it dies, and given back when no renewal came for as long as a
+ * lease lasts, or when the application ends its pool, which waits for it. A small pool cannot spare a connection, so
+ * there each renewal borrows one.
  *
  * @module
  */
@@ -34,14 +34,14 @@ const LEASES_MAX = 1_000
 /** Longest time without a renewal for which the connection is kept, milliseconds. */
 const IDLE_MS = 60_000
 /**
- * A connection can be dead without a word. It is waited for this part of the shortest lease that waits, and at least
- * `ANSWER_MIN_MS`: then another one can still renew in time.
+ * A connection can die silently. We wait for this fraction of the shortest waiting lease, and at least `ANSWER_MIN_MS`,
+ * so that another connection can still renew in time.
  */
 const ANSWER_SHARE = 6
 const ANSWER_MIN_MS = 1_000
-/** How often is looked whether it is still wanted, milliseconds. */
+/** Interval of the check whether the connection is still needed, milliseconds. */
 const LOOK_MS = 500
-/** A pool with fewer connections lends none for long. */
+/** No connection is kept from a smaller pool. */
 const POOL_MIN = 3
 const CALLERS_MAX = 10_000
 const DOING = 'renewing leases'
@@ -72,7 +72,7 @@ export class JobRenewals {
     })
   }
 
-  /** With no lease the connection is given back. */
+  /** An empty list returns the connection to the pool. */
   async renew(leases: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
     const shortest = leases.reduce((least, { leaseMs }) => Math.min(least, leaseMs), Number.POSITIVE_INFINITY)
     const answerMs = Math.min(this.#settings.answerTimeoutMs, Math.max(ANSWER_MIN_MS, shortest / ANSWER_SHARE))
@@ -84,7 +84,7 @@ export class JobRenewals {
       IDLE_MS,
       leases.reduce((most, { leaseMs }) => Math.max(most, leaseMs), 0),
     )
-    // By id: rows are visited in the same order by everybody.
+    // Sorted by id, so that all processes lock rows in the same order.
     const sorted = [...leases].sort((one, other) => (one.lease.id < other.lease.id ? -1 : 1))
     const answers = new Map<Renewal, RenewAnswer>()
     for (let start = 0; start < sorted.length; start += LEASES_MAX) {
@@ -123,7 +123,7 @@ export class JobRenewals {
     try {
       return await this.#sendPinned(statement)
     } catch (error) {
-      // It may have died while nobody used it; a fresh one tells whether the database is there.
+      // The kept connection may have died while it was idle. A fresh one shows whether the database is up.
       const lost = !(error instanceof OnceError || error instanceof TypeError) && classify(error) === 'connection'
       if (kept && lost) return await this.#sendPinned(statement)
       throw error

@@ -1,5 +1,5 @@
 /**
- * Rows of leased operations, as the contract tells them.
+ * Converts rows of leased operations to the contract's types.
  *
  * @module
  */
@@ -24,7 +24,7 @@ type Row = Record<string, unknown>
 const textOrNull = (value: unknown): string | null => (typeof value === 'string' ? value : null)
 const numberOrNull = (value: unknown): number | null => (value === null || value === undefined ? null : Number(value))
 
-/** Rows of a read that decides: a standby is refused whatever it has, and the row that stands for none is left out. */
+/** Throws if the rows come from a standby, which may be stale. Drops the placeholder row of an empty result. */
 export function fromPrimary(rows: readonly Row[], key: string, place: Place): readonly Row[] {
   if (rows[0]?.['standby'] !== false) throw readOnly(place)
   return rows.filter((row) => row[key] !== null)
@@ -64,9 +64,9 @@ export function toDueJob(row: Row): DueJob {
 }
 
 export function toSummary(row: Row): JobSummary {
-  const { payload, fingerprint: _fingerprint, token: _token, ...told } = toJob(row)
+  const { payload, fingerprint: _fingerprint, token: _token, ...visible } = toJob(row)
   const unknownEffects = (row['unknown_effects'] ?? []) as JobSummary['unknownEffects']
-  return { ...told, key: keyInPayload(payload), unknownEffects }
+  return { ...visible, key: keyInPayload(payload), unknownEffects }
 }
 
 export function toStep(row: Row): StepRecord {

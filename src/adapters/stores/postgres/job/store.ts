@@ -1,8 +1,8 @@
 /**
  * Leased operations on PostgreSQL.
  *
- * What thousands do at once (claim, enqueue, write a step, complete) goes in groups; the rest is one statement each.
- * How they keep out of each other's way: ./leases.sql.
+ * Frequent writes (claim, enqueue, write a step, complete) are sent in groups. ./leases.sql explains the order of
+ * locks.
  *
  * @module
  */
@@ -287,7 +287,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     const result = await this.#runner.write(this.#sql.writeSteps(columns), 'storing steps')
     if (result === 'unresolved') return items.map(() => 'unresolved')
     const flags = flagsOf(result)
-    // Fenced, or locked at that moment: alone it waits for the row.
+    // A skipped row is fenced or locked. The statement for one row waits for the lock and finds out.
     return items.map((item, n) => WRITTEN[flags[n] ?? ''] ?? this.#writeStep(item))
   }
 
@@ -303,7 +303,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     const result = await this.#runner.write(this.#sql.complete(columns), 'completing operations')
     if (result === 'unresolved') return items.map(() => 'unresolved')
     const done = positionsOf(result)
-    // Not theirs, or locked at that moment: alone it waits for the row.
+    // A skipped row is fenced or locked. The statement for one row waits for the lock and finds out.
     return items.map((item, n) => (done.has(n + 1) ? 'stored' : this.#completeOne(item)))
   }
 
