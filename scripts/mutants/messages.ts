@@ -119,22 +119,22 @@ export const messageMutants: readonly Mutant[] = [
       'SC28, I8: while message 1 of a key is refused, 2 and 3 wait and other keys go on',
     ],
     'returned-message-counts-as-sent': [
-      "      case 'confirmed':\n        this.#silent",
-      "      case 'confirmed':\n      case 'returned':\n        this.#silent",
+      "result.kind === 'confirmed' ?",
+      "result.kind === 'confirmed' || result.kind === 'returned' ?",
       REFUSED,
       'R24, B51, SC32: an unroutable message stays pending',
     ],
     'read-ahead-sent-after-a-lost-connection': [
-      'this.#confirmedTurn = -1\n    this.dropAhead()',
-      'this.#confirmedTurn = -1',
+      'this.#confirmedPosition = -1\n    this.dropAhead()',
+      'this.#confirmedPosition = -1',
       'test/outbox/relay-order.test.ts',
       'I8: what a lost connection swallowed is sent again before anything that was read ahead',
     ],
   }),
   ...inFile('src/domain/outbox/sender.ts', {
     'marked-before-the-confirm': [
-      '    this.#host.publisher.publish(message,',
-      "    this.#answered(this.#host.window.answer(flight, { kind: 'confirmed' }, this.#choice), 'invalid')\n    this.#host.publisher.publish(message,",
+      '    publisher.publish(message,',
+      "    this.#report(flight, window.answer(flight, { kind: 'confirmed' }))\n    publisher.publish(message,",
       REFUSED,
       'R24, B51, SC32: an unroutable message stays pending',
     ],
@@ -248,6 +248,14 @@ export const messageMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/domain/outbox/lane.ts', {
+    'next-row-claimed-before-the-last-is-settled': [
+      'lane.#own.aloneLeft > 0 && lane.#window.confirmed > 0',
+      'false',
+      'test/outbox/lane-turn.test.ts',
+      'I15: after crashes, each row is settled before the next one is sent',
+    ],
+  }),
+  ...inFile('src/domain/outbox/outage.ts', {
     'bad-message-taken-for-a-bad-connection': [
       'return this.#disconnects > FLAPS_MAX',
       'return false',

@@ -1,12 +1,11 @@
 /**
- * Aside: rows that cannot be sent now. They are moved where their answers say, later rows of their keys behind them, and
- * tried again when their time has come. (SC28, I8)
+ * Aside: parks or quarantines rows that failed, parks the later rows of their keys, and finds parked rows that are due
+ * again. (SC28, I8)
  *
  * @module
  */
 
 import type { ParkedRow } from '../../contracts/store/outbox.ts'
-import type { Alone } from './alone.ts'
 import type { OwnLease } from './own-lease.ts'
 import type { RelaySettings } from './relay-options.ts'
 import type { Flight, Window } from './window.ts'
@@ -16,26 +15,20 @@ const DUE_MAX = 200
 const RETURN_MAX = 2_000
 /** How often the stopped keys are asked for again, in polls: operators change them too. */
 const KEYS_EVERY_POLLS = 5
-/** Between two looks for parked rows at least. Milliseconds. */
+/** Shortest time between two reads of parked rows. Milliseconds. */
 const LOOK_MIN_MS = 5
-
-export interface AsideHost {
-  readonly own: OwnLease
-  readonly window: Window
-  readonly alone: Alone
-  /** Rows went back to their place in the outbox. */
-  readonly returned: () => void
-}
 
 export class AsideRows {
   readonly #settings: RelaySettings
-  readonly #host: AsideHost
+  readonly #own: OwnLease
+  readonly #window: Window
   #dueAt = 0
   #keysAt = 0
 
-  constructor(settings: RelaySettings, host: AsideHost) {
+  constructor(settings: RelaySettings, own: OwnLease, window: Window) {
     this.#settings = settings
-    this.#host = host
+    this.#own = own
+    this.#window = window
   }
 
   /** When to look for parked rows that are due. */
@@ -48,84 +41,88 @@ export class AsideRows {
     return this.#keysAt
   }
 
-  /** Moves rows where their answers say. Each statement is one step; what failed is tried again. */
+  /** Writes the window's pending moves to the store. If a statement fails, the remaining moves go back to the window. */
   async move(): Promise<void> {
     const { store, leaseMs } = this.#settings
-    const { own, window, alone } = this.#host
+    const own = this.#own
+    const window = this.#window
     const aside = window.takeAside()
     try {
       if (aside.park.length > 0) {
         const at = performance.now()
         if (!own.answered(await store.park(own.lease, leaseMs, aside.park), at)) return
         this.#dueAt = aside.park.reduce((due, { delayMs }) => Math.min(due, at + delayMs), this.#dueAt)
-        window.left(aside.park.splice(0))
+        window.moved(aside.park.splice(0))
       }
       if (aside.behind.length > 0) {
         const at = performance.now()
         if (!own.answered(await store.parkBehind(own.lease, leaseMs, aside.behind), at)) return
-        window.left(aside.behind.splice(0).map((seq) => ({ seq })))
+        window.moved(aside.behind.splice(0).map((seq) => ({ seq })))
       }
       if (aside.quarantine.length > 0) {
         const at = performance.now()
         const { kind, next } = await store.quarantine(own.lease, leaseMs, aside.quarantine)
         if (!own.answered(kind, at)) return
-        // The lowest row that was parked behind is due now.
+        // The next parked row of the key is due now.
         if (next.length > 0) this.#dueAt = 0
-        if (aside.quarantine.some((row) => row.reason === 'poison')) alone.end()
+        if (aside.quarantine.some((row) => row.reason === 'poison')) own.aloneLeft = 0
         this.#keysAt = 0
-        window.left(aside.quarantine.splice(0))
+        window.moved(aside.quarantine.splice(0))
       }
       if (aside.sentParked.length > 0) await this.#settle(aside.sentParked)
     } catch (error) {
       window.giveBack(aside)
-      // An answer was lost: what is stopped is the store's to say.
+      // The statement may have committed, so only the store knows the stopped keys.
       this.#keysAt = 0
       throw error
     }
   }
 
-  /** Parked rows that were sent; what waited behind them goes back to its place. */
+  /** Deletes confirmed parked rows. Later rows of their keys return to the outbox. */
   async #settle(sent: Flight[]): Promise<void> {
     const { store, leaseMs, history, emit } = this.#settings
-    const { own, window, alone, returned } = this.#host
+    const own = this.#own
+    const window = this.#window
     const at = performance.now()
-    const options = { history, progress: alone.left === 0, limit: RETURN_MAX }
+    const options = { history, progress: own.aloneLeft === 0, limit: RETURN_MAX }
     const seqs = sent.map((flight) => flight.seq)
     const { kind, next, moved } = await store.settleParked(own.lease, leaseMs, seqs, options)
     if (!own.answered(kind, at)) return
-    window.release(
+    window.releaseKeys(
       sent.map((flight) => flight.orderingKey),
       next,
     )
-    window.left(sent.splice(0))
+    window.moved(sent.splice(0))
     if (next.length > 0) this.#dueAt = 0
-    if (moved > 0) returned()
+    if (moved > 0) window.mayHaveMore = true
     emit({ event: 'published', lane: own.lease.lane, count: seqs.length })
   }
 
-  /** What is stopped is the store's to say: at the start, now and then, and after an answer was lost. */
+  /** Runs at the start, periodically, and after a lost answer. */
   async refreshKeys(): Promise<void> {
     const { store, leaseMs, pollMs } = this.#settings
-    const { own, window } = this.#host
+    const own = this.#own
+    const window = this.#window
     const at = performance.now()
     const { stops } = window
     const { kind, keys } = await store.stoppedKeys(own.lease, leaseMs)
-    // When a message failed meanwhile, the answer does not know of it.
+    // If a message failed meanwhile, the answer lacks its key.
     if (!own.answered(kind, at) || window.stops !== stops) return
-    window.stop(keys)
+    window.setStoppedKeys(keys)
     this.#keysAt = at + pollMs * KEYS_EVERY_POLLS * (0.75 + Math.random() / 2)
     this.#dueAt = 0
   }
 
-  /** Rows that the last look found were not sent. */
+  /** Call if the rows from the last `due` may not have been sent. */
   lookAgain(): void {
     this.#dueAt = 0
   }
 
-  /** Parked rows whose time has come; with `single` at most one. */
+  /** Parked rows that are due; with `single` at most one. */
   async due(single: boolean): Promise<readonly ParkedRow[]> {
     const { store, bytesMax, pollMs } = this.#settings
-    const { own, window } = this.#host
+    const own = this.#own
+    const window = this.#window
     const at = performance.now()
     const limit = single ? 1 : DUE_MAX
     const { rows, nextInMs } = await store.due(own.lease.lane, window.held(), limit, bytesMax)

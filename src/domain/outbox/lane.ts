@@ -1,399 +1,340 @@
 /**
- * Lane: one ownership of one lane, from the acquisition to its end.
+ * Lane: one ownership of one lane. It reads rows, has them sent, and deletes ("settles") those that the broker confirmed.
+ * `Lane.TURN` is the protocol.
  *
- * One loop does one statement at a time, so no read overlaps a change of what is parked, and every settling makes
- * durable what was read before it. Publishing goes on meanwhile: the window (./window.ts) holds what is read ahead and
- * in flight. Everything is dropped when the lane is lost: the next owner starts from the rows.
+ * The loop runs one statement at a time, so a read never overlaps a move of parked rows. Confirms arrive meanwhile. Sender
+ * and aside never call the lane or each other. They record their results in the window, which the next turn examines.
  *
- * Beside the loop stand ./sender.ts (to the broker and back), ./aside.ts (rows that were refused), ./alone.ts (after
- * deaths) and ./own-lease.ts (whether the lane is still ours).
+ * ```text
+ * lane -> sender (to the broker)   -> window (rows in memory)
+ *      -> aside (rows that failed) -> window
+ * ```
  *
  * @module
  */
 
 import type { Publisher } from '../../contracts/broker/contract.ts'
-import type { LaneLease, NextRead, PendingRow, ReadResult } from '../../contracts/store/outbox.ts'
-import { backoffMs } from '../../shared/waiting.ts'
+import type { LaneLease, NextRead, ReadResult } from '../../contracts/store/outbox.ts'
 import { Wake } from '../../shared/wake.ts'
-import { Alone } from './alone.ts'
 import { AsideRows } from './aside.ts'
+import { Outage } from './outage.ts'
 import { OwnLease } from './own-lease.ts'
 import { idlePollMs } from './poll.ts'
 import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
 import type { RelaySettings } from './relay-options.ts'
 import { Sender } from './sender.ts'
-import { SilentTopics } from './silent-topics.ts'
 import { Window } from './window.ts'
 
 /** Rows of one settling statement. */
 const SETTLE_MAX = 5_000
-/** Confirmed rows wait so long for company. Milliseconds. */
+/** A confirmed row waits this long for others to share its statement. Milliseconds. */
 const SETTLE_DELAY_MS = 50
-/** With so many stopped keys in memory no new rows are read. */
+/** With this many stopped keys in memory, no new rows are read. */
 const STOPPED_KEYS_MAX = 100_000
-/** Pauses after a connection that failed again before it confirmed anything. */
-const FLAPPING = { minMs: 50, maxMs: 30_000 }
-/** After so many of them, one message is sent at a time: a broker may end the connection for a message without a word. */
-const FLAPS_MAX = 5
 
-/** Why an ownership ended. */
-export type LaneEnd = 'released' | 'lost'
+/** Normally the next turn begins at once. `pass`: the step found nothing to do, so this turn goes on. */
+type StepEnd = void | 'pass' | 'sleep'
+
+interface TurnStep {
+  readonly name: string
+  readonly due: (lane: Lane, now: number) => boolean
+  readonly act: (lane: Lane, now: number) => Promise<StepEnd>
+}
 
 export class Lane {
+  /** A turn runs the first step that is due. If none is, the lane sleeps. */
+  static readonly TURN: readonly TurnStep[] = [
+    {
+      // The store must know of a failed row before it is asked for stopped keys or due rows.
+      name: 'set aside',
+      due: (lane) => lane.#window.hasAside,
+      act: (lane) => lane.#aside.move(),
+    },
+    {
+      name: 'renew',
+      due: (lane, now) => now > lane.#own.renewAt,
+      act: (lane) => lane.#renew(),
+    },
+    {
+      // An unsettled row is sent again after a crash. It would reset the claims of the row that causes the crashes (I15).
+      name: 'settle before the next claim',
+      due: (lane) => lane.#own.aloneLeft > 0 && lane.#window.confirmed > 0,
+      act: (lane) => lane.#settle(),
+    },
+    {
+      // While the lane stops or the broker is away, no step below runs.
+      name: 'pause',
+      due: (lane) => !lane.#mayWork,
+      act: (lane, now) => (lane.#window.confirmed > 0 ? lane.#settle() : lane.#pause(now)),
+    },
+    {
+      name: 'refresh stopped keys',
+      due: (lane, now) => now >= lane.#aside.keysAt,
+      act: (lane) => lane.#aside.refreshKeys(),
+    },
+    {
+      // A row must be on disk before it is sent. Any statement with the lease flushes the log.
+      name: 'make durable',
+      due: (lane) => lane.#own.isUndurable,
+      act: (lane) => (lane.#window.confirmed > 0 ? lane.#settle() : lane.#renew()),
+    },
+    {
+      name: 'retry parked',
+      due: (lane, now) => now >= lane.#aside.dueAt && lane.#mayRetry,
+      act: (lane) => lane.#retryParked(),
+    },
+    {
+      // Before any read, so that the broker works while the database does. The connection is checked again
+      // because it may have failed during the step above.
+      name: 'send',
+      due: (lane) => lane.#mayWork && lane.#window.ahead > 0 && lane.#sender.room > 0,
+      act: (lane) => (lane.#own.mayPublish() ? lane.#send() : lane.#renew()),
+    },
+    {
+      name: 'settle and read',
+      due: (lane) => lane.#shouldRead && lane.#window.confirmed > 0 && !lane.#readsSlowly && lane.#own.aloneLeft === 0,
+      act: (lane) => lane.#settleAndRead(),
+    },
+    {
+      name: 'read',
+      due: (lane) => lane.#shouldRead,
+      act: (lane) => lane.#read(),
+    },
+    {
+      name: 'settle',
+      due: (lane, now) => lane.#shouldSettle(now),
+      act: (lane) => lane.#settle(),
+    },
+  ]
+
+  readonly lease: LaneLease
   readonly #settings: RelaySettings
-  readonly #publisher: Publisher
   readonly #own: OwnLease
   readonly #window: Window
+  readonly #outage: Outage
   readonly #sender: Sender
-  readonly #alone: Alone
   readonly #aside: AsideRows
-  readonly #silent: SilentTopics
+  readonly #readLimit: ReadLimit
   readonly #wake = new Wake()
   #stopAt: number | undefined
-  readonly #readLimit: ReadLimit
-  /** The last turn was for parked rows. */
   #hasRetried = false
-  /** The last read was slow, or may have been: the next one is timed by itself. */
+  /** The last read may have been slow, so the next one is timed by itself. */
   #readsSlowly = false
-  /** Whether there may be rows that we have not read. */
-  #mayHaveMore = true
   #pollAt = 0
   #idlePolls = 0
-  /** When the first of the confirmed rows was confirmed. */
-  #confirmedAt = 0
-  #disconnects = 0
-  #resumeAt = 0
-  /** Since when the connection is not open. */
-  #closedSince: number | undefined
 
   constructor(settings: RelaySettings, publisher: Publisher, lease: LaneLease, deaths: number, acquiredAt: number) {
+    this.lease = lease
     this.#settings = settings
-    this.#publisher = publisher
-    this.#readLimit = new ReadLimit(settings.batchMax)
-    const { store, leaseMs, windowMax } = settings
-    const own = new OwnLease(settings, lease, acquiredAt)
-    const silent = new SilentTopics(settings.backoff)
-    const window = new Window(settings.strictOrder, silent)
-    const sender = new Sender(settings, {
-      own,
-      window,
+    this.#own = new OwnLease(settings, lease, deaths, acquiredAt)
+    this.#window = new Window(settings)
+    this.#outage = new Outage(publisher)
+    this.#sender = new Sender(settings, {
       publisher,
-      confirmed: () => this.#onConfirmed(),
-      changed: () => this.#wake.ring(),
+      own: this.#own,
+      window: this.#window,
+      outage: this.#outage,
+      wake: this.#wake,
     })
-    this.#own = own
-    this.#window = window
-    this.#silent = silent
-    this.#sender = sender
-    this.#alone = new Alone({ store, leaseMs, own, window, sender }, deaths, windowMax)
-    const returned = () => {
-      this.#mayHaveMore = true
-    }
-    this.#aside = new AsideRows(settings, { own, window, alone: this.#alone, returned })
+    this.#aside = new AsideRows(settings, this.#own, this.#window)
+    this.#readLimit = new ReadLimit(settings.batchMax)
   }
 
-  get lease(): LaneLease {
-    return this.#own.lease
-  }
-
-  /** Something was committed, or the connection changed. */
+  /** Call after a commit, or after a change of the broker connection. */
   ring(): void {
-    this.#mayHaveMore = true
+    this.#window.mayHaveMore = true
     this.#idlePolls = 0
     this.#wake.ring()
   }
 
-  /** Nothing of ours is under way. */
   get isIdle(): boolean {
-    return this.#window.isEmpty && !this.#mayHaveMore
+    return this.#window.isEmpty && !this.#window.mayHaveMore
   }
 
-  /** Ends after what is in flight is settled; the lane is handed back. */
+  /** Releases the lane after the rows in flight are settled. */
   stop(): void {
     this.#stopAt ??= performance.now() + this.#settings.stopTimeoutMs
     this.#wake.ring()
   }
 
   /** Runs until the lane is lost or `stop` was called. Never rejects. */
-  async run(): Promise<LaneEnd> {
-    while (!this.#own.isLost && !this.#hasEnded()) {
-      const busy = await this.#guarded(() => this.#turn())
-      if (!busy && !this.#own.isLost && !this.#hasEnded()) await this.#sleep()
+  async run(): Promise<'released' | 'lost'> {
+    while (!this.#hasEnded()) {
+      try {
+        if ((await this.#turn()) === 'sleep' && !this.#hasEnded()) await this.#sleep()
+      } catch (error) {
+        await this.#own.failed(error)
+        this.#window.mayHaveMore = true
+      }
     }
     if (this.#own.isLost) return 'lost'
     const released = await this.#settings.store.release(this.lease).catch(() => 'lost' as const)
     return released === 'done' ? 'released' : 'lost'
   }
 
+  async #turn(): Promise<StepEnd> {
+    const now = performance.now()
+    this.#outage.observe(now)
+    for (const step of Lane.TURN) {
+      const end = step.due(this, now) ? await step.act(this, now) : 'pass'
+      if (end !== 'pass') return end
+    }
+    return 'sleep'
+  }
+
   #hasEnded(): boolean {
+    if (this.#own.isLost) return true
     if (this.#stopAt === undefined) return false
     const { flights, confirmed, hasAside } = this.#window
     return (flights === 0 && confirmed === 0 && !hasAside) || performance.now() > this.#stopAt
   }
 
-  /** The most urgent step. @returns whether there was one. */
-  async #turn(): Promise<boolean> {
-    const window = this.#window
-    const now = performance.now()
-    if (window.hasAside) {
-      await this.#aside.move()
-      return true
-    }
-    if (now > this.#own.renewAt) return this.#renew()
-    // Settled before the next row is claimed: a row that is sent again after a death would take the claims from the
-    // one that killed, and that one would never be found (I15).
-    if (this.#alone.left > 0 && window.confirmed > 0) return this.#settle()
-    if (!this.#mayWork(now)) return window.confirmed > 0 ? this.#settle() : this.#recover(now)
-    if (now >= this.#aside.keysAt) {
-      await this.#aside.refreshKeys()
-      return true
-    }
-    if (this.#own.isUndurable) return window.confirmed > 0 ? this.#settle() : this.#renew()
-    // By turns with the others: thousands may be due at once.
-    const mayRetry = now >= this.#aside.dueAt && this.#mayRetry && !this.#hasRetried
-    this.#hasRetried = false
-    if (mayRetry && (await this.#retryParked())) return true
-    // Sending takes no trip: the broker does not wait for the database.
-    if (await this.#send()) return true
-    if (this.#shouldRead()) {
-      return window.confirmed > 0 && !this.#readsSlowly && this.#alone.left === 0
-        ? this.#settleAndRead()
-        : this.#readAhead()
-    }
-    return window.confirmed > 0 && this.#mustSettle(now) ? this.#settle() : false
+  get #mayWork(): boolean {
+    return this.#stopAt === undefined && this.#outage.isOpen && !this.#window.isDisconnected
   }
 
-  /** Confirmed rows wait a little for company, unless nothing more can be confirmed. */
-  #mustSettle(now: number): boolean {
-    const { confirmed, flights } = this.#window
-    return flights === 0 || confirmed >= this.#settings.batchMax || now >= this.#confirmedAt + SETTLE_DELAY_MS
-  }
-
-  /** Whether rows may be read and sent. */
-  #mayWork(now: number): boolean {
-    if (this.#stopAt !== undefined) return false
-    if (this.#publisher.state.kind !== 'open') {
-      this.#closedSince ??= now
-      return false
-    }
-    this.#closedSince = undefined
-    return this.#window.disconnected === undefined
-  }
-
-  /** The connection failed: nothing counts, the lane waits, then starts again from the lowest row (B55, R29). */
-  async #recover(now: number): Promise<boolean> {
-    if (this.#stopAt !== undefined) {
-      this.#window.dropAhead()
-      return false
-    }
-    if (this.#window.flights > 0) return false
-    // Somebody else may reach the broker: a lane is not kept by an owner that cannot publish (B63).
-    if (this.#closedSince !== undefined) {
-      if (now > this.#closedSince + this.#settings.leaseMs) this.stop()
-      return false
-    }
-    if (this.#resumeAt === 0) {
-      this.#disconnects += 1
-      this.#resumeAt = this.#disconnects === 1 ? now : now + backoffMs(this.#disconnects - 1, FLAPPING)
-      if (this.#alone.left > 0) {
-        return this.#own.answered(await this.#alone.unclaim(), now)
-      }
-    }
-    if (now < this.#resumeAt) return false
-    this.#resumeAt = 0
-    this.#window.reconnected()
-    this.#mayHaveMore = true
-    this.#aside.lookAgain()
-    return true
-  }
-
-  /** Connections are made and end before they confirm anything. */
-  get #isFlapping(): boolean {
-    return this.#disconnects > FLAPS_MAX
-  }
-
-  /** One of the parked rows may be what ends the connections: others show first that one holds. */
+  /** A parked row may be the cause of a flapping connection, so new rows go first and show that it holds. */
   get #mayRetry(): boolean {
-    return !this.#isFlapping || (this.#window.ahead === 0 && !this.#shouldRead())
+    return !this.#outage.isFlapping || (this.#window.ahead === 0 && !this.#shouldRead)
   }
 
-  get #sendsSingly(): boolean {
-    return this.#alone.left > 0 || this.#isFlapping
+  get #shouldRead(): boolean {
+    const { mayHaveMore, ahead, flights, bytes, stoppedKeys } = this.#window
+    if (!mayHaveMore || stoppedKeys >= STOPPED_KEYS_MAX) return false
+    if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
+    return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
   }
 
-  #shouldRead(): boolean {
-    const { batchMax, bytesMax } = this.#settings
-    const { ahead, flights, bytes, stoppedKeys } = this.#window
-    if (!this.#mayHaveMore || stoppedKeys >= STOPPED_KEYS_MAX) return false
-    if (this.#alone.left > 0) return ahead === 0 && flights === 0
-    return ahead < batchMax && bytes < bytesMax
+  #shouldSettle(now: number): boolean {
+    const { confirmed, confirmedAt, flights } = this.#window
+    if (confirmed === 0) return false
+    return flights === 0 || confirmed >= this.#settings.batchMax || now >= confirmedAt + SETTLE_DELAY_MS
   }
 
-  async #readAhead(): Promise<boolean> {
-    this.#mayHaveMore = false
+  async #read(): Promise<void> {
+    const { store, emit } = this.#settings
     const started = performance.now()
-    const reading = this.#nextRead()
-    const { inFlight, limit, bytesMax } = reading
-    const result = await this.#settings.store.read(this.lease.lane, inFlight, limit, bytesMax)
+    const { inFlight, limit, bytesMax } = this.#beginRead()
+    const result = await store.read(this.lease.lane, inFlight, limit, bytesMax)
     const ms = performance.now() - started
-    if (this.#readLimit.took(ms)) this.#settings.emit({ event: 'slowRead', lane: this.lease.lane, ms: Math.round(ms) })
+    if (this.#readLimit.took(ms)) emit({ event: 'slowRead', lane: this.lease.lane, ms: Math.round(ms) })
     this.#readsSlowly = false
     if (result.rows.length > 0) this.#take(result, limit)
-    else if (this.#alone.left > 0 && this.#window.isEmpty) {
-      // Nothing is left that could have killed an owner.
-      this.#alone.end()
-      return this.#renew(true)
+    else if (this.#own.aloneLeft > 0 && this.#window.isEmpty) {
+      // No row is left that could have crashed an owner.
+      this.#own.aloneLeft = 0
+      await this.#renew(true)
     }
-    return true
   }
 
-  #nextRead(): NextRead {
+  #beginRead(): NextRead {
+    // Cleared before the read, so that a ring during the read is not lost.
+    this.#window.mayHaveMore = false
     const room = Math.max(1, this.#settings.bytesMax - this.#window.bytes)
     return { inFlight: this.#window.held(), limit: this.#readLimit.rows, bytesMax: room }
   }
 
   #take({ rows, durable, more }: ReadResult, limit: number): void {
-    // A ring in the meantime has set it already.
-    this.#mayHaveMore ||= rows.length >= limit || more === true
+    this.#window.mayHaveMore ||= rows.length >= limit || more === true
     if (rows.length === 0) return
     this.#idlePolls = 0
     this.#own.hasRead(durable)
     this.#window.take(rows)
   }
 
-  /** Sends what may be sent. @returns whether anything was done. */
-  async #send(): Promise<boolean> {
-    const window = this.#window
-    const room = this.#settings.windowMax - window.flights
-    if (window.ahead === 0 || room <= 0) return false
-    if (!this.#own.mayPublish()) return this.#renew()
-    if (this.#alone.left > 0) {
-      if (window.flights > 0) return false
-      const [row] = window.sendable(1)
-      if (row !== undefined) await this.#alone.send(row, this.#isFlapping)
-      return row !== undefined || window.hasAside
-    }
-    const now = performance.now()
-    if (this.#isFlapping) {
-      const [row] = window.flights > 0 ? [] : window.sendable(1)
-      if (row !== undefined) this.#sendUnlessSilent(row, now, true)
-      return row !== undefined || window.hasAside
-    }
-    const rows = window.sendable(Math.min(room, this.#settings.batchMax))
-    const { stops } = window
-    for (const row of rows) {
-      // A row of this very batch may have stopped its key.
-      if (window.stops === stops || !window.divert(row)) this.#sendUnlessSilent(row, now)
-    }
-    return rows.length > 0 || window.hasAside
+  async #send(): Promise<StepEnd> {
+    const rows = this.#window.sendable(this.#sender.room)
+    if (rows.length === 0 && !this.#window.hasAside) return 'pass'
+    return await this.#sender.send(rows, performance.now())
   }
 
-  #sendUnlessSilent(row: PendingRow, now: number, suspect: boolean = false): void {
-    const holdMs = this.#silent.holdMs(row.topic, now, this.#settings.publishTimeoutMs)
-    if (holdMs > 0) this.#window.postpone(row, holdMs)
-    else this.#sender.send(row, now, suspect)
-  }
-
-  /** Called for every message: wakes the loop only when it has a reason to look. */
-  #onConfirmed(): void {
-    this.#disconnects = 0
-    const { confirmed, flights, hasAside } = this.#window
-    const { batchMax, windowMax, strictOrder } = this.#settings
-    if (confirmed === 1) this.#confirmedAt = performance.now()
-    if (flights === 0 || confirmed === batchMax || flights === windowMax - batchMax || hasAside || strictOrder) {
-      this.#wake.ring()
-    }
-  }
-
-  async #retryParked(): Promise<boolean> {
-    const single = this.#sendsSingly
-    if (single && this.#window.flights > 0) return false
-    if (!this.#own.mayPublish()) return this.#renew()
-    const at = performance.now()
-    const rows = await this.#aside.due(single)
-    if (!this.#mayWork(performance.now())) {
-      this.#aside.lookAgain()
-      return true
-    }
-    for (const row of rows) {
-      if (this.#alone.left > 0) await this.#alone.send(row, this.#isFlapping)
-      else this.#sendUnlessSilent(row, at, this.#isFlapping)
-    }
-    this.#hasRetried = rows.length > 0
-    return rows.length > 0
-  }
-
-  async #settle(): Promise<boolean> {
+  async #settle(): Promise<void> {
     const { store, leaseMs, history } = this.#settings
     const batch = this.#window.toSettle(SETTLE_MAX)
     const at = performance.now()
-    const progress = this.#alone.left <= batch.length
-    if (this.#own.answered(await store.settle(this.lease, leaseMs, batch, { history, progress }), at))
-      this.#settled(batch)
-    return true
+    const progress = this.#own.aloneLeft <= batch.length
+    const kind = await store.settle(this.lease, leaseMs, batch, { history, progress })
+    if (this.#own.answered(kind, at)) this.#settled(batch)
   }
 
-  /** Both in one trip and one write to the log, which also makes durable what is read. */
-  async #settleAndRead(): Promise<boolean> {
+  /** One round trip and one flush, which also makes the rows that it reads durable. */
+  async #settleAndRead(): Promise<void> {
     const { store, leaseMs, history } = this.#settings
     const batch = this.#window.toSettle(SETTLE_MAX)
-    this.#mayHaveMore = false
     const at = performance.now()
-    const reading = this.#nextRead()
+    const reading = this.#beginRead()
     const result = await store.settleAndRead(this.lease, leaseMs, batch, { history, progress: true }, reading)
-    if (!this.#own.answered(result.kind, at)) return true
+    if (!this.#own.answered(result.kind, at)) return
     this.#settled(batch)
     this.#take(result, reading.limit)
-    // Which of the two was slow is not known: the next read goes alone.
     this.#readsSlowly = performance.now() - at > SLOW_READ_MS || this.#readLimit.isRaised
-    return true
   }
 
   #settled(batch: readonly number[]): void {
-    this.#alone.settled(batch.length)
+    this.#own.aloneLeft = Math.max(0, this.#own.aloneLeft - batch.length)
     this.#window.settled(batch)
-    this.#confirmedAt = performance.now()
     this.#settings.emit({ event: 'published', lane: this.lease.lane, count: batch.length })
   }
 
-  async #renew(settled = false): Promise<boolean> {
+  async #renew(settled = false): Promise<void> {
     const at = performance.now()
     const { kind, wanted } = await this.#settings.store.renew(this.lease, this.#settings.leaseMs, settled)
     if (this.#own.answered(kind, at) && wanted) this.stop()
-    return true
   }
 
-  /** Runs a step; a store that cannot be asked is waited for, until the lease must be taken for lost. */
-  async #guarded(step: () => Promise<boolean>): Promise<boolean> {
-    try {
-      return await step()
-    } catch (error) {
-      await this.#own.failed(error)
-      this.#mayHaveMore = true
-      return true
+  async #retryParked(): Promise<StepEnd> {
+    // Thousands of parked rows may be due at once, so they take turns with new rows.
+    const mustYield = this.#hasRetried
+    this.#hasRetried = false
+    if (mustYield || this.#sender.awaitsSingle) return 'pass'
+    if (!this.#own.mayPublish()) return await this.#renew()
+    const at = performance.now()
+    const rows = await this.#aside.due(this.#sender.sendsSingly)
+    if (!this.#mayWork) return this.#aside.lookAgain()
+    if (rows.length === 0) return 'pass'
+    this.#hasRetried = true
+    return await this.#sender.send(rows, at)
+  }
+
+  /** A failed connection counts against no message. The lane waits, then starts again from the lowest row (B55, R29). */
+  async #pause(now: number): Promise<StepEnd> {
+    const { store, leaseMs } = this.#settings
+    const outage = this.#outage
+    if (this.#stopAt !== undefined) this.#window.dropAhead()
+    if (this.#stopAt !== undefined || this.#window.flights > 0) return 'sleep'
+    if (outage.closedAt !== undefined) {
+      // Another relay may be able to reach the broker (B63).
+      if (now > outage.closedAt + leaseMs) this.stop()
+      return 'sleep'
     }
+    if (outage.resumeAt === undefined) {
+      outage.backOff(now)
+      if (this.#own.aloneLeft > 0) this.#own.answered(await store.unclaimAlone(this.lease, leaseMs), now)
+    } else if (now < outage.resumeAt) {
+      return 'sleep'
+    } else {
+      outage.resumeAt = undefined
+      this.#window.reconnected()
+      this.#aside.lookAgain()
+    }
+    return undefined
   }
 
-  /** Until rung, or until the next thing is due by the clock. */
+  /** Sleeps until a ring, or until the clock makes a step due. */
   async #sleep(): Promise<void> {
     const { pollMs, leaseMs } = this.#settings
+    const { resumeAt, closedAt } = this.#outage
     const now = performance.now()
-    if (this.#window.isEmpty && this.#pollAt <= now) {
-      this.#pollAt = now + idlePollMs(pollMs, this.#idlePolls)
-      this.#idlePolls += 1
-    } else if (this.#pollAt <= now) {
-      this.#pollAt = now + pollMs
-    }
+    if (this.#pollAt <= now)
+      this.#pollAt = now + (this.#window.isEmpty ? idlePollMs(pollMs, this.#idlePolls++) : pollMs)
     const times = [this.#pollAt, this.#own.renewAt + 1]
-    if (this.#window.confirmed > 0) times.push(this.#confirmedAt + SETTLE_DELAY_MS)
+    if (this.#window.confirmed > 0) times.push(this.#window.confirmedAt + SETTLE_DELAY_MS)
     if (this.#stopAt !== undefined) times.push(this.#stopAt + 1)
-    else if (this.#resumeAt > 0) times.push(this.#resumeAt)
-    else if (this.#window.disconnected === undefined && this.#publisher.state.kind === 'open') {
-      const { keysAt, dueAt } = this.#aside
-      times.push(keysAt, this.#sendsSingly && this.#window.flights > 0 ? this.#pollAt : dueAt)
-    } else if (this.#closedSince !== undefined) times.push(this.#closedSince + leaseMs + 1)
+    else if (resumeAt !== undefined) times.push(resumeAt)
+    else if (this.#mayWork) times.push(this.#aside.keysAt, this.#sender.awaitsSingle ? this.#pollAt : this.#aside.dueAt)
+    else if (closedAt !== undefined) times.push(closedAt + leaseMs + 1)
     await this.#wake.sleep(Math.max(1, Math.min(...times) - now))
-    // A poll looks for rows that nobody rang for.
-    if (performance.now() >= this.#pollAt) this.#mayHaveMore = true
+    // A poll finds rows whose commit did not ring the bell.
+    if (performance.now() >= this.#pollAt) this.#window.mayHaveMore = true
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Own lease: until when the lane is ours, and what the store's answers say about it.
+ * Own lease: this relay's view of its ownership of a lane.
  *
- * The deadline is monotonic, by a clock started before the statement was sent that renewed the lease: the store counts
- * from later, so it never gives the lane away earlier than we think.
+ * The deadline uses the monotonic clock, from before the renewing statement was sent. The store counts from a later
+ * instant, so it never gives the lane away before this deadline.
  *
  * @module
  */
@@ -14,18 +14,23 @@ import type { RelaySettings } from './relay-options.ts'
 
 /** Longest pause before the store is asked again: the lease runs on. Milliseconds. */
 const ASK_AGAIN_MAX_MS = 2_000
+/** After this many owners have crashed in a row, rows are sent alone. */
+const DEATHS_MAX = 2
 
 export class OwnLease {
   readonly lease: LaneLease
+  /** Rows still to be sent alone, because any row of the last owner's window may have crashed it (I15, SC38). */
+  aloneLeft: number
   readonly #settings: RelaySettings
   #deadline: number
   #lost = false
   #undurable = false
   #failures = 0
 
-  constructor(settings: RelaySettings, lease: LaneLease, acquiredAt: number) {
+  constructor(settings: RelaySettings, lease: LaneLease, deaths: number, acquiredAt: number) {
     this.#settings = settings
     this.lease = lease
+    this.aloneLeft = deaths >= DEATHS_MAX ? settings.windowMax : 0
     this.#deadline = acquiredAt + settings.leaseMs
   }
 
@@ -33,7 +38,7 @@ export class OwnLease {
     return this.#lost
   }
 
-  /** When a third of it is over. */
+  /** After a third of the lease. */
   get renewAt(): number {
     return this.#deadline - (this.#settings.leaseMs * 2) / 3
   }
@@ -67,7 +72,7 @@ export class OwnLease {
     return true
   }
 
-  /** The store could not be asked: waits a little; after the deadline the lane must be taken for lost. */
+  /** Pauses after a failed statement. After the deadline the lane counts as lost. */
   async failed(error: unknown): Promise<void> {
     this.#failures += 1
     if (this.#failures === 1) {

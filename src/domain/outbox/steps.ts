@@ -10,7 +10,7 @@ import type { LaneLease, OutboxStore, ParkedRow, PendingRow } from '../../contra
 import { randomUUID } from '../../shared/crypto.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { backoffMs } from '../../shared/waiting.ts'
-import { toOutgoing } from './outgoing.ts'
+import { toOutgoing } from './sender.ts'
 
 const BYTES_MAX = 33_554_432
 const RETURN_MAX = 2_000

@@ -1,5 +1,5 @@
 /**
- * Window: what one owner of a lane has in memory, and every decision about it that needs no I/O.
+ * Window: the rows that a lane's owner has in memory, and every decision about them that needs no I/O.
  *
  * A row is in exactly one place: read ahead, in flight, confirmed, or on its way aside. All of them are left out of
  * the next read. Nothing here survives the owner: a new one starts from the rows.
@@ -13,10 +13,13 @@ import type {
   Parking,
   ParkReason,
   PendingRow,
+  QuarantineReason,
   Quarantining,
   StoppedKey,
 } from '../../contracts/store/outbox.ts'
-import type { SilentTopics } from './silent-topics.ts'
+import { backoffMs } from '../../shared/waiting.ts'
+import type { RelaySettings } from './relay-options.ts'
+import { SilentTopics } from './silent-topics.ts'
 
 /** One message in flight. Its payload is not kept: a resend reads the row again. */
 export interface Flight {
@@ -28,33 +31,20 @@ export interface Flight {
   /** Attempts so far of a message that comes from the parked rows; undefined = from the outbox. */
   readonly attempts: number | undefined
   /** Position in the order of sending. */
-  readonly turn: number
+  readonly position: number
   /** Monotonic milliseconds. */
   readonly sentAt: number
   /** Sent alone, now or before, because connections ended: if this one ends too, the message is set aside. */
   readonly suspect: boolean
 }
 
-/** How a failing message is dealt with. */
-export interface Choice {
-  readonly delayMs: (attempt: number) => number
-  readonly stopsKey: (topic: string) => boolean
-  /** A message without an answer for so long, while later ones were confirmed, is itself the trouble. */
-  readonly patienceMs: number
-  readonly now: () => number
-}
-
-/** What an answer came to, for the events. */
+/** The end of a flight. `unsent`: the row is read again. `repeated`: it had already ended. A failure comes as its event. */
 export type Landing =
-  | { readonly kind: 'confirmed' | 'lost'; readonly flight: Flight }
-  | {
-      readonly kind: 'parked'
-      readonly flight: Flight
-      readonly reason: ParkReason
-      readonly delayMs: number
-      readonly attempt: number
-    }
-  | { readonly kind: 'quarantined'; readonly flight: Flight }
+  | 'confirmed'
+  | 'unsent'
+  | 'repeated'
+  | { readonly event: 'waiting'; readonly reason: ParkReason; readonly attempt: number; readonly delayMs: number }
+  | { readonly event: 'quarantined'; readonly reason: QuarantineReason }
 
 /** Rows that must be moved, by kind of move. */
 export interface Aside {
@@ -67,8 +57,13 @@ export interface Aside {
 
 /** Longest stored error text. */
 const ERROR_CHARS_MAX = 500
+/** A failure after this share of `publishTimeoutMs` counts as a time-out. */
+const TIMEOUT_SHARE = 0.9
 
 export class Window {
+  /** Whether the outbox may have rows that are not in the window. */
+  mayHaveMore = true
+  readonly #settings: RelaySettings
   /** Read and not yet sent, lowest seq first, from `#next` on. */
   #ahead: PendingRow[] = []
   #next = 0
@@ -79,23 +74,25 @@ export class Window {
   readonly #busyKeys: Set<string> = new Set()
   readonly #strict: boolean
   readonly #silent: SilentTopics
-  /** Lowest parked or stopping row of a key: later rows of the key go behind it. */
+  /** Lowest parked or stopping row of a key: later rows of the key are parked too. */
   readonly #stopped: Map<string, number> = new Map()
   #confirmed: number[] = []
+  #confirmedAt = 0
   #aside: Aside = { park: [], quarantine: [], behind: [], sentParked: [] }
-  /** Every seq that is ours at the moment: a read leaves it out. */
+  /** Every seq in the window. */
   readonly #held: Set<number> = new Set()
   /** Messages that were alone on a connection when it ended, until they are confirmed. */
   readonly #suspects: Set<number> = new Set()
-  #disconnected: string | undefined
-  #turns = 0
-  /** Highest turn that was confirmed since the connection was made. */
-  #confirmedTurn = -1
+  #isDisconnected = false
+  #sent = 0
+  /** Highest position that was confirmed since the connection was made. */
+  #confirmedPosition = -1
   #stops = 0
 
-  constructor(strict: boolean, silent: SilentTopics) {
-    this.#strict = strict
-    this.#silent = silent
+  constructor(settings: RelaySettings) {
+    this.#settings = settings
+    this.#strict = settings.strictOrder
+    this.#silent = new SilentTopics(settings.backoff)
   }
 
   get flights(): number {
@@ -111,6 +108,11 @@ export class Window {
     return this.#confirmed.length
   }
 
+  /** Since when the confirmed rows have been waiting to be settled. */
+  get confirmedAt(): number {
+    return this.#confirmedAt
+  }
+
   /** Bytes of payload read ahead and in flight. */
   get bytes(): number {
     return this.#aheadBytes + this.#flightBytes
@@ -120,14 +122,14 @@ export class Window {
     return this.#stopped.size
   }
 
-  /** Counts stops, so that an answer of the store that is older than the last stop can be told. */
+  /** Grows with every stop of a key, so a caller can detect one that happened while it waited. */
   get stops(): number {
     return this.#stops
   }
 
-  /** Why the connection failed a message, until `reconnected`. */
-  get disconnected(): string | undefined {
-    return this.#disconnected
+  /** From the first message that the connection lost until `reconnected`. */
+  get isDisconnected(): boolean {
+    return this.#isDisconnected
   }
 
   /** Nothing is read ahead, in flight, or waiting to be settled or moved. */
@@ -145,14 +147,13 @@ export class Window {
     return [...this.#held]
   }
 
-  /** Replaces what is known of stopped keys. */
-  stop(keys: readonly StoppedKey[]): void {
+  setStoppedKeys(keys: readonly StoppedKey[]): void {
     this.#stopped.clear()
     for (const { orderingKey, seq } of keys) this.#stopped.set(orderingKey, seq)
   }
 
-  /** Keys whose first parked row was sent or quarantined: they flow again, but for those that have another one. */
-  release(keys: readonly (string | null)[], next: readonly StoppedKey[]): void {
+  /** Keys whose first parked row was sent or quarantined: they flow again, except those in `next`. */
+  releaseKeys(keys: readonly (string | null)[], next: readonly StoppedKey[]): void {
     for (const key of keys) if (key !== null) this.#stopped.delete(key)
     for (const { orderingKey, seq } of next) this.#stopped.set(orderingKey, seq)
   }
@@ -210,7 +211,7 @@ export class Window {
     return rows
   }
 
-  /** Sends a taken row aside when its key has been stopped meanwhile. @returns whether it was. */
+  /** Sets a taken row aside if its key has been stopped meanwhile. @returns whether it was. */
   divert(row: PendingRow): boolean {
     if (!this.#isBehind(row)) return false
     this.#aside.behind.push(row.seq)
@@ -218,22 +219,35 @@ export class Window {
     return true
   }
 
-  /** Sets a taken row aside without sending it: its queue does not answer. */
-  postpone({ seq, orderingKey }: PendingRow, delayMs: number): void {
+  /** Parks a taken row without sending it if the queue of its topic does not answer. @returns whether it did. */
+  postponeIfSilent({ seq, topic, orderingKey }: PendingRow, now: number): boolean {
+    const delayMs = this.#silent.holdMs(topic, now, this.#settings.publishTimeoutMs)
+    if (delayMs <= 0) return false
     this.#aside.park.push({ seq, reason: 'unconfirmed', error: 'its queue does not confirm', delayMs, counts: false })
     this.#held.add(seq)
     if (this.#strict && orderingKey !== null) this.#busyKeys.delete(orderingKey)
     this.#stop({ seq, orderingKey })
+    return true
   }
 
   /** Marks a row as sent; `attempts` is given for one that was parked. */
-  fly(row: PendingRow | ParkedRow, now: number, suspect: boolean = false): Flight {
+  fly(row: PendingRow | ParkedRow, now: number, suspect: boolean): Flight {
     const { seq, id, topic, orderingKey, payload } = row
     const attempts = 'attempts' in row ? row.attempts : undefined
     const bytes = payload.length
     const isSuspect = suspect || this.#suspects.has(seq)
-    const flight = { seq, id, topic, orderingKey, bytes, attempts, turn: this.#turns, sentAt: now, suspect: isSuspect }
-    this.#turns += 1
+    const flight = {
+      seq,
+      id,
+      topic,
+      orderingKey,
+      bytes,
+      attempts,
+      position: this.#sent,
+      sentAt: now,
+      suspect: isSuspect,
+    }
+    this.#sent += 1
     this.#flights.set(seq, flight)
     this.#flightBytes += flight.bytes
     this.#held.add(seq)
@@ -241,63 +255,70 @@ export class Window {
     return flight
   }
 
-  /** Takes an answer. A second answer, or one for a former ownership, is undefined. */
-  answer(flight: Flight, result: PublishResult, choice: Choice): Landing | undefined {
-    if (this.#flights.get(flight.seq) !== flight) return undefined
+  /** Records the broker's answer. */
+  answer(flight: Flight, result: PublishResult): Landing {
+    if (this.#flights.get(flight.seq) !== flight) return 'repeated'
     this.#land(flight)
-    // Later ones got through: waiting for the connection would let one dead queue hold the whole lane (B45).
-    const waited = result.kind !== 'confirmed' && choice.now() - flight.sentAt >= choice.patienceMs
-    const isOvertaken = waited && flight.turn < this.#confirmedTurn
-    const isSilent = waited && this.#silent.waited(flight.topic, isOvertaken, choice.now())
-    switch (result.kind) {
-      case 'confirmed':
-        this.#silent.confirmed(flight.topic)
-        if (flight.suspect) this.#suspects.delete(flight.seq)
-        if (flight.turn > this.#confirmedTurn) this.#confirmedTurn = flight.turn
-        if (flight.attempts === undefined) this.#confirmed.push(flight.seq)
-        else this.#aside.sentParked.push(flight)
-        return { kind: 'confirmed', flight }
+    return result.kind === 'confirmed' ? this.#confirm(flight) : this.#fail(flight, result)
+  }
+
+  #confirm(flight: Flight): Landing {
+    this.#silent.confirmed(flight.topic)
+    if (flight.suspect) this.#suspects.delete(flight.seq)
+    if (flight.position > this.#confirmedPosition) this.#confirmedPosition = flight.position
+    if (this.#confirmed.length === 0) this.#confirmedAt = performance.now()
+    if (flight.attempts === undefined) this.#confirmed.push(flight.seq)
+    else this.#aside.sentParked.push(flight)
+    return 'confirmed'
+  }
+
+  #fail(flight: Flight, { kind, reason }: Exclude<PublishResult, { kind: 'confirmed' }>): Landing {
+    const now = performance.now()
+    const hasTimedOut = now - flight.sentAt >= this.#settings.publishTimeoutMs * TIMEOUT_SHARE
+    // If later messages were confirmed, the connection works. One dead queue must not hold up the whole lane (B45).
+    const isOvertaken = hasTimedOut && flight.position < this.#confirmedPosition
+    const isSilent = hasTimedOut && this.#silent.waited(flight.topic, isOvertaken, now)
+    switch (kind) {
       case 'returned':
       case 'refused':
-        return this.#park(flight, result.kind, result.reason, choice)
+        return this.#park(flight, kind, reason)
       case 'invalid':
-        return this.quarantine(flight, 'invalid', result.reason, choice.stopsKey(flight.topic))
-      case 'disconnected': {
-        if (!isSilent) this.#disconnected ??= result.reason
+        return this.quarantine(flight, kind, reason)
+      case 'disconnected':
+        if (!isSilent) this.#isDisconnected = true
         if (flight.suspect) this.#suspects.add(flight.seq)
-        if (isOvertaken || isSilent || flight.suspect) {
-          return this.#park(flight, 'unconfirmed', result.reason, choice)
-        }
+        if (isOvertaken || isSilent || flight.suspect) return this.#park(flight, 'unconfirmed', reason)
         this.#held.delete(flight.seq)
-        return { kind: 'lost', flight }
-      }
+        return 'unsent'
     }
   }
 
-  #park(flight: Flight, reason: ParkReason, error: string, choice: Choice): Landing {
+  #park(flight: Flight, reason: ParkReason, error: string): Landing {
     const counts = reason !== 'unconfirmed' || flight.suspect
     const attempt = (flight.attempts ?? 0) + (counts ? 1 : 0)
-    const delayMs = choice.delayMs(Math.max(1, attempt))
+    const delayMs = backoffMs(Math.max(1, attempt), this.#settings.backoff)
     this.#aside.park.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), delayMs, counts })
     this.#stop(flight)
-    return { kind: 'parked', flight, reason, delayMs, attempt }
+    return { event: 'waiting', reason, attempt, delayMs }
   }
 
   /** A row that can never be sent. */
-  quarantine(flight: Flight, reason: Quarantining['reason'], error: string, stopsKey: boolean): Landing {
+  quarantine(flight: Flight, reason: QuarantineReason, error: string): Landing {
+    const stopsKey = this.#settings.stopsKey(flight.topic)
     this.#land(flight)
     this.#aside.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
     if (stopsKey) this.#stop(flight)
-    return { kind: 'quarantined', flight }
+    return { event: 'quarantined', reason }
   }
 
-  /** What is to be settled now; call `settled` when it is, else it is offered again. */
+  /** The same rows are returned again until `settled` is called. */
   toSettle(max: number): number[] {
     return this.#confirmed.slice(0, max)
   }
 
   settled(batch: readonly number[]): void {
     this.#confirmed = this.#confirmed.slice(batch.length)
+    this.#confirmedAt = performance.now()
     for (const seq of batch) this.#held.delete(seq)
   }
 
@@ -307,8 +328,8 @@ export class Window {
     return aside
   }
 
-  /** What was moved is no longer ours to leave out. */
-  left(rows: readonly { readonly seq: number }[]): void {
+  /** The store has moved these rows, so reads no longer need to exclude them. */
+  moved(rows: readonly { readonly seq: number }[]): void {
     for (const { seq } of rows) this.#held.delete(seq)
   }
 
@@ -320,15 +341,16 @@ export class Window {
     this.#aside.sentParked.unshift(...aside.sentParked)
   }
 
-  /** The connection is back: what was read ahead is read again, from the lowest seq. */
+  /** The connection is back: all rows are read again, so that the lost ones are sent first. */
   reconnected(): void {
-    this.#disconnected = undefined
+    this.#isDisconnected = false
+    this.mayHaveMore = true
     this.#silent.reconnected()
-    this.#confirmedTurn = -1
+    this.#confirmedPosition = -1
     this.dropAhead()
   }
 
-  /** Forgets what was read and not sent. */
+  /** Forgets the rows that were read and not sent. */
   dropAhead(): void {
     for (let index = this.#next; index < this.#ahead.length; index += 1) {
       this.#held.delete((this.#ahead[index] as PendingRow).seq)
@@ -350,7 +372,7 @@ export class Window {
     return stop !== undefined && stop < row.seq
   }
 
-  /** Stops a key at this message: later rows of it that were read ahead go behind when their turn comes. */
+  /** Stops a key at this message. Its later rows are set aside by `sendable`. */
   #stop({ orderingKey, seq }: Pick<Flight, 'orderingKey' | 'seq'>): void {
     this.#stops += 1
     if (orderingKey === null) return
