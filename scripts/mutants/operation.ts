@@ -102,7 +102,7 @@ export const operationMutants: readonly Mutant[] = [
       'if (answer !== undefined) void handled(answer)',
       '',
       'test/operation/forgotten.test.ts',
-      'pipelined pool I4: a statement that is waited for later that nobody waits for ends no process in a repeat',
+      'pipelined pool I4: a statement that is waited for later, left unawaited, does not crash the process in a repeat',
     ],
   }),
   ...inFile('src/domain/transaction/context.ts', {
@@ -110,7 +110,7 @@ export const operationMutants: readonly Mutant[] = [
       'handled(opened.now())',
       'opened.now()',
       'test/operation/forgotten.test.ts',
-      'pipelined pool I4: the time that nobody waits for ends no process in a repeat',
+      'pipelined pool I4: the time, left unawaited, does not crash the process in a repeat',
     ],
   }),
   ...inFile('src/domain/inbox/attempt.ts', {
@@ -118,7 +118,7 @@ export const operationMutants: readonly Mutant[] = [
       'handled(this.#ifNewer(transaction, entity, version))',
       'this.#ifNewer(transaction, entity, version)',
       'test/operation/forgotten.test.ts',
-      'pipelined pool I9: what a handler does not wait for ends no process when its message comes again',
+      'pipelined pool I9: calls that a handler does not await do not crash the process when its message comes again',
     ],
   }),
   ...inFile('sql/postgres/0001_operation.sql', {
@@ -132,13 +132,13 @@ export const operationMutants: readonly Mutant[] = [
       'returns text language plpgsql volatile as $gate$',
       'returns text language plpgsql stable as $gate$',
       'test/operation/gate.test.ts',
-      'I4: the gate sees what was committed after the statement that asks it began',
+      'I4: the gate sees a record committed after the statement that asks it began',
     ],
     'claim-looks-up-as-of-before-the-lock': [
       'returns text language plpgsql volatile as $claim$',
       'returns text language plpgsql stable as $claim$',
       'test/operation/gate.test.ts',
-      'I4: the claim sees what was committed after the statement that asks it began',
+      'I4: the claim sees a record committed after the statement that asks it began',
     ],
     'gate-without-lock-of-the-payload': [
       "  if not pg_catalog.pg_try_advisory_xact_lock(p_payload_lock) then\n    raise exception 'busy'",
@@ -150,7 +150,7 @@ export const operationMutants: readonly Mutant[] = [
       "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    raise exception 'busy with",
       "  if false then\n    raise exception 'busy with",
       SUITE,
-      on('SC10, I4: while one attempt works, another payload under the key is told apart'),
+      on('SC10, I4: while one attempt works, another payload under the key is recognised'),
     ],
     'expired-record-blocks-its-key': [
       "    if v_expires_at > pg_catalog.clock_timestamp() then\n      raise exception 'recorded'",
@@ -190,7 +190,7 @@ export const operationMutants: readonly Mutant[] = [
       "results.pop()?.command === 'COMMIT'",
       'results.pop() !== undefined',
       'test/operation/gate.test.ts',
-      'I1: a COMMIT that is answered with ROLLBACK is no commit',
+      'I1: a COMMIT that is answered with ROLLBACK is not a commit',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/operation/verify-commit.ts', {
@@ -221,7 +221,27 @@ export const operationMutants: readonly Mutant[] = [
       'no transaction of the application notifies',
     ],
   }),
+  ...inFile('src/contracts/store/legacy.ts', {
+    'replaced-open-is-skipped': [
+      'store.openStep === store.ownOpen && ',
+      '',
+      'test/transaction/legacy.test.ts',
+      'calls a method that was replaced',
+    ],
+  }),
   ...inFile('src/domain/transaction/flow.ts', {
+    'lost-connection-blames-the-work': [
+      "rollback()) === 'lost'",
+      'rollback()) === null',
+      'test/transaction/ends.test.ts',
+      'B47: a lost connection is not a failure of the work',
+    ],
+    'wrapped-conflict-blames-the-work': [
+      '? thrown : this.#transaction.conflict',
+      '? thrown : undefined',
+      'test/transaction/ends.test.ts',
+      'R13: a conflict that the work turns into an error of its own',
+    ],
     'swallowed-conflict-is-final': [
       'if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)',
       '',
@@ -256,7 +276,7 @@ export const operationMutants: readonly Mutant[] = [
       'for (const part of parts) text +=',
       'for (const part of parts.slice(0, 0)) text +=',
       'test/operation/identity.test.ts',
-      'once.transaction: each has its own outcome, and nobody sees the other',
+      'once.transaction: each has its own outcome, and neither sees the other',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/retention/batch.sql', {

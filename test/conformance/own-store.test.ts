@@ -1,5 +1,5 @@
 /**
- * The suites as somebody gets them who wrote a store: through the door for tests, with nothing but an object that has
+ * The suites as the author of a store gets them: through the door for tests, with nothing but an object that has
  * the contract's methods. A sound store passes; each wrong variant fails a case.
  */
 import { describe, expect, test } from 'vitest'
@@ -20,7 +20,7 @@ import { memoryHarness } from './memory-harness.ts'
 type Part = 'operations' | 'inbox' | 'outbox' | 'jobs' | 'progress'
 type Methods = Readonly<Record<string, (...args: never[]) => unknown>>
 
-/** Somebody's store: an object of its own, here over the reference store, with some methods of one part replaced. */
+/** A user's store: an object of its own, here over the reference store, with some methods of one part replaced. */
 function ownStore(part?: Part, replaced?: (own: Methods) => Methods): StoreHarness {
   return {
     lacks: (need) => memoryHarness.lacks(need),
@@ -76,9 +76,9 @@ const ALL = [
   ...progressCases,
 ]
 
-test('SC60: a store of somebody else passes the published suites', async () => {
+test('SC60: a store written by a user passes the published suites', async () => {
   expect(await failures(ALL, ownStore())).toEqual([])
-  // The way in which the wrong variants below are made is not what fails.
+  // Control: the proxy that makes the wrong variants below does not fail by itself.
   const same = (own: Methods) => ({ lookup: own['lookup'] ?? fail, wait: own['wait'] ?? fail })
   expect(await failures(ALL, ownStore('inbox', same))).toEqual([])
 })
@@ -110,10 +110,14 @@ describe('SC60: the published suites find fault with a store', () => {
       'inbox',
       () => ({ wait: async (rows: unknown[]) => rows.map(() => 'waiting') }),
     ],
-    ['that settles for whoever asks', 'outbox', () => ({ settle: async () => 'done' })],
+    ['that settles for any caller', 'outbox', () => ({ settle: async () => 'done' })],
     ['that renews a lease that is over', 'outbox', () => ({ renew: async () => ({ kind: 'done' }) })],
-    ['that lets anybody release a lane', 'outbox', () => ({ release: async () => 'done' })],
-    ['that lets everybody claim an operation', 'jobs', () => ({ claim: async () => ({ kind: 'claimed', fence: 1n }) })],
+    ['that lets any relay release a lane', 'outbox', () => ({ release: async () => 'done' })],
+    [
+      'that lets every caller claim an operation',
+      'jobs',
+      () => ({ claim: async () => ({ kind: 'claimed', fence: 1n }) }),
+    ],
     [
       'that lets any number take over',
       'jobs',
@@ -124,7 +128,7 @@ describe('SC60: the published suites find fault with a store', () => {
       'jobs',
       () => ({ renew: async (leases: unknown[]) => leases.map(() => 'renewed') }),
     ],
-    ['that writes steps of whoever asks', 'jobs', () => ({ writeStep: async () => 'stored' })],
+    ['that writes steps of any caller', 'jobs', () => ({ writeStep: async () => 'stored' })],
     ['that stores a second answer of an effect', 'jobs', () => ({ changeEffect: async () => 'stored' })],
     ['that completes for a former owner', 'jobs', () => ({ complete: async () => 'stored' })],
     [
@@ -136,7 +140,7 @@ describe('SC60: the published suites find fault with a store', () => {
       }),
     ],
     ['that says a job is stored and forgets it', 'jobs', () => ({ enqueue: async () => 'stored' })],
-    ['that resolves what is decided', 'jobs', () => ({ resolveEffect: async () => 'resolved' })],
+    ['that resolves a decided effect', 'jobs', () => ({ resolveEffect: async () => 'resolved' })],
     ['that redrives without a trace', 'jobs', () => ({ redrive: async () => 'redriven' })],
     ['that lets progress go back', 'progress', () => ({ advanceIn: async () => 'advanced' })],
   ]

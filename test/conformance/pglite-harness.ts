@@ -42,7 +42,7 @@ const REFUSED = [
   'for the moment (55P03)',
   'the embedded database runs one at a time',
   'The pool gave no connection to an embedded database',
-  // Of a refused client, for what it sent afterwards.
+  // Of a refused client, for its later statements.
   'Connection terminated unexpectedly',
 ]
 

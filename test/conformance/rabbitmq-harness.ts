@@ -15,7 +15,7 @@ export function socketOf(connection: amqp.ChannelModel): Socket {
   return stream as Socket
 }
 
-/** What only a node of one's own can do. */
+/** Capabilities that need a private node. */
 export interface OwnNodeFaults {
   readonly connect: () => Promise<amqp.ChannelModel>
   readonly payloadBytesMax: number

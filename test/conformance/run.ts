@@ -2,7 +2,7 @@ import { describe, test } from 'vitest'
 import type { Capabilities, ConformanceCase } from '../../src/shared/conformance.ts'
 
 /**
- * Runs a suite on each harness. A case that needs what a harness cannot have by its nature is not registered, and the
+ * Runs a suite on each harness. A case that needs a capability that a harness cannot have by its nature is not registered, and the
  * reason is printed: nothing that could run is ever skipped.
  */
 export function runConformance<H extends Capabilities>(

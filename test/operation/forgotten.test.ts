@@ -1,4 +1,4 @@
-/** Works that do not wait for their statements, or not at once, and what is told of one that fails. */
+/** Works that do not wait for their statements, or not at once, and the error of one that fails. */
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
@@ -20,7 +20,7 @@ type Work = (context: WorkContext<pg.PoolClient>, ref: string) => unknown
 
 const PLAIN = "insert into orders (ref) values ('plain')"
 
-/** Answers that nobody waits for, each with the moment in which it came. */
+/** Answers that are not awaited, each with the moment in which it came. */
 let forgotten: { readonly answer: Promise<unknown>; readonly came: Promise<void> }[] = []
 function forget(answer: Promise<unknown>): Promise<void> {
   const came = settled(answer)
@@ -42,12 +42,12 @@ function watch(): () => Promise<{ readonly unhandled: unknown[]; readonly refuse
   }
 }
 
-/** Works that are right, each with an answer that nobody waits for while it is refused. */
+/** Works that are right, each with an answer that is not awaited while it is refused. */
 const WORKS: readonly (readonly [name: string, work: Work])[] = [
   ['a first statement', ({ tx }, ref) => void forget(insertOrder(tx, ref))],
   ['a first statement without values', ({ tx }) => void forget(tx.query(PLAIN))],
   [
-    'a statement beside the first',
+    'a statement sent with the first',
     async ({ tx }, ref) => {
       void forget(insertOrder(tx, ref))
       void forget(tx.query(PLAIN))
@@ -65,7 +65,7 @@ const WORKS: readonly (readonly [name: string, work: Work])[] = [
 ]
 
 describe.each(POOLS)('%s pool', (pool, config) => {
-  test.each(WORKS)('I4: %s that nobody waits for ends no process in a repeat', async (name, work) => {
+  test.each(WORKS)('I4: %s, left unawaited, does not crash the process in a repeat', async (name, work) => {
     const seen = watch()
     const once = guard.once(config)
     const ref = `${pool} ${name}`
@@ -81,11 +81,11 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     expect(refused).toBe(forgotten.length / 2)
   })
 
-  test('I9: what a handler does not wait for ends no process when its message comes again', async () => {
+  test('I9: calls that a handler does not await do not crash the process when its message comes again', async () => {
     const seen = watch()
     const broker = memoryBroker()
     broker.queue('orders', { topics: ['#'] })
-    const told: ConsumerEvent['event'][] = []
+    const reported: ConsumerEvent['event'][] = []
     const consumer = guard.once(config).consumer({
       name: `forgets-${pool}`,
       source: broker.source('orders'),
@@ -95,7 +95,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
         void forget(now())
         void forget(ifNewer(message.id, 1))
       },
-      onEvent: ({ event }) => told.push(event),
+      onEvent: ({ event }) => reported.push(event),
     })
     await consumer.start()
     const publisher = broker.openPublisher({ publishTimeoutMs: 5_000 })
@@ -103,7 +103,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     const message = { id, topic: 'a', orderingKey: null, payload: '1', contentType: 'application/json', headers: {} }
     for (const kind of ['applied', 'duplicate'] as const) {
       publisher.publish({ ...message, createdAtMs: 0 }, () => {})
-      await eventually(`it is told as ${kind}`, () => told.includes(kind))
+      await eventually(`it is reported as ${kind}`, () => reported.includes(kind))
     }
     await consumer.stop()
     expect(await guard.count(id)).toBe(1)

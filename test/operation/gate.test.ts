@@ -1,4 +1,4 @@
-/** The gate's own statements, and what an attempt makes of a transaction that was rolled back without an error. */
+/** The gate's own statements, and attempts whose transaction was rolled back without an error. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
@@ -47,11 +47,11 @@ async function askedAcrossACommit(call: string, key: string): Promise<unknown> {
   }
 }
 
-test('I4: the gate sees what was committed after the statement that asks it began', async () => {
+test('I4: the gate sees a record committed after the statement that asks it began', async () => {
   expect(await askedAcrossACommit(`gate($1::uuid, 1, 2, '30000')`, 'gate')).toBe('EO002')
 })
 
-test('I4: the claim sees what was committed after the statement that asks it began', async () => {
+test('I4: the claim sees a record committed after the statement that asks it began', async () => {
   expect(await askedAcrossACommit('claim($1::uuid, 1, 2)', 'claim')).toBe('recorded')
 })
 
@@ -59,7 +59,7 @@ test('B105, I1: the gate ends the session when BEGIN failed in front of a statem
   const pool = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
   pool.on('error', () => {})
   const begins = spoil(pool, 'begin deferrable', 1)
-  const ref = 'alone behind begin'
+  const ref = 'alone after begin'
   // Without values it cannot share the packet of BEGIN and the gate.
   const work = createOnce({ store: postgres(pool) }).transaction({ scope: 'gate', key: ref, payload: 1 }, ({ tx }) =>
     tx.query(`insert into orders (ref) values ('${ref}')`).then(() => 'done'),
@@ -73,7 +73,7 @@ test('B105, I1: the gate ends the session when BEGIN failed in front of a statem
   await pool.end()
 })
 
-test('I12: a verdict that nobody waits for ends no process', async () => {
+test('I12: a verdict that is not awaited does not crash the process', async () => {
   const pool = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
   spoil(pool, 'begin deferrable', 1)
   let unhandled = 0
@@ -97,7 +97,7 @@ test('I12: a verdict that nobody waits for ends no process', async () => {
 })
 
 describe.each(POOLS)('%s pool', (name, config) => {
-  test('I1: a COMMIT that is answered with ROLLBACK is no commit', async () => {
+  test('I1: a COMMIT that is answered with ROLLBACK is not a commit', async () => {
     const pool = new pg.Pool({ connectionString: guard.url, ...config })
     try {
       const { operations } = postgres(pool)

@@ -1,5 +1,5 @@
 /**
- * A database of its own with our tables and an `orders` table, and what the tests of the guard do to it.
+ * A database of its own with our tables and an `orders` table, and helpers for the tests of the guard.
  */
 import type { Socket } from 'node:net'
 import pg from 'pg'
@@ -69,8 +69,8 @@ export const until = (condition: () => Promise<boolean> | boolean, ms?: number):
   eventually(String(condition), condition, ms)
 
 /**
- * Spoils `statement` on its way out, `times` times, so that the server answers it with a syntax error; what left in the
- * same packet is as it was. Sockets are where it is caught, because a batch is no statement that the driver knows.
+ * Spoils `statement` on its way out, `times` times, so that the server answers it with a syntax error; the rest of the
+ * packet is unchanged. It works on the socket, because the driver does not see the statements of a batch.
  */
 export function spoil(pool: pg.Pool, statement: string, times: number): { left: number } {
   const spoiled = { left: times }

@@ -154,7 +154,7 @@ describe('T1, R02: two tenants with the same key and payload', () => {
   const tenants = ['tenant-a', 'tenant-b'] as const
   const operation = (tenant: string, key: string) => ({ scope: [tenant, 'orders'], key, payload: { amount: 1 } })
 
-  test('once.transaction: each has its own outcome, and nobody sees the other', async () => {
+  test('once.transaction: each has its own outcome, and neither sees the other', async () => {
     const run = (tenant: string) =>
       once.transaction(operation(tenant, 'x'), ({ tx }) => insertOrder(tx, `tx ${tenant}`).then(() => tenant))
     for (const tenant of tenants) expect(await run(tenant)).toMatchObject({ value: tenant, replayed: false })
@@ -193,7 +193,7 @@ describe('T1, R02: two tenants with the same key and payload', () => {
     for (const tenant of tenants) expect(await run(tenant)).toMatchObject({ value: [{ ref: tenant }], replayed: true })
   })
 
-  test('once.in(tx): a claim of one tenant is no claim of the other', async () => {
+  test('once.in(tx): a claim of one tenant is not a claim of the other', async () => {
     const client = await guard.admin.connect()
     try {
       for (const tenant of tenants) {
@@ -230,7 +230,7 @@ afterAll(() => clearInterval(timer))
 describe('options', () => {
   const scope = ['acme', 'options']
 
-  test('T9: a schema name that is no plain identifier is refused before anything is sent', () => {
+  test('T9: a schema name that is not a plain identifier is refused before anything is sent', () => {
     const hostile = fc.oneof(
       fc.string(),
       fc.constantFrom('a"; drop schema public; --', 'A', 'ä', '1a', 'a b', 'a.b', '', 'a'.repeat(64), `a'`, 'a\u0000'),

@@ -97,7 +97,7 @@ describe('once.in(tx)', () => {
       expect((await once.transaction(operation('rollback'), () => 2)).replayed).toBe(false)
     }))
 
-  test('I1: verifyCommit stays unresolved while the transaction lives, and tells a session that died in COMMIT', () =>
+  test('I1: verifyCommit stays unresolved while the transaction lives, and decides for a session that died in COMMIT', () =>
     withClient(async (client) => {
       await client.query('begin')
       const claim = await claimed(client, 'dies')
@@ -111,26 +111,24 @@ describe('once.in(tx)', () => {
   test.each([
     ['pipelined', true],
     ['stock', false],
-  ])(
-    'B43: a message that reaches a %s connection behind a ROLLBACK is refused, not committed alone',
-    (name, pipeline) =>
-      withClient(
-        async (client) => {
-          const topic = `behind ${name}`
-          await client.query('begin')
-          const claim = await claimed(client, topic)
-          const rolledBack = client.query('rollback')
-          const late = once.in(client).outbox.add({ topic, payload: 1 })
-          const recorded = once.in(client).succeed(claim, 1)
-          for (const settled of await Promise.allSettled([late, recorded])) {
-            expect(settled).toMatchObject({ status: 'rejected', reason: { code: 'NOT_A_TRANSACTION' } })
-          }
-          await rolledBack
-          expect(await messages(topic)).toBe(0)
-          expect((await once.transaction(operation(topic), () => 1)).replayed).toBe(false)
-        },
-        { pipeline },
-      ),
+  ])('B43: a message that reaches a %s connection after a ROLLBACK is refused, not committed alone', (name, pipeline) =>
+    withClient(
+      async (client) => {
+        const topic = `after ${name}`
+        await client.query('begin')
+        const claim = await claimed(client, topic)
+        const rolledBack = client.query('rollback')
+        const late = once.in(client).outbox.add({ topic, payload: 1 })
+        const recorded = once.in(client).succeed(claim, 1)
+        for (const settled of await Promise.allSettled([late, recorded])) {
+          expect(settled).toMatchObject({ status: 'rejected', reason: { code: 'NOT_A_TRANSACTION' } })
+        }
+        await rolledBack
+        expect(await messages(topic)).toBe(0)
+        expect((await once.transaction(operation(topic), () => 1)).replayed).toBe(false)
+      },
+      { pipeline },
+    ),
   )
 
   test('SC25: pools, idle clients and failed transactions are NOT_A_TRANSACTION', () =>
@@ -145,7 +143,7 @@ describe('once.in(tx)', () => {
       await expect(once.in(client).claim(operation('h'))).rejects.toMatchObject(refused)
     }))
 
-  test('an answer given where its claim is wanted, and an unknown option, are TypeErrors that name what is wanted', () =>
+  test('an answer given where its claim is wanted, and an unknown option, are TypeErrors that name the expected value', () =>
     withClient(async (client) => {
       await client.query('begin')
       const inside = once.in(client)
@@ -164,7 +162,7 @@ describe('once.in(tx)', () => {
     }))
 })
 
-describe('what the work may not do', () => {
+describe('calls that are refused inside a work', () => {
   test('B110: now() of a work that has ended asks nothing on a connection that is no longer its own', async () => {
     let late: (() => Promise<Date>) | undefined
     await once.transaction(operation('late now'), async (context) => {

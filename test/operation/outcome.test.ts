@@ -1,4 +1,4 @@
-/** Outcomes: what comes back is what was returned, or nothing was committed. */
+/** Outcomes: a replay equals the result of the work, or nothing is committed. */
 
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -134,7 +134,7 @@ describe('encodeOutcome', () => {
   })
 })
 
-/** -0 as 0 and plain objects whatever their prototype: what JSON may change without changing the value. */
+/** -0 as 0 and plain objects of any prototype: JSON may change these without changing the value. */
 function normal(value: unknown): unknown {
   if (Object.is(value, -0)) return 0
   if (Array.isArray(value)) return value.map(normal)

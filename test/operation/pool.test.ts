@@ -1,4 +1,4 @@
-/** What the guard does to the pool it was given, and what it does when the pool or a connection fails. */
+/** How the guard uses its pool, and how it reacts if the pool or a connection fails. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
@@ -41,7 +41,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await pool.end()
   })
 
-  test('B105: a failing ROLLBACK destroys its client, the first error surfaces, nobody inherits a transaction', async () => {
+  test('B105: a failing ROLLBACK destroys its client, the first error surfaces, no caller inherits a transaction', async () => {
     const pool = new pg.Pool({ connectionString: guard.url, max: 2, ...config })
     const rollbacks = spoil(pool, 'rollback', 10)
     const once = createOnce({ store: postgres(pool) })
@@ -64,7 +64,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await pool.end()
   })
 
-  test('B105, I1: statements sent beside the first one commit nothing by themselves when BEGIN fails', async () => {
+  test('B105, I1: statements sent with the first one commit nothing by themselves when BEGIN fails', async () => {
     const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
     pool.on('error', () => {})
     const begins = spoil(pool, 'begin deferrable', 1)
@@ -84,7 +84,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await pool.end()
   })
 
-  test('a first statement may take longer than our own answers may, and so may what is sent beside it', async () => {
+  test('a first statement may take longer than our own answers may, and so may a statement sent with it', async () => {
     const once = guard.once({ max: 1, ...config }, { answerTimeoutMs: 500 })
     const outcome = await once.transaction({ scope, key: key('slow'), payload: null }, async (work) => {
       const { tx } = work
@@ -126,7 +126,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
       ),
     ).rejects.toMatchObject({ code: 'TOO_BUSY', retryable: true })
     expect(await guard.count(key('second'))).toBe(0)
-    // Meanwhile others are told within acquireTimeoutMs that the pool is taken.
+    // Meanwhile other callers learn within acquireTimeoutMs that the pool is taken.
     const holding = once.transaction({ scope, key: key('holding'), payload: null }, async ({ tx }) => {
       await insertOrder(tx, key('holding'))
       await expect(queued).rejects.toMatchObject({ code: 'TOO_BUSY' })
@@ -189,7 +189,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     },
   )
 
-  test.concurrent('a shorter limit of the application on its transaction is told once, as the server tells it', async () => {
+  test.concurrent('a shorter limit of the application on its transaction fails once, with the error of the server', async () => {
     const { rows } = await guard.admin.query("select current_setting('transaction_timeout', true) is not null as known")
     const limit = rows[0].known === true ? 'transaction_timeout' : 'statement_timeout'
     let runs = 0
@@ -205,7 +205,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(runs).toBe(1)
   })
 
-  test('timeoutMs: what fails when the time is over has failed because of the time', async () => {
+  test('timeoutMs: an error after the deadline counts as a time-out', async () => {
     const failure = new Error('the connection is gone')
     const work = () => {
       const until = performance.now() + 150
@@ -227,7 +227,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(rows[0].statement_timeout).toBe('0')
   })
 
-  test('R13: a lost connection of something else is an error of the work, told once and as it is', async () => {
+  test('R13: a lost connection of something else is an error of the work, thrown once and unchanged', async () => {
     const once = guard.once(config)
     let runs = 0
     const refused = Object.assign(new Error('connect ECONNREFUSED 127.0.0.1:6379'), { code: 'ECONNREFUSED' })
@@ -288,7 +288,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   })
 })
 
-test('TOO_BUSY: callers above transactionsMax wait in order and are told after acquireTimeoutMs', async () => {
+test('TOO_BUSY: callers above transactionsMax wait in order and fail after acquireTimeoutMs', async () => {
   const once = guard.once({ max: 5 }, { transactionsMax: 1, acquireTimeoutMs: 200 })
   let free: () => void = () => {}
   const held = new Promise<void>((resolve) => {
@@ -359,7 +359,7 @@ test('signal: aborting ends the waiting of a loser and never the work of the own
   expect(await guard.count('signal')).toBe(1)
 })
 
-test('SC10: a waiting caller with another payload is told of the mismatch while the first still runs', async () => {
+test('SC10: a waiting caller with another payload gets the mismatch while the first still runs', async () => {
   const once = guard.once()
   let free: () => void = () => {}
   const held = new Promise<void>((resolve) => {
@@ -386,7 +386,7 @@ test('SC10: a waiting caller with another payload is told of the mismatch while 
   expect(await guard.count('mismatch')).toBe(1)
 })
 
-test('a pool that was ended is told as STORE_UNAVAILABLE', async () => {
+test('a pool that was ended is reported as STORE_UNAVAILABLE', async () => {
   const pool = new pg.Pool({ connectionString: guard.url })
   const once = createOnce({ store: postgres(pool) })
   await pool.end()

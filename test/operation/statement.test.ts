@@ -1,4 +1,4 @@
-/** What `once.statement` refuses to take for done, or for the user's own. */
+/** Failures of `once.statement` that must not look like success, or like an error of the user. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
@@ -21,7 +21,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   const key = (text: string): string => `${name}-${text}`
 
   test.each(['open', 'failed'])(
-    'I2: inside a forgotten transaction that is %s nothing is told as done',
+    'I2: inside a forgotten transaction that is %s nothing is reported as done',
     async (state) => {
       const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
       const forgotten = await pool.connect()
@@ -52,7 +52,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(await run).toMatchObject({ value: [{ ref }] })
   })
 
-  test('a value that cannot be sent is told as it is, and not as an answer that was lost', async () => {
+  test('a value that cannot be sent is reported as it is, and not as an answer that was lost', async () => {
     const circle: { self?: unknown } = {}
     circle.self = circle
     const run = guard

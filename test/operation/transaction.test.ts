@@ -77,7 +77,7 @@ describe('once.transaction', () => {
     expect((await once.transaction(operation, ({ tx }) => insert(tx, 'k4').then(() => 'ok'))).value).toBe('ok')
   })
 
-  test('SC1: 32 callers with one key run the work once; the others replay or are told that it is in progress', async () => {
+  test('SC1: 32 callers with one key run the work once; the others replay or get OPERATION_IN_PROGRESS', async () => {
     const settled = await Promise.allSettled(
       Array.from({ length: 32 }, () =>
         once.transaction({ scope, key: 'k5', payload: 5 }, ({ tx }) => insert(tx, 'k5').then(({ rows }) => rows[0].id)),
@@ -112,7 +112,7 @@ describe('once.transaction', () => {
       once.transaction({ scope, key: 'k7', payload: null }, async ({ tx }) => {
         await insert(tx, 'k7')
         await tx.query('select 1 / 0').catch(() => {})
-        // What comes later must not commit by itself either.
+        // A later statement must not commit by itself either.
         await insert(tx, 'k7').catch(() => {})
         return 'done'
       }),

@@ -48,7 +48,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await pool.end()
   })
 
-  test('I1: the same with a callback, and with further statements beside the first one', async () => {
+  test('I1: the same with a callback, and with further statements while the first one runs', async () => {
     const pool = new pg.Pool({ connectionString: guard.url, max: 2, ...config, Client: Copying })
     const once = createOnce({ store: postgres(pool) })
     const ref = key('copied-callback')
@@ -66,7 +66,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await pool.end()
   })
 
-  test('a first statement that the driver refuses is told as the driver tells it, and the work may go on', async () => {
+  test('a first statement that the driver refuses fails with the error of the driver, and the work may go on', async () => {
     const once = guard.once(config)
     const ref = key('refused')
     const refused: readonly [unknown, unknown?][] = [
@@ -86,7 +86,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     }
   })
 
-  test('a name that could not be parsed is no trap for the next work on the connection', async () => {
+  test('a name that could not be parsed does not break the next work on the connection', async () => {
     const once = guard.once({ ...config, max: 1 })
     const statement = { name: 'later', text: `select ref from ${name}_later where ref = $1`, values: ['x'] }
     const run = (n: number) =>
@@ -98,7 +98,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(await run(1)).toMatchObject({ value: 0, replayed: false })
   })
 
-  test("the work's first statement is answered as the driver alone would have it answered, whatever its values are", async () => {
+  test("the work's first statement is answered as the driver alone would have it answered, for all kinds of values", async () => {
     const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
     const once = createOnce({ store: postgres(pool) })
     const text = (type: string) => `select $1::${type} as v, pg_typeof($1::${type})::text as t`
@@ -139,7 +139,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await pool.end()
   })
 
-  test('I3: parsers that the application has given to its pool change nothing of what the guard reads', async () => {
+  test('I3: parsers that the application has given to its pool do not affect the rows that the guard reads', async () => {
     const types = { getTypeParser: () => (text: string) => text } as unknown as pg.CustomTypesConfig
     for (const options of ['-c bytea_output=hex', '-c bytea_output=escape']) {
       const once = guard.once({ ...config, types, options })

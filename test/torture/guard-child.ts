@@ -10,7 +10,7 @@ export interface GuardChild {
   ask(command: Omit<GuardCommand, 'n'>): Promise<readonly GuardAnswer[]>
   /** Sends a command whose answers come to `onAnswer`. */
   send(command: Omit<GuardCommand, 'n'>, onAnswer: (answer: GuardAnswer) => void): void
-  /** Resolves when the process has gone, with how it ended and what it said on stderr. */
+  /** Resolves when the process has gone, with how it ended and its stderr. */
   readonly gone: Promise<{ readonly code: number | null; readonly signal: string | null; readonly stderr: string }>
   stop(): Promise<void>
 }

@@ -1,6 +1,6 @@
 /**
  * A process dies at every statement boundary of an operation: SIGKILL in front of each statement that it sends, also
- * when several would have left in one packet, and behind the last one, before its answer is read. Afterwards there is
+ * when several would have left in one packet, and after the last one, before its answer is read. Afterwards there is
  * all of it or nothing, the key is free, and a retry completes it.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -23,7 +23,7 @@ interface Left {
   readonly messages: number
 }
 
-/** What is in the database for one key. */
+/** The rows of one key. */
 async function left(key: string): Promise<Left> {
   const { rows } = await guard.admin.query(
     `select (select count(*)::int from orders where ref = $1) as orders,
@@ -75,7 +75,7 @@ describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipel
     const steps = all.slice(1).filter(({ step }) => step !== 'outbox.notify')
     expect(steps.some(({ step }) => /operation\.(record|single)/.test(step))).toBe(true)
     const deaths: DeathAt[] = [...steps, ...steps.slice(-1).map((last) => ({ ...last, after: true }))]
-    const queue = deaths.map((at) => ({ at, name: `${at.after === true ? 'behind' : 'before'} ${at.step} ${at.nth}` }))
+    const queue = deaths.map((at) => ({ at, name: `${at.after === true ? 'after' : 'before'} ${at.step} ${at.nth}` }))
     const committed: string[] = []
     const dieAt = async ({ at, name }: { at: DeathAt; name: string }): Promise<void> => {
       const key = `${mode} ${pool} ${name}`
@@ -99,8 +99,8 @@ describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipel
       }),
     )
     console.log(`${deaths.length} deaths: ${mode} on a ${pool} pool, ${steps.map(({ step }) => step).join(', ')}`)
-    // COMMIT is the last thing that is sent: only the death behind it commits.
-    expect(committed).toEqual([`behind ${steps.at(-1)?.step} ${steps.at(-1)?.nth}`])
+    // COMMIT is the last thing that is sent: only the death after it commits.
+    expect(committed).toEqual([`after ${steps.at(-1)?.step} ${steps.at(-1)?.nth}`])
   }, 120_000)
 })
 

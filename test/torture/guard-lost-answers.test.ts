@@ -1,6 +1,6 @@
 /**
  * Answers that get lost, through a TCP proxy that fails at a chosen byte, and sessions that are ended or cancelled
- * around COMMIT. Whatever the caller is told must be true, and one retry must leave exactly one effect.
+ * around COMMIT. The caller's result must be true, and one retry must leave exactly one effect.
  */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
@@ -23,7 +23,7 @@ let sound: Once<pg.PoolClient>
 beforeAll(async () => {
   guard = await openGuard()
   sound = guard.once()
-  // COMMIT of these takes its time, so that what is aimed at it meets it.
+  // COMMIT of these takes its time, so that the fault arrives during it.
   await guard.admin.query(`
     create function slow() returns trigger language plpgsql as $$ begin perform pg_sleep(0.01); return null; end $$;
     create constraint trigger slow after insert on orders deferrable initially deferred for each row
@@ -91,7 +91,7 @@ const told = (call: Promise<{ value: unknown }>): Promise<Told> =>
     (error: unknown) => ({ code: isOnceError(error) ? error.code : undefined, error }),
   )
 
-/** What was told is true, and after one retry there is exactly one order and everybody agrees on it. */
+/** The result is true, and after one retry there is exactly one order and all callers agree on it. */
 async function settled(ref: string, mode: Mode, first: Told): Promise<void> {
   const orders = async (): Promise<number[]> => {
     const { rows } = await guard.admin.query('select id from orders where ref = $1', [ref])
@@ -100,7 +100,7 @@ async function settled(ref: string, mode: Mode, first: Told): Promise<void> {
   if ('value' in first) expect(await orders()).toEqual([first.value])
   else expect(first.error).toMatchObject({ retryable: true })
   let again = await told(runOn(sound, mode, ref))
-  // A session that nobody has ended yet may still hold the key.
+  // A session that is still open may still hold the key.
   await until(async () => {
     if ('value' in again || again.code !== 'OPERATION_IN_PROGRESS') return true
     again = await told(runOn(sound, mode, ref))
@@ -207,7 +207,7 @@ describe.concurrent.each(sized(POOLS.slice(0, 1), POOLS))('%s pool', (name, conf
         })
         const first = await told(faulty.run())
         expect(first).toMatchObject({ code: expect.stringMatching(/^(COMMIT_UNRESOLVED|STORE_UNAVAILABLE)$/) })
-        // What lies in the proxy is never delivered; the session ends with it.
+        // The bytes in the proxy are never delivered, and the session ends.
         await faulty.close()
         await settled(ref, mode, first)
       })
@@ -261,7 +261,7 @@ describe.concurrent.each(sized(POOLS.slice(0, 1), POOLS))('%s pool', (name, conf
 })
 
 if (sized(false, true))
-  test.concurrent('COMMIT_UNRESOLVED: told when COMMIT stays under way longer than the bound, and the same key is safe', async () => {
+  test.concurrent('COMMIT_UNRESOLVED: thrown if COMMIT stays under way longer than the bound, and the same key is safe', async () => {
     const ref = 'unresolved'
     const faulty = await through({ pipeline: true }, 'gated', ref)
     const hold = faulty.proxy.hold('operation.record')
@@ -279,7 +279,7 @@ if (sized(false, true))
     await faulty.close()
   })
 
-test('control: re-reading without the lock is wrong each time when COMMIT is late; behind the lock it is right', async () => {
+test('control: re-reading without the lock is wrong each time when COMMIT is late; with the lock it is right', async () => {
   const repeats = 30
   const proxy = await tcpProxy({ target: { port: Number(new URL(guard.url).port) } })
   const pool = new pg.Pool({ connectionString: proxy.through(guard.url), max: repeats, pipeline: true })
@@ -310,7 +310,7 @@ test('control: re-reading without the lock is wrong each time when COMMIT is lat
       return attempt
     }),
   )
-  // What a re-read without the lock concludes now.
+  // The conclusion of a re-read without the lock.
   const naive = await Promise.all(attempts.map((attempt) => direct.lookup(attempt.id)))
   const wrong = naive.filter((record) => record === undefined).length
   const verdicts = Promise.all(attempts.map((attempt) => direct.verifyCommit(attempt, 15_000)))

@@ -61,7 +61,7 @@ async function rounds(keys: readonly string[], command: Omit<GuardCommand, 'n' |
 }
 
 describe('three processes, one key, the same moment', () => {
-  test(`R07, I1: losers are told OPERATION_IN_PROGRESS or replay; one effect in each of ${ROUNDS} rounds`, async () => {
+  test(`R07, I1: losers get OPERATION_IN_PROGRESS or replay; one effect in each of ${ROUNDS} rounds`, async () => {
     const keys = named('reject', ROUNDS)
     const answers = await rounds(keys, { mode: 'gated' })
     expect(await wrong(keys, answers)).toEqual([])

@@ -16,7 +16,7 @@ beforeAll(async () => {
 
 afterAll(() => guard.close())
 
-/** State letter of the process, as the kernel tells it: T = stopped. */
+/** State letter of the process, as the kernel reports it: T = stopped. */
 async function stateOf(pid: number | undefined): Promise<string | undefined> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
   return /\) (\w)/.exec(stat)?.[1]
@@ -36,7 +36,7 @@ describe.skipIf(process.platform !== 'linux').concurrent.each([
   ['stock', '0'],
 ])('on a %s pool', (pool, pipeline) => {
   test.each(['gated', 'optimistic'] as const)(
-    'I12, B43: %s: an owner that falls silent in its work loses the key after timeoutMs; going on, it is told and commits nothing',
+    'I12, B43: %s: an owner that falls silent in its work loses the key after timeoutMs; when it resumes, it gets an error and commits nothing',
     async (mode) => {
       const key = `stopped ${mode} ${pool}`
       const [owner, other] = await Promise.all([

@@ -57,7 +57,7 @@ afterAll(async () => {
 interface Case {
   readonly shape: Shape
   readonly pipeline: string
-  /** The messages have been delivered before, to somebody who vanished. */
+  /** The messages have been delivered before, to a consumer that vanished. */
   readonly redelivered: boolean
 }
 
@@ -116,11 +116,11 @@ async function trace(one: Case): Promise<readonly Step[]> {
 interface End {
   readonly code: number | null
   readonly signal: string | null
-  /** What it has told. */
+  /** Its output. */
   readonly lines: readonly string[]
 }
 
-/** Waits for the end of a process. One that does not end is told with all that is known of it. */
+/** Waits for the end of a process. If it does not end, the error describes its state. */
 async function ended(child: ChildProcess, queue: string): Promise<End> {
   const lines: string[] = []
   createInterface({ input: child.stdout ?? process.stdin }).on('line', (line) => lines.push(line))
@@ -199,7 +199,7 @@ const TIMED = ['transaction.seal', 'inbox.seal_claim', 'inbox.renew']
 async function dieAt(at: StepName, one: Case): Promise<void> {
   const queue = await filledQueue(one.redelivered)
   const { code, signal } = await ended(start(queue, one, { KILL_AT: JSON.stringify(at) }), queue)
-  // How often it polls, what a batch holds and how many acknowledgements leave together, is a matter of time: a run may
+  // How often it polls, how large a batch is and how many acknowledgements leave together, is a matter of time: a run may
   // have fewer, and is then one without a death.
   if (code === 0 && (at.nth > 1 || TIMED.includes(at.step))) return await expectAppliedOnce(queue, one)
   expect(signal, 'the process died in front of it').toBe('SIGKILL')

@@ -1,5 +1,5 @@
 /**
- * The oracle of the relay's torture: what arrived, against what was committed.
+ * The oracle of the relay's torture: compares the messages that arrived with those that were committed.
  */
 import type { Arrival } from './recorder.ts'
 

@@ -53,7 +53,7 @@ test(
             acknowledged.push(key)
             return
           } catch (error) {
-            // The promise to a caller: until it is told an outcome, the same key may be sent again.
+            // The promise to a caller: until it gets an outcome, the same key may be sent again.
             if (!isOnceError(error) || !error.retryable) throw error
             await new Promise((resolve) => setTimeout(resolve, 50))
           }
@@ -88,7 +88,7 @@ test(
       expect(orders.rows).toHaveLength(CALLERS * KEYS_EACH)
       const messages = await pool.query('select count(*)::int as n from effectively_once.outbox')
       expect(messages.rows[0].n).toBe(CALLERS * KEYS_EACH)
-      // And what was told once is told again.
+      // Every outcome is replayed unchanged.
       const replay = await once.transaction({ scope: 'crash', key: '0-0', payload: '0-0' }, () => undefined)
       expect(replay.replayed).toBe(true)
     } finally {

@@ -1,6 +1,6 @@
 /**
  * A broker that only the torture has: every message arrives in the test process over a socket, in one order, and is
- * confirmed. What a killed or stopped relay had written before arrives too, late, as it does at a real broker.
+ * confirmed. Messages that a relay wrote before it was killed or stopped still arrive, late, as they do at a real broker.
  */
 import { connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'

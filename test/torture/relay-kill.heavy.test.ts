@@ -1,6 +1,6 @@
 /**
  * A relay process dies in front of every statement and every publish that it sends: SIGKILL, on a real database and a
- * real broker. Another one takes over, and afterwards every message has arrived, in the order of its key, and what came
+ * real broker. Another one takes over, and afterwards every message has arrived, in the order of its key, and a message that came
  * twice came with the same id and bytes.
  *
  * KILL_ONLY=<part of a boundary's name> runs the boundaries with that name only.

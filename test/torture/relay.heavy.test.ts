@@ -23,7 +23,7 @@ const WRITERS = await programOf('outbox-writers.ts')
 
 const WRITE_MS = Number(process.env['TORTURE_MS'] ?? 12_000)
 const LEASE_MS = 1_500
-/** A disturbance can show itself for a lease of the silent owner, a takeover and what was still on its way. */
+/** A disturbance can show itself for a lease of the silent owner, a takeover and the messages in flight. */
 const NEAR_MS = 8_000
 const KEYS = 400
 const SCHEMA = 'effectively_once'
@@ -131,7 +131,7 @@ test('I7, I8, I15, R25, R29, SC7, SC26, SC30, SC34: under kills, stops, rollback
     expect(codes).toEqual([0, 0])
     await late
     over.abort()
-    // Whoever is alive now goes on undisturbed; a stopped one is woken so that its late batch can do its worst.
+    // The surviving relays go on undisturbed; a stopped one is woken so that its late batch can do its worst.
     for (const child of children) child.kill('SIGCONT')
     await Promise.all(relays)
     if (random() < 0.5) at.push(performance.now())
@@ -159,7 +159,7 @@ test('I7, I8, I15, R25, R29, SC7, SC26, SC30, SC34: under kills, stops, rollback
   }
 })
 
-/** Publishes what `read` finds, in that order, and deletes it, until the writers have ended and nothing is found. */
+/** Publishes the rows that `read` finds, in that order, and deletes them, until the writers have ended and nothing is found. */
 async function wrongRelay(read: (last: string) => string, writing: Writing): Promise<ReturnType<typeof judge>> {
   await makeKeys(writing.keys)
   const arrivals: Arrival[] = []

@@ -1,8 +1,8 @@
 /**
- * Steps: what a process tells PostgreSQL, RabbitMQ and providers over HTTP, statement by statement, read off its own
+ * Steps: the traffic of a process to PostgreSQL, RabbitMQ and providers over HTTP, statement by statement, read off its own
  * sockets; and its death, or its stop, in front of any one of them.
  *
- * To the outside a process is what it has sent, so the ways in which it can die are the beginnings of what it sends.
+ * Other systems see only the bytes that a process has sent, so each way to die is a prefix of those bytes.
  * A death in front of a step lets everything before it leave, also when it would have left in the same packet, and
  * nothing of the step itself. Which steps there are is read from a run, so a new statement is a new death.
  */
@@ -21,15 +21,15 @@ export interface Step extends StepName {
   readonly unseen: boolean
 }
 
-/** Where a process dies: in front of a step, or with `after` behind its packet, before any answer can be read. */
+/** Where a process dies: before a step, or with `after` right after its packet, before any answer can be read. */
 export interface DeathAt extends StepName {
   readonly after?: boolean
 }
 
-/** What may leave from a step on: everything, nothing, or its packet and nothing behind it. */
+/** The bytes that may leave from a step on: all, none, or only its packet. */
 type Leave = 'on' | 'nothing' | 'last'
 
-/** What came first on a connection says which protocol it speaks. */
+/** The first bytes on a connection show which protocol it speaks. */
 interface Reader {
   /** How much of `bytes` may leave before the process dies; undefined = all, and it lives. */
   read(bytes: Buffer, leave: (step: string, unseen?: boolean) => Leave): number | undefined
@@ -38,7 +38,7 @@ interface Reader {
 /**
  * Follows everything this process sends from now on, and returns the list that it writes it in. With KILL_AT (a
  * {@link DeathAt} as JSON) the process dies there by SIGKILL; with STOP_AT it is stopped there by SIGSTOP, and sends
- * what it was about to send when it goes on; with TRACE=1 every step is written to stdout too, for {@link stepsIn}.
+ * its pending bytes when it goes on; with TRACE=1 every step is written to stdout too, for {@link stepsIn}.
  */
 export function followSteps(env: NodeJS.ProcessEnv): readonly Step[] {
   const signal = env['KILL_AT'] === undefined ? 'SIGSTOP' : 'SIGKILL'
@@ -119,7 +119,7 @@ type SocketWritev = (
   done: Done,
 ) => void
 
-/** A statement is a Query or an Execute; what prepares an Execute belongs to it. */
+/** A statement is a Query or an Execute; the messages that prepare an Execute belong to it. */
 function postgresReader(): Reader {
   let started = false
   let rest: Buffer = Buffer.alloc(0)
@@ -153,7 +153,7 @@ function postgresReader(): Reader {
     },
   }
 
-  /** What is executed, if this message executes something. */
+  /** The statement that this message executes, if any. */
   function textOf(type: string, body: Buffer): string | undefined {
     const [first = '', second = ''] = body.toString('utf8').split('\0', 2)
     switch (type) {
@@ -202,7 +202,7 @@ const BASIC_METHODS: Readonly<Record<number, string>> = {
   120: 'nack',
 }
 
-/** A step is a method about messages; opening the connection, declaring queues and heartbeats are none. */
+/** A step is a method about messages; opening the connection, declaring queues and heartbeats are not steps. */
 function amqpReader(): Reader {
   let rest: Buffer = Buffer.alloc(0)
   let greeted = false

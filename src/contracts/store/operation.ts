@@ -1,5 +1,5 @@
 /**
- * Store contract, operation half: one attempt opens lazily, is decided by the store, and is finished in one trip.
+ * Store contract: operations and their records. An attempt runs in a guarded transaction (./transaction.ts).
  *
  * Expected races are named results. Everything that decides is database time and the store's unique constraint;
  * a process only schedules. (I1, I4, I14)
@@ -14,7 +14,7 @@ import type { OutboxRow } from './outbox.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
 import type { GuardedTransaction, OperationVerdict } from './transaction.ts'
 
-/** What names an operation inside a store. */
+/** Names an operation inside a store. */
 export interface OperationIdentity {
   /** First 16 bytes of SHA-256 over length-prefixed scope and key, as a UUID string. */
   readonly id: string
@@ -40,7 +40,7 @@ export interface OperationRecord extends OperationIdentity {
   readonly outcomeVersion: number
   /** JSON text; null when the work returned nothing. */
   readonly outcome: string | null
-  /** Bytes kept beside the outcome for a shorter time; absent when there are none, or no longer. */
+  /** Bytes kept with the outcome for a shorter time; absent when there are none, or no longer. */
   readonly response?: Uint8Array | undefined
 }
 
@@ -53,7 +53,7 @@ export interface UnfinishedRecord extends OperationIdentity {
   readonly leaseLeftMs: number | null
 }
 
-/** What a look-up finds. */
+/** The result of a look-up. */
 export type FoundRecord = OperationRecord | UnfinishedRecord
 
 export function isFinished(record: FoundRecord): record is OperationRecord {
@@ -68,7 +68,7 @@ export interface NewRecord extends OperationRecord {
   readonly responseRetentionMs?: number | undefined
 }
 
-/** Result of deciding a COMMIT whose answer was lost. `other` = somebody else's record is there. */
+/** Result of deciding a COMMIT whose answer was lost. `other` = another attempt's record exists. */
 export type CommitVerdict = 'committed' | 'notCommitted' | 'other' | 'unresolved'
 
 export type Isolation = 'read committed' | 'repeatable read' | 'serializable'
@@ -88,12 +88,12 @@ export type OpenOperation<Tx> = LegacyOperation<Tx, NewRecord | undefined>
 /** Answer to a claim in the caller's own transaction. */
 export interface InnerClaim {
   readonly verdict: OperationVerdict
-  /** Names the transaction, so that `succeedIn` can tell whether it is still the same one. */
+  /** Names the transaction, so that `succeedIn` can check whether it is still the same one. */
   readonly transactionId: string | undefined
 }
 
 /**
- * What an error thrown by a work looks like: `retry` = serialization failure or deadlock, `connectionLost` = some
+ * The kind of an error that a work threw: `retry` = serialization failure or deadlock, `connectionLost` = some
  * connection was lost (ours, when `rollback` says so too), `other` = the work's own error.
  */
 export type WorkFailure = 'retry' | 'connectionLost' | 'other'
@@ -111,7 +111,7 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   /** Whether a gated attempt of some process holds the operation at this moment. Takes no lock that others could meet. */
   running(id: string): Promise<boolean>
   /**
-   * Decides an ambiguous COMMIT behind the attempt's own locks, on a new connection, within `boundMs`.
+   * Decides an ambiguous COMMIT after waiting for the attempt's own locks, on a new connection, within `boundMs`.
    * Only meaningful for attempts that were gated.
    */
   verifyCommit(attempt: Attempt, boundMs: number): Promise<CommitVerdict>

@@ -13,7 +13,7 @@ import type { ProgressStore } from './progress.ts'
 import type { ReferenceStore } from './reference.ts'
 import type { RouteStore } from './route.ts'
 
-/** `Tx` is the user's own handle type: what every callback gets as `tx`. */
+/** `Tx` is the user's own handle type, which every callback gets as `tx`. */
 export interface Store<Tx> {
   readonly name: string
   readonly operations: OperationStore<Tx>

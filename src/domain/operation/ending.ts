@@ -1,15 +1,15 @@
 /**
- * Ending: what a work came to, as it will be stored.
+ * Ending: the result of a work, as it will be stored.
  *
  * Works of users return a value or `rejected(...)`. Flows of ours (HTTP) return an ending, which can also hold bytes
- * that are kept beside the outcome for a time of their own.
+ * that are kept with the outcome for a time of their own.
  *
  * @module
  */
 
 import { Rejected } from './rejected.ts'
 
-/** Bytes beside the outcome, and for how long they are given out, milliseconds. */
+/** Bytes with the outcome, and for how long they are given out, milliseconds. */
 export interface KeptResponse {
   readonly bytes: Uint8Array
   readonly retentionMs: number

@@ -1,5 +1,5 @@
 /**
- * Engine: what every flow of one `createOnce` shares.
+ * Engine: the state that every flow of one `createOnce` shares.
  *
  * @module
  */
@@ -31,13 +31,13 @@ export interface Engine<Tx> {
 
 const engines = /* @__PURE__ */ processWide('engines', () => new WeakMap<object, Engine<unknown>>())
 
-/** Remembers the engine behind an object that the application holds. */
+/** Remembers the engine of an object that the application holds. */
 export function lendEngine<Tx>(once: object, engine: Engine<Tx>): void {
   engines.set(once, engine)
 }
 
 /**
- * The engine behind what `createOnce` made.
+ * The engine of an object from `createOnce`.
  *
  * @throws {TypeError} for anything else.
  */

@@ -83,7 +83,7 @@ function checkKey(key: unknown): asserts key is string {
   }
 }
 
-/** Each part goes in behind its length, so `['a', 'b']` and `['a b']` never share bytes. */
+/** Each part goes in after its length, so `['a', 'b']` and `['a b']` never share bytes. */
 function uuidOf(parts: readonly string[], key: string): string {
   let text = `${parts.length}:`
   for (const part of parts) text += `${Buffer.byteLength(part)}:${part}`

@@ -1,7 +1,7 @@
 /**
  * In flight: callers of one process that wait for the same operation share a promise, not a connection.
  *
- * The map only saves polling. Whatever it says, the store decides (I14): a waiter that finds nothing tries the gate.
+ * The map only saves polling. The store still decides (I14): a waiter that finds nothing tries the gate.
  *
  * @module
  */
@@ -13,14 +13,14 @@ import { OnceError } from '../../shared/errors.ts'
 export const WAITERS_MAX = 10_000
 
 /** A first attempt of this process. */
-export class Running {
+export class FirstAttempt {
   readonly id: string
-  /** Fingerprint of what it works on. */
+  /** Fingerprint of its payload. */
   readonly payload: Uint8Array
-  /** Its work is over and its caller has the answer, which the store could not take yet: nobody here takes over. */
+  /** Its work is over and its caller has the answer, which the store could not take yet: this process must not take over. */
   saving = false
   /** The next one whose id starts alike. */
-  next: Running | undefined
+  next: FirstAttempt | undefined
   #waited: Promise<OperationRecord | undefined> | undefined
   #report: ((record: OperationRecord | undefined) => void) | undefined
   #over = false
@@ -31,7 +31,7 @@ export class Running {
     this.payload = fingerprint.value
   }
 
-  /** Resolves with the record it stored or met; never rejects. Made when somebody waits, which is rare. */
+  /** Resolves with the record it stored or met; never rejects. Created only if a caller waits, which is rare. */
   get ended(): Promise<OperationRecord | undefined> {
     this.#waited ??= new Promise((resolve) => {
       if (this.#over) resolve(this.#record)
@@ -52,15 +52,15 @@ const DIGITS = 3
 const PLACES = 16 ** DIGITS
 
 /**
- * By id, in places of our own instead of a Map: whenever a Map is tidied, the table that it leaves behind keeps what was
- * in it alive until the next full collection, and here everything comes and goes.
+ * A hash table of our own instead of a Map. When V8 rehashes a Map, the old table keeps its entries
+ * alive until the next full collection, and these entries are all short-lived.
  */
 export class InFlight {
-  readonly #places: (Running | undefined)[] = Array.from({ length: PLACES })
+  readonly #places: (FirstAttempt | undefined)[] = Array.from({ length: PLACES })
   #waiters = 0
 
   /** The running first attempt of this process, if any. */
-  get(id: string): Running | undefined {
+  get(id: string): FirstAttempt | undefined {
     let running = this.#places[placeOf(id)]
     while (running !== undefined && running.id !== id) running = running.next
     return running
@@ -69,7 +69,7 @@ export class InFlight {
   /** Registers this caller as the first, unless there is one already; returns how to report its end. */
   enter(attempt: Attempt): ((record: OperationRecord | undefined) => void) | undefined {
     if (this.get(attempt.id) !== undefined) return undefined
-    const running = new Running(attempt)
+    const running = new FirstAttempt(attempt)
     const place = placeOf(attempt.id)
     running.next = this.#places[place]
     this.#places[place] = running
@@ -79,7 +79,7 @@ export class InFlight {
     }
   }
 
-  #leave(running: Running): void {
+  #leave(running: FirstAttempt): void {
     const place = placeOf(running.id)
     let before = this.#places[place]
     if (before === running) this.#places[place] = running.next

@@ -131,14 +131,14 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
   }
 }
 
-/** It is easily taken for the answer that it lies in. */
+/** Callers easily pass the whole answer of `claim` instead of its member. */
 function checkClaim(where: string, claim: Claim): void {
   if (typeof claim?.attempt?.id !== 'string' || typeof claim.transactionId !== 'string') {
     throw new TypeError(`${where} takes the claim of an answer { kind: 'claimed', claim }`)
   }
 }
 
-/** One insert for what one call adds; the caller's COMMIT makes it count. */
+/** One insert for the messages of one call; the caller's COMMIT makes it count. */
 async function addNow<Tx>(engine: Engine<Tx>, tx: Tx, messages: Message): Promise<string> {
   const buffer = new OutboxBuffer(engine.outboxLimits)
   const ids = await buffer.outbox.add(messages)

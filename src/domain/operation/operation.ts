@@ -1,5 +1,5 @@
 /**
- * Operation: what a caller hands in, and what comes back.
+ * Operation: the caller's scope, key and payload, and the outcome that it gets.
  *
  * @module
  */
@@ -71,7 +71,7 @@ export type RejectionOf<W> = Awaited<W> extends infer V ? (V extends Rejected<in
 /** The outcome of a work that returns `W`. */
 export type OutcomeOfWork<W> = Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RejectionOf<W>>
 
-/** What JavaScript makes of a missing value in a text: `user:${user?.id}`. */
+/** The text of a missing value in a template: `user:${user?.id}`. */
 const MISSING = /(?<!\w)(?:undefined|null|NaN|\[object \w+\])(?!\w)/
 
 /** A new attempt of the operation: its identity, its fingerprint and a fresh token. */
@@ -114,7 +114,7 @@ interface RecordOptions {
   readonly response?: KeptResponse | undefined
 }
 
-/** The record that this attempt would leave behind. */
+/** The record that this attempt stores if it commits. */
 export function newRecord(
   attempt: Attempt,
   state: OperationRecord['state'],
@@ -149,7 +149,7 @@ export function recordWith(
 /**
  * The outcome of a stored record, for a caller with this fingerprint.
  *
- * @throws {OnceError} IDEMPOTENCY_KEY_REUSED for another payload (nothing of the outcome is told, I4);
+ * @throws {OnceError} IDEMPOTENCY_KEY_REUSED for another payload (nothing of the outcome is revealed, I4);
  *   RESULT_UNAVAILABLE when the record cannot be read, SECRET_MISSING when another process can; for a leased operation without an outcome
  *   OPERATION_IN_PROGRESS, OUTCOME_UNKNOWN, OPERATION_PARKED; NOT_APPLIED when that was proven.
  */
@@ -182,7 +182,7 @@ export function refuseOther(
   }
 }
 
-/** Refuses what was proven never to have been applied: there is no outcome, and there will be none. */
+/** Refuses an operation that was proven never to have been applied: there is no outcome, and there will be none. */
 export function refuseNotApplied(record: OperationRecord): void {
   if (record.notApplied !== true) return
   throw new OnceError('NOT_APPLIED', 'The operation was resolved as not applied')

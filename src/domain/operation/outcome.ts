@@ -1,5 +1,5 @@
 /**
- * Outcome: what the work returned, as text that survives storage unchanged.
+ * Outcome: the result of a work, as text that survives storage unchanged.
  *
  * The first caller gets the decoded stored form too, so that it and every replay see the same (I3). A value that JSON
  * would change silently is refused before anything is committed (B19): BigInt, Date, Buffer, undefined members,
@@ -21,7 +21,7 @@ export const OUTCOME_VERSION = 1
 /** Readers by format. */
 const READERS: ReadonlyMap<number, (text: string) => unknown> = new Map([[1, parseExactly]])
 
-/** Largest result that is still told to whoever it was made for when it cannot be kept, UTF-8 bytes. */
+/** Largest result that is still returned to the first caller if it cannot be stored, UTF-8 bytes. */
 const TOLD_BYTES_MAX = 67_108_864
 
 /** Default of `outcomeBytesMax`: largest encoded outcome, UTF-8 bytes. */
@@ -47,13 +47,13 @@ export type EncodedOutcome = Pick<OperationRecord, 'outcome' | 'outcomeVersion'>
 /** The result of something that cannot be undone any more. */
 export interface DoneOutcome {
   readonly stored: EncodedOutcome
-  /** For whoever has it now: whole, also when it is too large to be kept. */
+  /** For the first caller: complete, even if it is too large to be stored. */
   readonly told: EncodedOutcome
 }
 
 /**
- * Encodes the result of what has happened already, outside the database or in committed steps. It is too late to refuse it
- * for its size: one above `bytesMax` is told once and not kept.
+ * Encodes the result of work that is already done, outside the database or in committed steps. It is too late to refuse it
+ * for its size: one above `bytesMax` is returned once and not stored.
  *
  * @throws {OnceError} OUTCOME_NOT_REPRESENTABLE.
  */

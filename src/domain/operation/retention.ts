@@ -1,6 +1,6 @@
 /**
  * Retention of outcomes: how long a key stays taken. Stored with each row when it is written, so changing the default
- * never shortens the life of what is there.
+ * never shortens the life of existing records.
  *
  * @module
  */

@@ -1,8 +1,8 @@
 /**
  * Runs: the calls of `once.run` that are under way, and whether another handler may begin.
  *
- * A run counts from its call on, for one that still claims holds no lease by which it could be found, and its handler must
- * not begin behind `stop()`.
+ * A run counts from its call on: while it claims, it has no lease by which it could be found, and its handler must
+ * not begin after `stop()`.
  *
  * @module
  */
@@ -18,7 +18,7 @@ export class Runs {
     return this.#size
   }
 
-  /** Whether the process ends its work: what is claimed now is given back. */
+  /** Whether the process is stopping. An operation that is claimed now is released again. */
   get isStopping(): boolean {
     return this.#stopping
   }
@@ -28,7 +28,7 @@ export class Runs {
     this.#stopping = true
   }
 
-  /** @throws {OnceError} LEASE_LOST when the process ends its work. */
+  /** @throws {OnceError} LEASE_LOST if the process is stopping. */
   enter(): void {
     if (this.#stopping) throw new OnceError('LEASE_LOST', 'once.stop() has stopped this process')
     this.#size += 1

@@ -2,7 +2,7 @@
  * Statement: an operation whose whole work is one SQL statement of the user, sent with its record as ONE statement.
  *
  * The cheapest guard: one round trip, no explicit transaction. The unique constraint decides, so a duplicate or a
- * mismatch is executed and rolled back by the database; its outcome is never told.
+ * mismatch is executed and rolled back by the database; its outcome is never returned.
  *
  * @module
  */
@@ -18,7 +18,7 @@ import { STATEMENT_OPTIONS, type StatementOptions } from './options.ts'
 
 const RETRY = { minMs: 5, maxMs: 250 }
 
-/** The flow behind `once.statement`; its promises are documented there. */
+/** Implements `once.statement`; its promises are documented there. */
 export async function runStatement<Tx, Row>(
   engine: Engine<Tx>,
   operation: Operation,

@@ -1,8 +1,7 @@
 /**
- * Transaction: claim, work, outbox rows and outcome in ONE database transaction, tried again where that is safe.
+ * Transaction: decides when an operation is tried, waits, is replayed or gives up.
  *
- * Reading order: ./operation.ts (what comes in and goes out), this file (when to try, wait, replay or give up),
- * ./attempt.ts (one try), the store.
+ * Each try is one guarded transaction: ./attempt.ts has its question and its record, and ../transaction/flow.ts runs it.
  *
  * @module
  */
@@ -54,7 +53,7 @@ export interface TransactionSettings extends AttemptOptions {
   readonly signal: AbortSignal | undefined
 }
 
-/** The flow behind `once.transaction`; its promises are documented there. */
+/** Implements `once.transaction`; its promises are documented there. */
 export async function runTransaction<Tx, T, R>(
   engine: Engine<Tx>,
   operation: Operation,
@@ -129,7 +128,7 @@ class Transaction<Tx, W> {
     for (;;) {
       const leave = inFlight.enter(this.#first)
       const running = leave === undefined ? inFlight.get(this.#first.id) : undefined
-      // Another payload is not waited for: the store tells at once that the key is taken (SC10).
+      // Another payload is not waited for: the store reports at once that the key is taken (SC10).
       if (running === undefined || !sameBytes(running.payload, this.#first.fingerprint.value)) {
         return await this.#reporting(leave)
       }
@@ -138,7 +137,7 @@ class Transaction<Tx, W> {
     }
   }
 
-  /** Runs the tries; whoever waits in this process learns what came of them. */
+  /** Runs the tries, and passes the record to the callers that wait in this process. */
   async #reporting(leave: ((record: OperationRecord | undefined) => void) | undefined): Promise<Found> {
     let found: Found | undefined
     try {
@@ -152,10 +151,10 @@ class Transaction<Tx, W> {
       }
       throw inProgress()
     } catch (error) {
-      // Whatever came afterwards, the caller must not take it for a failure of what may be committed.
-      const told = this.#unresolvedCommit ? unresolved(error) : error
-      if (this.#wasAtWork && isOnceError(told)) atWork.add(told)
-      throw told
+      // If an earlier try may have committed, a later error must not look like a certain failure.
+      const reported = this.#unresolvedCommit ? unresolved(error) : error
+      if (this.#wasAtWork && isOnceError(reported)) atWork.add(reported)
+      throw reported
     } finally {
       leave?.(found?.record)
     }
@@ -235,7 +234,7 @@ class Transaction<Tx, W> {
     }
   }
 
-  /** Somebody else works on it: tell so, or look again a little later. */
+  /** Another process works on it: throw OPERATION_IN_PROGRESS, or look again a little later. */
   async #waitForOther(): Promise<Found | undefined> {
     if (this.#settings.whenInProgress === 'reject') throw inProgress()
     this.#polls += 1
@@ -304,7 +303,7 @@ class Transaction<Tx, W> {
   }
 
   /**
-   * Without the gate no lock tells when the old transaction is over, and none is needed: a fresh try either meets
+   * Without the gate no lock shows when the old transaction is over, and none is needed: a fresh try either meets
    * its record at the constraint or makes the late COMMIT fail there.
    */
   async #unresolvedUngated(): Promise<Found | undefined> {

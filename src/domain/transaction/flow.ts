@@ -190,7 +190,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   #afterCommit(kind: CommitEnd, record: R, rows: readonly OutboxRow[]): void {
     switch (kind) {
       case 'committed':
-        if (rows.length > 0) this.#host.afterCommit?.(rows)
+        if (rows.length > 0) this.#wakeRelay(rows)
         return this.#end({ kind, record, outputs: rows.length })
       case 'unresolved':
         return this.#end({ kind, record })
@@ -203,6 +203,14 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       case 'exists':
       case 'fenced':
         return this.#end({ kind })
+    }
+  }
+
+  #wakeRelay(rows: readonly OutboxRow[]): void {
+    try {
+      this.#host.afterCommit?.(rows)
+    } catch {
+      // The commit stands, and the relay finds the rows at its next poll.
     }
   }
 
@@ -235,7 +243,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   }
 
   readonly #stop = (error: Error): void => {
-    if (this.#cutOff(error)) this.#end({ kind: 'stopped', error })
+    if (this.#cutOff(error)) this.#rollBack({ kind: 'stopped', error })
   }
 
   /** Not while COMMIT is under way: the store limits that wait, and a cut would hide the answer. */
@@ -271,7 +279,11 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   async #whyDiscarded(): Promise<End<V, R>> {
     const refusal = await this.#refusal()
     if (refusal !== undefined) return refusal
-    if (!(await this.#transaction.untouched())) return endedByWork()
+    try {
+      if (!(await this.#transaction.untouched())) return endedByWork()
+    } catch (error) {
+      return this.#storeFailure(error, 'ask')
+    }
     return (await this.#connectionLoss(undefined)) ?? { kind: 'discarded' }
   }
 

@@ -1,5 +1,5 @@
 /**
- * Running: whose function runs in this async context, and what may not be started in it.
+ * Running: the user's function that runs in this async context, and the calls that are refused inside it.
  *
  * @module
  */
@@ -9,14 +9,14 @@ import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 
-/** A function of the user; `open` ends with it, for what it has left behind goes on in its context. */
+/** A function of the user. Its timers and promises keep this context after it has ended, so `open` marks the end. */
 interface Running {
   open: boolean
-  /** The operation whose transaction it works in; undefined for a message, and for a step that is no transaction. */
+  /** The operation whose transaction it works in; undefined for a message, and for a step that is not a transaction. */
   readonly id: string | undefined
   /** The attempt whose step it is; undefined for the work of a transaction. */
   readonly stepOf: object | undefined
-  /** What it was started in, as long as that runs. */
+  /** The function that started it, if that was still running. */
   readonly around: Running | undefined
   /** The transaction in which it works; undefined when it has none. */
   readonly tx?: unknown
@@ -34,8 +34,8 @@ interface Running {
 }
 
 /**
- * The work of a transaction. A class for the reason told in ../../adapters/stores/postgres/transaction/user-handle.ts: it leads to the transaction and
- * all that this holds.
+ * The work of a transaction. A class, because under load V8 would allocate an object literal in the old generation,
+ * where it keeps the whole transaction alive until the next full collection.
  */
 class Work implements Running {
   open = true
@@ -116,7 +116,7 @@ export function currentWork(): object | undefined {
   return running.getStore()
 }
 
-/** Whether this is called by what a function (`currentWork`) has started, directly or in a step. */
+/** Whether the caller was started by this function (`currentWork`), directly or in a step. */
 export function isInside(work: object): boolean {
   let around = running.getStore()
   while (around !== undefined && around !== work) around = around.around
@@ -145,12 +145,12 @@ export function outsideTransaction<T>(call: () => T): T {
   return running.run(own, call)
 }
 
-/** Runs `call` in the context of no work. What it opens, such as a socket, keeps that context for all who use it later. */
+/** Runs `call` in the context of no work. A socket that it opens keeps that context for all later users. */
 export function withoutWork<T>(call: () => T): T {
   return running.getStore() === undefined ? call() : running.run(undefined, call)
 }
 
-/** Only what is open: functions that leave each other behind would make an endless chain. */
+/** Skips ended functions. Otherwise works that each start the next would form an endless chain. */
 function openAround(): Running | undefined {
   let around = running.getStore()
   while (around?.open === false) around = around.around
@@ -158,8 +158,8 @@ function openAround(): Running | undefined {
 }
 
 /**
- * Runs a work so that operations started inside it are refused until it has ended. It answers by callbacks: its callers
- * make promises of their own, and each one is felt on the hot path.
+ * Runs a work so that operations started inside it are refused until it has ended. It takes callbacks to save a
+ * promise (./flow.ts).
  *
  * @param id - Of the operation, when it is one.
  */
@@ -194,7 +194,7 @@ function started<T>(work: () => Promise<T> | T): Promise<T> {
   return Promise.resolve(work())
 }
 
-/** Runs the function of a step that is no transaction, so that no other step of its attempt starts in it. */
+/** Runs the function of a step that is not a transaction, so that no other step of its attempt starts in it. */
 export async function runStep<T>(attempt: object, step: () => T): Promise<Awaited<T>> {
   const own: Running = { open: true, id: undefined, stepOf: attempt, around: openAround() }
   try {

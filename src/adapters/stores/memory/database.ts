@@ -1,7 +1,7 @@
 /**
  * The memory "database": committed state, a clock, and transactions that apply all their writes at once or not at all.
  *
- * It is the shortest readable reference of what a store does, and good for unit tests. It holds nothing across a
+ * It is the shortest readable reference of a store, and good for unit tests. It holds nothing across a
  * restart and nothing across processes, so it is never a store for production.
  *
  * @module
@@ -52,7 +52,7 @@ export class MemoryTransaction {
     this.#writes.set(name, value)
   }
 
-  /** What is to be done when the transaction ends. */
+  /** Calls `act` when the transaction ends. */
   atEnd(act: (committed: boolean) => void): void {
     this.#atEnd.push(act)
   }

@@ -34,7 +34,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
   readonly database: MemoryDatabase
   readonly records: MemoryRecords
   readonly insert: InsertRows
-  /** Who works on a key at the moment, and on which payload. */
+  /** The attempt that works on each key, and its payload. */
   readonly #owners: Map<string, { readonly token: string; readonly payload: string }> = new Map()
   /** Transactions that belong to the caller, by their handle. */
   readonly #inner: WeakMap<object, InnerTransaction> = new WeakMap()
@@ -135,7 +135,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
     return this.#innerOf(tx).claims.some((claim) => claim.id === id)
   }
 
-  /** Does `act` when the caller's transaction has ended, and what it has enlisted before. */
+  /** Does `act` when the caller's transaction has ended, after the acts of `enlist`. */
   atEnd(tx: MemoryTx, act: (committed: boolean) => void): void {
     this.#innerOf(tx).transaction.atEnd(act)
   }
@@ -157,7 +157,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
   }
 
   async purge(batch: PurgeBatch): Promise<PurgedOperations> {
-    // Of those that are worked on the owner is about to replace the record.
+    // If an attempt works on the key, it is about to replace the record.
     return this.records.purge(batch, (id) => this.#owners.has(id))
   }
 
@@ -187,7 +187,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
     if (this.#owners.get(attempt.id)?.token === attempt.token) this.#owners.delete(attempt.id)
   }
 
-  /** Lets `tx` be used with `once.in(tx)`: what is added there is done with the commit, and keys are held until the end. */
+  /** Lets `tx` be used with `once.in(tx)`: its additions are applied at the commit, and keys are held until the end. */
   join(tx: MemoryTx, transaction: MemoryTransaction): void {
     this.#transactions += 1
     const inner: InnerTransaction = { transaction, id: String(this.#transactions), atCommit: [], claims: [] }

@@ -1,5 +1,5 @@
 /**
- * Harness: what a store adapter gives the conformance suite to work with.
+ * Harness: connects a store adapter to the conformance suites.
  *
  * Needs that a harness may lack: `clock` (advance), `statement` (the one-statement form), `own-clock` (the store's clock
  * is not that of this process).
@@ -34,7 +34,7 @@ export interface OpenStore<Tx> {
   audited(): Promise<
     readonly { readonly act: string; readonly subject: string; readonly actor: string; readonly reason: string }[]
   >
-  /** As if the database had been copied: what is stored was written in another cluster. */
+  /** As if the database had been copied: its rows were written in another cluster. */
   moveToAnotherCluster(): Promise<void>
   /** Moves every stored instant `ms` into the past. */
   advance(ms: number): Promise<void>

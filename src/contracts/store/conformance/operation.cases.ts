@@ -82,7 +82,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC10, I4: while one attempt works, another payload under the key is told apart and runs nothing',
+    name: 'SC10, I4: while one attempt works, another payload under the key is recognised and runs nothing',
     run: (harness) =>
       withStore(harness, async (opened) => {
         const attempt = attemptOn(randomUUID(), { amount: 1 })
@@ -155,7 +155,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.notEqual(await opened.store.operations.lookup(attempt.id), undefined)
         assert.equal(await verdictOn(opened, attemptOn(attempt.id), 'duplicate'), 'recorded')
         await opened.advance(60_000)
-        // Past its deadline it is nobody's outcome, also while nothing has removed it.
+        // Past its deadline the record is not found, even before a purge.
         assert.equal(await opened.store.operations.lookup(attempt.id), undefined)
       }),
   },
