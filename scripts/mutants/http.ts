@@ -181,6 +181,22 @@ export const httpMutants: readonly Mutant[] = [
       'T2: no bit of an encrypted answer can be changed, and none of it can be cut off',
     ],
   }),
+  ...inFile('src/http/node/request-overlay.ts', {
+    'copy-of-a-body-has-another-length': [
+      'chunk === null && size === length ? bytes : undefined',
+      'bytes',
+      'test/http/node-internals.test.ts',
+      'is whole for guard and parser',
+    ],
+  }),
+  ...inFile('src/fingerprint/plain-json.ts', {
+    'query-left-out-of-the-short-fingerprint': [
+      "query !== '' || ",
+      '',
+      'test/fingerprint/plain-json.test.ts',
+      'a request with one unusual part',
+    ],
+  }),
   ...inFile('src/fingerprint/request.ts', {
     'query-left-out-of-the-fingerprint': [
       "lengthPrefixed(sortedByName(formPairs(Buffer.from(query, 'utf8'))).flat()),",

@@ -87,7 +87,7 @@ export function requestFingerprint(request: FingerprintRequest, options: Request
 }
 
 /** Version 1. As the first field, with its length before it, it cannot be the beginning of another label. */
-const LABEL_REQUEST = 'effectively-once fingerprint 1 request\n'
+export const LABEL_REQUEST = 'effectively-once fingerprint 1 request\n'
 
 /** Change between attempts of one request, or belong to the scope: with them no retry would ever match. */
 const NEVER_COUNTED: ReadonlySet<string> = new Set([
@@ -276,7 +276,7 @@ function isIterable(headers: RequestHeaders): headers is Iterable<readonly [stri
 
 const ORIGIN = /^[A-Za-z][A-Za-z0-9+.-]*:\/\/[^/?#]*/
 
-function pathAndQuery(target: string): [path: string, query: string] {
+export function pathAndQuery(target: string): [path: string, query: string] {
   const local = target.replace(ORIGIN, '')
   const mark = local.indexOf('?')
   const path = mark === -1 ? local : local.slice(0, mark)

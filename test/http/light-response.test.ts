@@ -1,7 +1,9 @@
 /** What the responses of `@hono/node-server` tell before there is a real one. */
 import { expect, test } from 'vitest'
-import { textOf } from '../../src/http/fetch/light-response.ts'
+import { peekLightResponse } from '../../src/http/fetch/light-response.ts'
 import { getRequestListener } from './vendors.ts'
+
+const textOf = (response: Response) => peekLightResponse(response)?.text
 
 const Real = Response
 // From here on `Response` is the host's.

@@ -1,24 +1,29 @@
 /**
- * Light response: what a `Response` was made of, where its host has not made a real one yet.
+ * Light response: reads a `Response` of `@hono/node-server` without making a stream of it.
  *
- * `@hono/node-server` puts a class of its own in the place of `Response`. It remembers status, body and headers, and makes
- * the real one, with a stream, when it is asked for more than that; what nobody has asked goes to the socket as it is. To
- * read such an answer as a stream, and to make another one with it, costs as much as all else that a guard does.
+ * That host replaces `Response` with a class that only remembers status, body and headers, and makes a real one on demand.
+ * Reading the real one and making a second one costs as much as the rest of the guard. If the host changes its layout,
+ * nothing is found here and the stream is read.
  *
  * @module
  */
 
-/** Name of the member in which it remembers them, as a list. It is gone when there is a real one. */
+import type { HeaderList } from '../response/response.ts'
+
+/** Description of the symbol under which the host keeps `[status, body, headers]`, until there is a real response. */
 const MEMBER = 'cache'
 
-/** The text of a response that has one, and which nobody has begun to read; null when it has no body. Undefined: unknown. */
-export function textOf(response: Response): string | null | undefined {
-  for (const symbol of Object.getOwnPropertySymbols(response)) {
-    if (symbol.description !== MEMBER) continue
-    const made: unknown = Reflect.get(response, symbol)
-    if (!Array.isArray(made) || made.length !== 3 || made[0] !== response.status) return undefined
-    const body: unknown = made[1]
-    return typeof body === 'string' || body === null ? body : undefined
+let lastMember: symbol | undefined
+
+/** undefined: the response is a real one, or its body is neither text nor null. */
+export function peekLightResponse(
+  response: Response,
+): { readonly text: string | null; readonly headers: HeaderList } | undefined {
+  if (lastMember === undefined || !(lastMember in response)) {
+    lastMember = Object.getOwnPropertySymbols(response).find((symbol) => symbol.description === MEMBER)
   }
-  return undefined
+  const parts: unknown = lastMember === undefined ? undefined : Reflect.get(response, lastMember)
+  if (!Array.isArray(parts) || parts.length !== 3 || parts[0] !== response.status) return undefined
+  const text: unknown = parts[1]
+  return typeof text === 'string' || text === null ? { text, headers: [...response.headers] } : undefined
 }

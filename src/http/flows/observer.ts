@@ -18,7 +18,7 @@ import { fingerprintOfRequest, type Intent, operationOf, tenantIfAny, tenantOf }
 import { parseKey } from '../request/key.ts'
 import { fateOf } from '../response/outcome.ts'
 import { PLAIN_CODES } from '../response/problem.ts'
-import { type HeaderList, headerOf } from '../response/response.ts'
+import { type HeaderList, headerOf, isEventStream } from '../response/response.ts'
 import { countRefusal, reportCount } from '../routes/counts.ts'
 import { awaitHook } from '../routes/hooks.ts'
 
@@ -161,8 +161,4 @@ function refusalOfResponse<Req>(
 /** The transaction of an event stream ends with its head, so the stream may last longer than `timeoutMs`. */
 function isLate(untilMs: number, headers: HeaderList): boolean {
   return performance.now() > untilMs && !isEventStream(headers)
-}
-
-function isEventStream(headers: HeaderList): boolean {
-  return headerOf(headers, 'content-type')?.startsWith('text/event-stream') === true
 }

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type IncomingHttpHeaders, IncomingMessage, type ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { isJson, parseMediaType } from '../../fingerprint/media-type.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
@@ -15,6 +15,8 @@ import type { ReadBody, RequestBody } from '../exchange.ts'
 import { addPiece } from '../request/pieces.ts'
 import { NO_BODY } from '../response/response.ts'
 import { SetupError } from '../routes/setup-error.ts'
+import { hasArrived } from './internals.ts'
+import { canCopyArrivingBody, copyArrivingBody, keepUntilRead, showSocketAsReadable } from './request-overlay.ts'
 
 /** What body parsers leave on a request. */
 export interface ParsedRequest {
@@ -51,9 +53,37 @@ export async function readBody(
   if (request.readableDidRead || request.readableEnded) return keptBody(parsed, request.headers, bytesMax)
   const bytes = await readAndPutBack(request, bytesMax)
   if (!Buffer.isBuffer(bytes)) return bytes
-  const read: RequestBody = { bytes, contentDecoded: false }
-  ;(request as Read)[BODY] = read
-  return read
+  showSocketAsReadable(request)
+  return remember(request, bytes)
+}
+
+/**
+ * As `readBody`, and cheaper for a small body, if `proceed` starts the framework's parser.
+ *
+ * @param proceed - Gets undefined if the body cannot be read; the guard asks again and reports that. May not be called if the
+ *   caller hangs up.
+ */
+export function readBeforeParser(
+  request: IncomingMessage,
+  bytesMax: number,
+  proceed: (body: ReadBody | undefined) => void,
+): void {
+  const read = () => void readBody(request, bytesMax).then(proceed, () => proceed(undefined))
+  const copied = (bytes: Buffer | undefined) => {
+    if (bytes === undefined || request.destroyed) return read()
+    keepUntilRead(request)
+    proceed(remember(request, bytes))
+    // A parser that has begun does not look at the socket any more.
+    if (request.readableFlowing !== true) showSocketAsReadable(request)
+  }
+  const length = Number(request.headers['content-length'])
+  if (length <= bytesMax && canCopyArrivingBody(request, length)) void copyArrivingBody(request, length).then(copied)
+  else read()
+}
+
+function remember(request: Read, bytes: Uint8Array): RequestBody {
+  request[BODY] = { bytes, contentDecoded: false }
+  return request[BODY]
 }
 
 /** As `readBody`, for a request that reaches its handler whatever its body is. */
@@ -78,7 +108,7 @@ export async function peekBody(
  * The body, where a layer in front has put a stream of its own in the place of the request, for instance one that
  * inflates: read, remembered for `readBody`, and given back as a stream to go on with.
  */
-export async function readInstead(
+export async function readReplacedBody(
   request: IncomingMessage,
   payload: AsyncIterable<Uint8Array | string>,
   bytesMax: number,
@@ -171,17 +201,17 @@ function readAndPutBack(request: IncomingMessage, bytesMax: number): Promise<Buf
           return
         }
       }
-      if (!request.complete && !hasEnded(request)) return
+      if (!request.complete && !hasArrived(request)) return
       const whole = Buffer.concat(chunks)
       if (whole.byteLength > 0) request.unshift(whole)
-      outliveCaller(request)
+      keepUntilRead(request)
       done(whole)
     }
     const end = () => done(Buffer.concat(chunks))
     const gone = () => done('gone')
     // A `readable` listener makes Node read on the next tick, which ends an empty stream, unless a read is under way.
-    if (!hasEnded(request)) request.read(0)
-    if (hasEnded(request) && request.readableLength === 0 && !request.destroyed) {
+    if (!hasArrived(request)) request.read(0)
+    if (hasArrived(request) && request.readableLength === 0 && !request.destroyed) {
       read()
       return
     }
@@ -193,55 +223,9 @@ function readAndPutBack(request: IncomingMessage, bytesMax: number): Promise<Buf
   })
 }
 
-/**
- * Keeps a request whose body was put back readable when the caller hangs up. Node would destroy it, and parsers look at
- * its socket first; they would find no body, a handler would refuse what was never sent, and that would be stored.
- */
-function outliveCaller(request: IncomingMessage): void {
-  request.destroy = destroyWhenRead
-  // A request of HTTP/2 stays readable by itself.
-  if (!Object.hasOwn(request, 'socket')) return
-  Object.defineProperty(request, SOCKET, { value: request.socket, writable: true })
-  Object.defineProperty(request, 'socket', SHOWN_SOCKET)
-}
-
-/**
- * A handler that leaves its loop over the body with an error destroys the request as well. Node would close the connection
- * on which the error has yet to be answered.
- */
-function destroyWhenRead(this: IncomingMessage, error?: Error): IncomingMessage {
-  return this.readableEnded ? IncomingMessage.prototype.destroy.call(this, error) : this
-}
-
-/** Where the socket itself lies. */
-const SOCKET = Symbol.for(`${RELEASE} socket`)
-
-interface Shown extends IncomingMessage {
-  [SOCKET]: IncomingMessage['socket']
-}
-
-const SHOWN_SOCKET: PropertyDescriptor = {
-  configurable: true,
-  enumerable: true,
-  get(this: Shown): IncomingMessage['socket'] {
-    const socket = this[SOCKET]
-    if (this.readableEnded || socket.readable) return socket
-    return Object.create(socket, { readable: { value: true } }) as IncomingMessage['socket']
-  },
-  set(this: Shown, socket: IncomingMessage['socket']): void {
-    this[SOCKET] = socket
-  },
-}
-
-/** All of it has arrived, and nobody has been told yet. Only requests of HTTP/1 have a public member that says so. */
-function hasEnded(request: IncomingMessage): boolean {
-  const { _readableState: state } = request as { readonly _readableState?: { readonly ended?: boolean } }
-  return state?.ended === true
-}
-
 /** Reading past the end makes the stream emit `end`. An empty body has no bytes to put back, so its parser would miss that event. */
 function next(request: IncomingMessage): Buffer | string | null {
-  if (request.readableLength === 0 && hasEnded(request)) return null
+  if (request.readableLength === 0 && hasArrived(request)) return null
   return request.read() as Buffer | string | null
 }
 

@@ -16,21 +16,18 @@ import type { ServerResponse } from 'node:http'
 import type { Http2ServerResponse } from 'node:http2'
 import type { Socket } from 'node:net'
 import { RELEASE } from '../../shared/process-wide.ts'
+import { currentResponseOf, ownsSocket } from './internals.ts'
 import { holderOf } from './overlay.ts'
 
 /** What a connection does when it is cut. Undefined: as always. */
 const CUT = Symbol.for(`${RELEASE} cut`)
-type Connection = Socket & {
-  [CUT]?: 'later' | 'wanted' | undefined
-  /** Node's: the response that is written on it. */
-  readonly _httpMessage?: ServerResponse | null
-}
+type Connection = Socket & { [CUT]?: 'later' | 'wanted' | undefined }
 
 /** From now on whoever holds a response on this connection is told before it closes. */
 export function watchConnection(response: ServerResponse): void {
   const connection = connectionOf(response)
   if (connection === undefined) watchStream(response)
-  else if (!(CUT in connection)) layOver(connection)
+  else if (!(CUT in connection)) watchSocket(connection)
 }
 
 /** In HTTP/2 each answer has a stream of its own, and that is what a handler closes. */
@@ -41,37 +38,37 @@ function watchStream(response: ServerResponse): void {
   const destroy = stream.destroy.bind(stream)
   const close = stream.close.bind(stream)
   stream.destroy = (error) => {
-    tellHolder(response, error)
+    notifyHolder(response, error)
     return destroy(error)
   }
   stream.close = (code, callback) => {
-    tellHolder(response)
+    notifyHolder(response)
     close(code, callback)
   }
 }
 
 /** The answer is complete, and waits. A cut that tells an error, as node's own do, is not put off. */
-export function putOffCuts(response: ServerResponse): void {
+export function deferSocketDestroy(response: ServerResponse): void {
   const connection = connectionOf(response)
   if (connection !== undefined) connection[CUT] = 'later'
 }
 
 /** The answer is about to be sent. */
-export function catchUpOnCuts(response: ServerResponse): void {
+export function resumeSocketDestroy(response: ServerResponse): void {
   const connection = connectionOf(response)
   if (connection?.[CUT] === undefined) return
   if (connection[CUT] === 'wanted') response.once('finish', () => connection.destroy())
   connection[CUT] = undefined
 }
 
-function layOver(connection: Connection): void {
+function watchSocket(connection: Connection): void {
   const destroy = connection.destroy.bind(connection)
   const end = connection.end.bind(connection) as (...args: unknown[]) => Socket
   connection[CUT] = undefined
   connection.destroy = (error) => {
     if (connection[CUT] === undefined || error !== undefined || connection.writableEnded) {
       destroy(error)
-      tellHolder(connection._httpMessage, error)
+      notifyHolder(currentResponseOf(connection), error)
       return connection
     }
     connection[CUT] = 'wanted'
@@ -79,18 +76,18 @@ function layOver(connection: Connection): void {
   }
   connection.end = (...args: unknown[]) => {
     end(...args)
-    tellHolder(connection._httpMessage)
+    notifyHolder(currentResponseOf(connection))
     return connection
   }
 }
 
-function tellHolder(response: ServerResponse | null | undefined, error?: Error): void {
+function notifyHolder(response: ServerResponse | undefined, error?: Error): void {
   const holder = response ? holderOf(response) : undefined
   if (holder?.isHolding === true) holder.connectionCloses(error)
 }
 
 /** HTTP/2 shares a connection between answers: there it is none of theirs. */
 function connectionOf(response: ServerResponse): Connection | undefined {
-  const socket = Object.hasOwn(response, 'socket') ? response.req?.socket : undefined
+  const socket = ownsSocket(response) ? response.req?.socket : undefined
   return typeof socket?.destroy === 'function' && typeof socket.end === 'function' ? socket : undefined
 }

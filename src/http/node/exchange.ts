@@ -4,15 +4,15 @@
  * @module
  */
 
-import { AsyncResource } from 'node:async_hooks'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Exchange, GuardAnswer, HandlerContext, Raised } from '../exchange.ts'
+import type { Exchange, GuardAnswer, HandlerContext, Instead, Raised } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
 import { failureProblem } from '../response/problem.ts'
 import { formattedRefusal } from '../response/refusal.ts'
 import { NO_BODY, type Produced, RECORDED, type WholeResponse } from '../response/response.ts'
 import { knownBody, type ParsedRequest, peekBody, readBody } from './body.ts'
 import { HeldResponse } from './held-response.ts'
+import { bindEvents } from './request-overlay.ts'
 import { headerList, sendWhole, writeHeaders } from './whole.ts'
 
 /** One request on node's server, with what the framework adds. */
@@ -42,24 +42,13 @@ export interface NodeTurns<Tx> {
   send?(answer: WholeResponse): void
 }
 
+const KEY_HEADER = 'idempotency-key'
+
 /** Stands for an answer that a timeout of the application sent while the guard waited. It releases the key. */
 const ANSWERED_ALREADY: Produced = { kind: 'whole', response: { status: 408, headers: [], body: NO_BODY } }
 
 /** Guards one request. */
 export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange<Req>, turns: NodeTurns<Tx>): void {
-  guarded(guard, exchange, turns).then(
-    (isGuarded) => {
-      if (!isGuarded) turns.unguarded()
-    },
-    (error: unknown) => turns.failed(error),
-  )
-}
-
-async function guarded<Tx, Req>(
-  guard: Guard<Tx, Req>,
-  exchange: NodeExchange<Req>,
-  turns: NodeTurns<Tx>,
-): Promise<boolean> {
   const { raw, response } = exchange
   const { responseBytesMax: bytesMax, problems, onError } = guard.policy
   let held: HeldResponse | undefined
@@ -80,36 +69,41 @@ async function guarded<Tx, Req>(
       return held.produced
     },
   }
-  let answer: GuardAnswer
-  try {
-    answer = await guard.handle(facts)
-  } catch (error) {
-    if (held === undefined) throw error
-    onError(error, exchange.request)
-    answer = formattedRefusal(
-      guard.policy,
-      exchange.request,
-      failureProblem(problems, 'The request was not processed.'),
-    )
-  }
-  switch (answer.kind) {
-    case 'unguarded': {
+  const answered = (answer: GuardAnswer): void => {
+    if (answer.kind === 'unguarded') {
       const { ended } = answer
       if (ended !== undefined) whenAnswered(response, () => ended(response.statusCode, headerList(response)))
-      return false
+      turns.unguarded()
+      return
     }
-    case 'gone':
-      return true
-    case 'handler':
-      held?.release(answer.recorded ? RECORDED : undefined)
-      return true
-    case 'instead':
-      if (held !== undefined) held.replace(answer.response)
-      else if (answer.raised !== undefined && turns.lacksErrorHandler !== true) throw raisedOn(response, answer.raised)
-      else if (turns.send === undefined) sendWhole(response, answer.response)
-      else turns.send(answer.response)
-      return true
+    try {
+      if (answer.kind === 'handler') held?.release(answer.recorded ? RECORDED : undefined)
+      else if (answer.kind === 'instead') sendInstead(answer, response, held, turns)
+    } catch (error) {
+      turns.failed(error)
+    }
   }
+  guard.handle(facts).then(answered, (error: unknown) => {
+    if (held === undefined) return turns.failed(error)
+    // The handler has started, so the framework cannot take the error any more.
+    onError(error, exchange.request)
+    answered(
+      formattedRefusal(guard.policy, exchange.request, failureProblem(problems, 'The request was not processed.')),
+    )
+  })
+}
+
+/** Sends a replay or a refusal, or throws the refusal if the application's error handler is to format it. */
+function sendInstead<Tx>(
+  answer: Instead,
+  response: ServerResponse,
+  held: HeldResponse | undefined,
+  turns: NodeTurns<Tx>,
+): void {
+  if (held !== undefined) held.replace(answer.response)
+  else if (answer.raised !== undefined && turns.lacksErrorHandler !== true) throw raisedOn(response, answer.raised)
+  else if (turns.send === undefined) sendWhole(response, answer.response)
+  else turns.send(answer.response)
 }
 
 /** If the caller hangs up, `close` comes while the handler still runs, and `finish` never. `prefinish` follows its `end()`. */
@@ -120,16 +114,6 @@ function whenAnswered(response: ServerResponse, listener: () => void): void {
   })
 }
 
-/**
- * Node emits the rest of a body in the async context of the socket. A handler that continues from such an event would
- * write outside its transaction.
- */
-function bindEvents(request: IncomingMessage): void {
-  const resource = new AsyncResource('effectively-once')
-  const emit: (name: string) => boolean = Reflect.get(request, 'emit')
-  request.emit = (...event: unknown[]) => resource.runInAsyncScope(emit, request, ...event)
-}
-
 /** Sets the headers of a refusal, and returns its error for the application's error handler. */
 export function raisedOn(response: ServerResponse, { error, headers }: Raised): Error {
   if (!response.headersSent) writeHeaders(response, headers)
@@ -138,11 +122,12 @@ export function raisedOn(response: ServerResponse, { error, headers }: Raised): 
 
 /** The field lines of the key, one by one: `headers` has them joined, and hosts without a server have only that. */
 export function keyLines({ rawHeaders, headers }: Pick<IncomingMessage, 'rawHeaders' | 'headers'>): string[] {
-  const joined = headers['idempotency-key']
+  const joined = headers[KEY_HEADER]
   if (rawHeaders.length === 0) return joined === undefined ? [] : [joined].flat()
   const lines: string[] = []
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
-    if (rawHeaders[at]?.toLowerCase() === 'idempotency-key') lines.push(rawHeaders[at + 1] ?? '')
+    const name = rawHeaders[at]
+    if (name?.length === KEY_HEADER.length && name.toLowerCase() === KEY_HEADER) lines.push(rawHeaders[at + 1] ?? '')
   }
   return lines
 }

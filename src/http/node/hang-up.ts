@@ -6,12 +6,10 @@
  */
 
 import type { ServerResponse } from 'node:http'
-
-/** What node writes on a response before it tells of a closed connection. */
-type Closing = ServerResponse & { _closed?: boolean }
+import { ownsSocket, setClosed, setSocket } from './internals.ts'
 
 export class HangUp {
-  readonly #response: Closing
+  readonly #response: ServerResponse
   /** Node has told that the connection is closed. */
   #isClosed = false
   #socket: ServerResponse['socket'] = null
@@ -24,46 +22,34 @@ export class HangUp {
 
   /** Neither the caller nor a time-out has closed the connection, so what answers has. */
   get isOurs(): boolean {
-    const socket = this.#hasSocket ? (this.#response.socket ?? this.#socket) : null
+    const socket = ownsSocket(this.#response) ? (this.#response.socket ?? this.#socket) : null
     return socket !== null && !socket.readableEnded && (socket.errored ?? null) === null && !this.timedOut
   }
 
   /** The connection is about to close: from now on the response looks as if it had none yet, and can be written. */
   hideConnection(): void {
-    if (!this.#hasSocket || this.#response.socket === null) return
+    if (!ownsSocket(this.#response) || this.#response.socket === null) return
     this.#socket = this.#response.socket
-    this.#setSocket(null)
+    setSocket(this.#response, null)
   }
 
   /** Undoes what node does before it tells of a closed connection. */
   hide(): void {
     this.#isClosed = true
     // A response of HTTP/2 shows no sign of it but the event, and drops by itself what is sent later.
-    if (!this.#hasSocket) return
-    this.#response.destroyed = false
-    this.#response._closed = false
+    if (!ownsSocket(this.#response)) return
+    setClosed(this.#response, false)
     this.hideConnection()
   }
 
   /** The answer is about to be sent: node has to see where it goes. */
   giveSocketBack(): void {
-    if (this.#socket !== null && this.#response.socket === null) this.#setSocket(this.#socket)
+    if (this.#socket !== null && this.#response.socket === null) setSocket(this.#response, this.#socket)
   }
 
   /** From now on the response shows it. Returns whether `close` has to be told. */
   show(): boolean {
-    if (this.#isClosed && this.#hasSocket) {
-      this.#response.destroyed = true
-      this.#response._closed = true
-    }
+    if (this.#isClosed && ownsSocket(this.#response)) setClosed(this.#response, true)
     return this.#isClosed
-  }
-
-  get #hasSocket(): boolean {
-    return Object.hasOwn(this.#response, 'socket')
-  }
-
-  #setSocket(socket: ServerResponse['socket']): void {
-    ;(this.#response as { socket: ServerResponse['socket'] }).socket = socket
   }
 }

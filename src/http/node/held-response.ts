@@ -15,13 +15,21 @@
 
 import { type ServerResponse, STATUS_CODES } from 'node:http'
 import { currentWork, isInside } from '../../domain/transaction/running.ts'
-import { addPiece } from '../request/pieces.ts'
+import { addPiece, joinPieces } from '../request/pieces.ts'
 import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse } from '../response/response.ts'
-import { catchUpOnCuts, putOffCuts, watchConnection } from './connection.ts'
+import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './connection.ts'
 import { HangUp } from './hang-up.ts'
-import { type Holder, layOver, layOverHeaders, type Trailers } from './overlay.ts'
+import { type Holder, type NativeMethods, redirectMethods, type Trailers, watchHeaderChanges } from './overlay.ts'
 import { type HeaderEntry, headerEntries, headerList, reasonPhraseOf, setReasonPhrase, writeHeaders } from './whole.ts'
-import { bodyArguments, checkLength, checkTrailers, hasBody, headIsWritten, noChunk, takeHead } from './written.ts'
+import {
+  applyHeadArguments,
+  bodyArguments,
+  checkLength,
+  checkTrailers,
+  hasBody,
+  headersSentError,
+  invalidChunkError,
+} from './written.ts'
 
 /**
  * - `holding`: the handler is answering.
@@ -46,13 +54,13 @@ export class HeldResponse implements Holder {
   readonly produced: Promise<Produced>
   readonly #response: ServerResponse
   readonly #options: HoldOptions
-  readonly #native: Native
+  readonly #native: NativeMethods
   /** What lay on the response before the handler started: headers of outer layers. */
   readonly #outer: readonly HeaderEntry[]
   /** What the handler runs in. */
   readonly #work: object | undefined = currentWork()
-  #tell: (produced: Produced) => void = () => {}
-  #giveUp: (error: Error) => void = () => {}
+  #resolve: (produced: Produced) => void = () => {}
+  #reject: (error: Error) => void = () => {}
   #phase: Phase = 'holding'
   #chunks: Uint8Array[] = []
   #size = 0
@@ -62,7 +70,7 @@ export class HeldResponse implements Holder {
   #status = 200
   #reason: string | undefined
   /** `produced` is settled. */
-  #told = false
+  #settled = false
   /** Cut off by the handler after a part of it was told. */
   #cut = false
   /** Changes of headers come too late and are dropped. */
@@ -75,14 +83,11 @@ export class HeldResponse implements Holder {
     this.#response = response
     this.#options = options
     this.produced = new Promise((resolve, reject) => {
-      this.#tell = resolve
-      this.#giveUp = reject
+      this.#resolve = resolve
+      this.#reject = reject
     })
-    // Whoever waits for it may have stopped waiting.
-    this.produced.catch(() => {})
-    this.#native = nativeOf(response)
     this.#outer = headerEntries(response)
-    layOver(response, this)
+    this.#native = redirectMethods(response, this)
     watchConnection(response)
     if (response.destroyed) this.#hideHangUp()
   }
@@ -111,7 +116,7 @@ export class HeldResponse implements Holder {
       if (this.#cut) response.destroy()
     } else {
       for (const trailers of this.#trailers) Reflect.apply(this.#native.addTrailers, response, [trailers])
-      this.#send(Buffer.concat(this.#chunks))
+      this.#send(joinPieces(this.#chunks))
     }
     this.#chunks = []
     this.#showHangUp()
@@ -134,7 +139,7 @@ export class HeldResponse implements Holder {
   /** Answers in place of a handler that failed before its answer was complete. */
   fail(answer: WholeResponse): void {
     const response = this.#response
-    if (this.#phase === 'holding' && !this.#told) {
+    if (this.#phase === 'holding' && !this.#settled) {
       this.#chunks = []
       this.#size = 0
       this.hasHead = false
@@ -162,7 +167,7 @@ export class HeldResponse implements Holder {
     this.#phase = phase
     this.#frozen = false
     this.#hangUp?.giveSocketBack()
-    catchUpOnCuts(this.#response)
+    resumeSocketDestroy(this.#response)
   }
 
   #send(body: Buffer): void {
@@ -173,11 +178,11 @@ export class HeldResponse implements Holder {
 
   #freezeHeaders(): void {
     this.#frozen = true
-    layOverHeaders(this.#response)
+    watchHeaderChanges(this.#response)
   }
 
   mayChangeHeaders(change: string): boolean {
-    if (this.#phase === 'holding' && this.hasHead) throw headIsWritten(change)
+    if (this.#phase === 'holding' && this.hasHead) throw headersSentError(change)
     return !this.#frozen
   }
 
@@ -194,11 +199,11 @@ export class HeldResponse implements Holder {
     if (this.hasHead) {
       // Layers that look at a private member of node to see whether there is a head write it again, as it is.
       if (args.length === 1 && args[0] === this.#status) return response
-      throw headIsWritten('write')
+      throw headersSentError('write')
     }
-    takeHead(response, args)
+    applyHeadArguments(response, args)
     this.#closeHead()
-    if (isEventStream(response)) this.#unstorable('event-stream')
+    if (announcesEventStream(response)) this.#unstorable('event-stream')
     else if (response.hasHeader('trailer')) this.#unstorable('trailers')
     return response
   }
@@ -207,7 +212,7 @@ export class HeldResponse implements Holder {
     this.hasHead = true
     this.#status = this.#response.statusCode
     this.#reason = reasonPhraseOf(this.#response)
-    layOverHeaders(this.#response)
+    watchHeaderChanges(this.#response)
   }
 
   #head(): void {
@@ -224,14 +229,14 @@ export class HeldResponse implements Holder {
   write(args: unknown[]): boolean {
     if (this.#phase === 'open') return Reflect.apply(this.#native.write, this.#response, args) as boolean
     const { chunk, callback } = bodyArguments(args)
-    if (chunk === undefined) throw noChunk(args[0])
+    if (chunk === undefined) throw invalidChunkError(args[0])
     if (callback !== undefined) queueMicrotask(() => callback(null))
     if (this.#phase !== 'holding') return true
     this.#head()
     checkLength(this.#response, this.#size + chunk.byteLength, 'write')
     this.#take(chunk)
     // Once the answer is told, what follows waits for the commit.
-    this.#needDrain = this.#told && this.#phase === 'holding'
+    this.#needDrain = this.#settled && this.#phase === 'holding'
     return !this.#needDrain
   }
 
@@ -247,9 +252,9 @@ export class HeldResponse implements Holder {
     if (this.#phase !== 'holding') return response
     this.hasEnded = true
     this.#phase = 'ended'
-    putOffCuts(response)
+    deferSocketDestroy(response)
     this.#freezeHeaders()
-    const body = this.#told ? Buffer.alloc(0) : Buffer.concat(this.#chunks)
+    const body = this.#settled ? Buffer.alloc(0) : joinPieces(this.#chunks)
     this.#report({ kind: 'whole', response: { status: this.#status, headers: headerList(response), body } })
     return response
   }
@@ -280,9 +285,9 @@ export class HeldResponse implements Holder {
   }
 
   #report(produced: Produced): void {
-    if (this.#told) return
-    this.#told = true
-    this.#tell(produced)
+    if (this.#settled) return
+    this.#settled = true
+    this.#resolve(produced)
   }
 
   /** What a broken pipe and many error handlers do: nothing of the answer has left, so it can be another one. */
@@ -290,20 +295,22 @@ export class HeldResponse implements Holder {
     const response = this.#response
     if (this.#phase === 'open') return Reflect.apply(this.#native.destroy, response, [error]) as ServerResponse
     if (this.#phase === 'holding') {
-      if (this.#told) this.#cut = true
+      if (this.#settled) this.#cut = true
       else this.#abandon(error ?? new Error('the handler destroyed its response before it was complete'))
     }
     return response
   }
 
   #abandon(error: Error): void {
-    this.#told = true
-    this.#giveUp(error)
+    this.#settled = true
+    // The guard may have stopped waiting.
+    this.produced.catch(() => {})
+    this.#reject(error)
   }
 
   /** The handler, or its framework, closes it instead of answering; or the caller has gone, and that is hidden. */
   connectionCloses(error: Error | undefined): void {
-    if (this.#phase === 'holding' && !this.#told && this.#work !== undefined && isInside(this.#work)) {
+    if (this.#phase === 'holding' && !this.#settled && this.#work !== undefined && isInside(this.#work)) {
       this.#abandon(new Error('the handler closed the connection before its response was complete'))
     }
     const hide = () => {
@@ -325,7 +332,7 @@ export class HeldResponse implements Holder {
 
   #hideHangUp(): void {
     const hangUp = this.#hangingUp()
-    if (hangUp.isOurs && this.#phase === 'holding' && this.hasHead && !this.#told) {
+    if (hangUp.isOurs && this.#phase === 'holding' && this.hasHead && !this.#settled) {
       this.#abandon(new Error('the connection closed before the response was complete'))
     }
     hangUp.hide()
@@ -341,31 +348,7 @@ export class HeldResponse implements Holder {
   }
 }
 
-type Method = (...args: never[]) => unknown
-
-/** The methods as they were, of node or of outer layers; called on the response. */
-interface Native {
-  readonly write: Method
-  readonly end: Method
-  readonly writeHead: Method
-  readonly emit: Method
-  readonly addTrailers: Method
-  readonly destroy: Method
-}
-
-function nativeOf(response: ServerResponse): Native {
-  const method = (name: keyof Native) => Reflect.get(response, name) as Method
-  return {
-    write: method('write'),
-    end: method('end'),
-    writeHead: method('writeHead'),
-    emit: method('emit'),
-    addTrailers: method('addTrailers'),
-    destroy: method('destroy'),
-  }
-}
-
-function isEventStream(response: ServerResponse): boolean {
+function announcesEventStream(response: ServerResponse): boolean {
   return String(response.getHeader('content-type') ?? '')
     .toLowerCase()
     .startsWith('text/event-stream')

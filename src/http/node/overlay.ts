@@ -36,11 +36,33 @@ export interface Holder {
 /** What a response is held by. */
 const HELD = Symbol.for(`${RELEASE} held`)
 
-/** Gives every use of the response to `holder`, except changes of its headers. */
-export function layOver(response: ServerResponse, holder: Holder): void {
-  Object.defineProperty(response, HELD, { configurable: true, enumerable: false, value: holder, writable: true })
-  Object.assign(response, METHODS)
-  Object.defineProperties(response, SHADOWS)
+type Method = (this: ServerResponse, ...args: never[]) => unknown
+type Methods<Name extends string> = Record<Name, Method>
+
+/** The methods from before the overlay, of Node.js or of outer middleware. Call them on the response. */
+export type NativeMethods = Readonly<Methods<'write' | 'end' | 'writeHead' | 'emit' | 'addTrailers' | 'destroy'>>
+
+type Redirected = keyof NativeMethods | 'flushHeaders' | 'writeContinue' | 'writeProcessing' | 'writeEarlyHints'
+
+/** Redirects each method of the response to the method of `holder` with the same name, except those that change headers. */
+export function redirectMethods(response: ServerResponse, holder: Holder): NativeMethods {
+  const own: Methods<Redirected> & { [HELD]?: Holder } = response
+  const { write, end, writeHead, emit, addTrailers, destroy } = own
+  own[HELD] = holder
+  // One by one, because V8 caches each of these assignments, but not those of `Object.assign` or of a loop.
+  own.writeHead = METHODS.writeHead
+  own.write = METHODS.write
+  own.end = METHODS.end
+  own.flushHeaders = METHODS.flushHeaders
+  own.addTrailers = METHODS.addTrailers
+  own.writeContinue = METHODS.writeContinue
+  own.writeProcessing = METHODS.writeProcessing
+  own.writeEarlyHints = METHODS.writeEarlyHints
+  own.destroy = METHODS.destroy
+  own.emit = METHODS.emit
+  Object.defineProperty(response, 'headersSent', SHADOWS.headersSent)
+  Object.defineProperty(response, 'writableEnded', SHADOWS.writableEnded)
+  return { write, end, writeHead, emit, addTrailers, destroy }
 }
 
 /** Who holds a response, or has held it. */
@@ -49,11 +71,16 @@ export function holderOf(response: ServerResponse): Holder | undefined {
 }
 
 /** Changes of headers are asked about as well. Laid when it matters: until the head is written all of them are allowed. */
-export function layOverHeaders(response: ServerResponse): void {
-  if (response.setHeader !== HEADER_WRITERS['setHeader']) Object.assign(response, HEADER_WRITERS)
+export function watchHeaderChanges(response: ServerResponse): void {
+  const own: Methods<keyof typeof HEADER_WRITERS> = response
+  if (own.setHeader === HEADER_WRITERS.setHeader) return
+  own.setHeader = HEADER_WRITERS.setHeader
+  own.appendHeader = HEADER_WRITERS.appendHeader
+  own.removeHeader = HEADER_WRITERS.removeHeader
+  own.setHeaders = HEADER_WRITERS.setHeaders
 }
 
-const METHODS = {
+const METHODS: Methods<Redirected> = {
   writeHead(this: ServerResponse, ...args: unknown[]): ServerResponse {
     return heldBy(this).writeHead(args)
   },
@@ -88,7 +115,7 @@ const METHODS = {
 }
 
 /** While it is held, the response tells what the handler has done. */
-const SHADOWS: PropertyDescriptorMap = {
+const SHADOWS = {
   headersSent: {
     configurable: true,
     get(this: ServerResponse): unknown {
@@ -105,20 +132,20 @@ const SHADOWS: PropertyDescriptorMap = {
   },
 }
 
-/** Writers of headers, and what node calls them in its error. */
-const CHANGES = { setHeader: 'set', appendHeader: 'append', removeHeader: 'remove', setHeaders: 'set' } as const
+const HEADER_WRITERS = {
+  setHeader: headerWriter('setHeader', 'set'),
+  appendHeader: headerWriter('appendHeader', 'append'),
+  removeHeader: headerWriter('removeHeader', 'remove'),
+  setHeaders: headerWriter('setHeaders', 'set'),
+}
 
-type Method = (this: ServerResponse, ...args: unknown[]) => unknown
-
-const HEADER_WRITERS: Readonly<Record<string, Method>> = Object.fromEntries(
-  Object.entries(CHANGES).map(([name, change]) => [
-    name,
-    function (this: ServerResponse, ...args: unknown[]): unknown {
-      if (!heldBy(this).mayChangeHeaders(change)) return this
-      return Reflect.apply(nativeMember(this, name) as Method, this, args)
-    },
-  ]),
-)
+/** @param change - The verb in the error message of Node.js. */
+function headerWriter(name: string, change: string): Method {
+  return function (...args): unknown {
+    if (!heldBy(this).mayChangeHeaders(change)) return this
+    return Reflect.apply(nativeMember(this, name) as Method, this, args)
+  }
+}
 
 /** What a response would have of its own without what is laid over it. */
 function nativeMember(response: ServerResponse, name: string): unknown {

@@ -6,6 +6,7 @@
 
 import type { ServerResponse } from 'node:http'
 import { groupedHeaders, type HeaderList, type WholeResponse } from '../response/response.ts'
+import { ownsSocket } from './internals.ts'
 
 /** A header as node keeps it. */
 export type HeaderEntry = readonly [name: string, value: number | string | string[]]
@@ -21,11 +22,11 @@ export function sendWhole(response: ServerResponse, { status, headers, body }: W
 
 /** HTTP/2 has no reason phrases, and node warns whoever touches them there. */
 export function reasonPhraseOf(response: ServerResponse): string | undefined {
-  return Object.hasOwn(response, 'socket') ? response.statusMessage : undefined
+  return ownsSocket(response) ? response.statusMessage : undefined
 }
 
 export function setReasonPhrase(response: ServerResponse, reason: string | undefined): void {
-  if (Object.hasOwn(response, 'socket')) response.statusMessage = reason as string
+  if (ownsSocket(response)) response.statusMessage = reason as string
 }
 
 export function writeHeaders(response: ServerResponse, headers: HeaderList): void {

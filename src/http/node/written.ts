@@ -16,7 +16,7 @@ export type Callback = (error?: Error | null) => void
 const REASON = /^[\t\x20-\x7e\x80-\xff]*$/
 
 /** `writeHead` takes (status, message?, headers?). Lays them on the response. */
-export function takeHead(response: ServerResponse, [status, ...rest]: readonly unknown[]): void {
+export function applyHeadArguments(response: ServerResponse, [status, ...rest]: readonly unknown[]): void {
   // Error handlers start from the status that is set.
   response.statusCode = 500
   response.statusCode = finalStatus(status)
@@ -44,13 +44,13 @@ export function bodyArguments(args: readonly unknown[]): {
   if (typeof chunk === 'string') {
     return { chunk: Buffer.from(chunk, typeof encoding === 'string' ? (encoding as BufferEncoding) : 'utf8'), callback }
   }
-  if (!(chunk instanceof Uint8Array)) throw noChunk(chunk)
+  if (!(chunk instanceof Uint8Array)) throw invalidChunkError(chunk)
   // A copy: the writer may use its buffer again once `write` has returned.
   return { chunk: Buffer.from(chunk), callback }
 }
 
 /** What node throws for what cannot be a part of a body. */
-export function noChunk(chunk: unknown): Error {
+export function invalidChunkError(chunk: unknown): Error {
   const error = new TypeError('the body of a response takes a string, a Buffer or a Uint8Array')
   return coded(error, chunk === null ? 'ERR_STREAM_NULL_VALUES' : 'ERR_INVALID_ARG_TYPE')
 }
@@ -76,7 +76,7 @@ export function checkLength(response: ServerResponse, bytes: number, at: 'write'
 }
 
 /** What node throws for a head that is changed after it was written. */
-export function headIsWritten(change: string): Error {
+export function headersSentError(change: string): Error {
   return coded(new Error(`Cannot ${change} headers after they are sent to the client`), 'ERR_HTTP_HEADERS_SENT')
 }
 

@@ -10,7 +10,7 @@ import { newAttempt } from '../../domain/operation/operation.ts'
 import { refuseNesting } from '../../domain/transaction/running.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { isPromise } from '../routes/hooks.ts'
+import { whenReady } from '../routes/hooks.ts'
 import type { References } from '../routes/references.ts'
 import { routesOf } from '../routes/registry.ts'
 import { asSetupError, type Intent, operationOf } from './intent.ts'
@@ -52,8 +52,4 @@ export function newRouteAttempt<Tx, Req>(
 async function firstRecorded<Tx>({ store }: Engine<Tx>, attempts: readonly Attempt[]): Promise<Attempt | undefined> {
   const records = await Promise.all(attempts.map(({ id }) => store.operations.lookup(id)))
   return attempts.find((_, at) => records[at] !== undefined)
-}
-
-function whenReady<T, U>(value: T | Promise<T>, next: (value: T) => U | Promise<U>): U | Promise<U> {
-  return isPromise(value) ? value.then(next) : next(value)
 }

@@ -6,6 +6,7 @@
 
 import { type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
 import type { Fingerprint } from '../../fingerprint/fingerprint.ts'
+import { plainJsonFingerprint } from '../../fingerprint/plain-json.ts'
 import { requestFingerprint } from '../../fingerprint/request.ts'
 import { describe } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
@@ -80,7 +81,8 @@ export function fingerprintOfRequest<Req>(
     if (chosen !== undefined) return requestFingerprint({ method, target, headers, fields: chosen.fields }, options)
     if (body.bytes === undefined) return requestFingerprint({ method, target, headers, parsed: body.parsed }, options)
     const { bytes, contentDecoded } = body
-    return requestFingerprint({ method, target, headers, body: bytes, contentDecoded }, options)
+    const plain = options.headers.length === 0 ? plainJsonFingerprint(exchange, bytes) : undefined
+    return plain ?? requestFingerprint({ method, target, headers, body: bytes, contentDecoded }, options)
   } catch (error) {
     // A parser has kept less of the body than was sent.
     const hint = body.bytes === undefined ? '; put idempotency in front of the body parser, or keep rawBody' : ''

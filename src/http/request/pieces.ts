@@ -12,6 +12,11 @@ const PIECES = 1_024
 /** Below this many bytes the object weighs. */
 const SMALL_BYTES = 1_024
 
+/** All pieces as one buffer. A single buffer is not copied. */
+export function joinPieces(pieces: readonly Uint8Array[]): Buffer {
+  return pieces.length === 1 && Buffer.isBuffer(pieces[0]) ? pieces[0] : Buffer.concat(pieces)
+}
+
 /** Adds a piece behind the others; now and then the small ones at the end are put together. */
 export function addPiece(pieces: Uint8Array[], piece: Uint8Array): void {
   pieces.push(piece)

@@ -44,6 +44,10 @@ export function headerOf(headers: HeaderList, name: string): string | undefined 
   return headers.find(([known]) => known === name)?.[1]
 }
 
+export function isEventStream(headers: HeaderList): boolean {
+  return headerOf(headers, 'content-type')?.toLowerCase().startsWith('text/event-stream') === true
+}
+
 /** Kept by default, besides what a route adds. */
 const KEPT: ReadonlySet<string> = new Set([
   'content-type',

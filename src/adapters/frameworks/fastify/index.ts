@@ -6,10 +6,10 @@
 
 import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
-import type { Instead } from '../../../http/exchange.ts'
+import type { Instead, ReadBody } from '../../../http/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import { lendContext } from '../../../http/handler/context.ts'
-import { readBody, readInstead } from '../../../http/node/body.ts'
+import { readBeforeParser, readReplacedBody } from '../../../http/node/body.ts'
 import { guardNode, keyLines, raisedOn } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
 import type { RouteOptions } from '../../../http/options.ts'
@@ -77,17 +77,16 @@ export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
       }
       // The guard never refuses such a request for its body.
       const passes = observe || (!required && head.keyLines.length === 0)
-      const goOn = (body: Awaited<ReturnType<typeof readBody | typeof readInstead>> | undefined) => {
+      const proceed = (body: ReadBody | Readable | undefined) => {
         if (body === 'too-large' && !passes) refuse(guard.refuseTooLarge(head), reply, done)
         else if (body instanceof Readable) done(null, withReceivedLength(body, raw, payload) as never)
         else if (body !== 'gone') done(null)
       }
       const needsBytes = !passes || (payload === raw && (observe || doubleSubmitMs !== undefined))
       if (!guard.guards(head.method) || !needsBytes) done(null)
-      // The guard asks again for a body that cannot be read, and reports it.
-      else if (payload === raw) readBody(raw, bodyBytesMax).then(goOn, () => goOn(undefined))
+      else if (payload === raw) readBeforeParser(raw, bodyBytesMax, proceed)
       // A hook in front has put something else in its place, to inflate it for instance.
-      else readInstead(raw, payload as Readable, bodyBytesMax).then(goOn, done)
+      else readReplacedBody(raw, payload as Readable, bodyBytesMax).then(proceed, done)
     },
     preHandler(request, reply, done) {
       const exchange = {

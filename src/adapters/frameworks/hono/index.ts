@@ -57,7 +57,7 @@ export function idempotency<Tx, Ctx extends HonoContext = HonoContext>(
   options: RouteOptions<Ctx>,
 ): HonoMiddleware {
   const guard = new Guard<Tx, Ctx>('idempotency', once, options)
-  return async (context, next) => {
+  return (context, next) => {
     let ran = false
     const exchange = {
       request: context as Ctx,
@@ -71,21 +71,20 @@ export function idempotency<Tx, Ctx extends HonoContext = HonoContext>(
       },
       raise: (raised: Raised, problem: WholeResponse) => raise(context, raised, problem),
     }
-    const answer = await guardFetch(guard, exchange, async (handlerContext, readable) => {
+    const answering = guardFetch(guard, exchange, (handlerContext, readable) => {
       if (readable.bytes !== undefined) lendRequest(context.req, readable.bytes, readable.request)
       lendContext(context, handlerContext)
       ran = true
-      await next()
-      // Asked for `res`, Hono would make an empty 200.
-      if (context.finalized === false) throw new Error('The guarded handler returned no Response')
-      return context.res
+      return next().then(() => handlerResponse(context))
     })
-    if (answer === undefined || !ran) return answer
-    if (answer === context.res) return undefined
-    // Otherwise Hono would merge the headers of the response that was read.
-    context.res = undefined
-    context.res = answer
-    return undefined
+    return answering.then((answer) => {
+      if (answer === undefined || !ran) return answer
+      if (answer === context.res) return undefined
+      // Otherwise Hono would merge the headers of the response that was read.
+      context.res = undefined
+      context.res = answer
+      return undefined
+    })
   }
 }
 
@@ -103,6 +102,12 @@ export function operationStatus<Tx, Ctx extends HonoContext = HonoContext>(
   return async (context) => responseOf(await status.answer(context as Ctx, context.req.url))
 }
 
+function handlerResponse(context: HonoContext): Response {
+  // Reading `res` would make an empty 200.
+  if (context.finalized === false) throw new Error('The guarded handler returned no Response')
+  return context.res
+}
+
 /** Hono copies the headers of `res` to the error handler's response. Its default handler answers 500 unless the error has a response. */
 function raise(context: HonoContext, { error, headers }: Raised, problem: WholeResponse): never {
   for (const [name, value] of headers) context.res.headers.set(name, value)
@@ -118,5 +123,6 @@ async function readAlready(context: HonoContext): Promise<RequestBody> {
 
 /** A wildcard says where the middleware lies, not which route was matched. */
 function templateOf({ req }: HonoContext): string | undefined {
-  return req.routePath.includes('*') ? undefined : req.routePath
+  const { routePath } = req
+  return routePath.includes('*') ? undefined : routePath
 }

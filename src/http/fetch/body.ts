@@ -1,0 +1,97 @@
+/**
+ * Body on fetch: reads the bytes of a `Request`, and makes a request from which the handler can read them again.
+ *
+ * @module
+ */
+
+import type { ReadBody } from '../exchange.ts'
+import { addPiece } from '../request/pieces.ts'
+import { NO_BODY } from '../response/response.ts'
+
+/** Uses up the request's body, and passes it to `keep` if it is complete. */
+export function consumeBody(
+  request: Request,
+  bytesMax: number,
+  keep: (bytes: Uint8Array) => void,
+): ReadBody | Promise<ReadBody> {
+  const kept = (bytes: Uint8Array): ReadBody => {
+    keep(bytes)
+    return { bytes, contentDecoded: false }
+  }
+  const declared = Number(request.headers.get('content-length') ?? Number.NaN)
+  if (declared > bytesMax) return 'too-large'
+  // A server ends a body at its declared length, and hosts read such bodies without making a stream of them.
+  if (declared >= 0) {
+    return request.arrayBuffer().then(
+      (whole) => (whole.byteLength > bytesMax ? 'too-large' : kept(new Uint8Array(whole))),
+      () => 'gone',
+    )
+  }
+  return readStream(request, bytesMax).then((read) => (typeof read === 'string' ? read : kept(read)))
+}
+
+/** Leaves the request readable. */
+export async function readClonedBody(request: Request, bytesMax: number): Promise<ReadBody> {
+  // A clone that is not read would keep all of the body in memory.
+  if (Number(request.headers.get('content-length')) > bytesMax) return 'too-large'
+  const read = await readStream(request.clone(), bytesMax)
+  return typeof read === 'string' ? read : { bytes: read, contentDecoded: false }
+}
+
+async function readStream(request: Request, bytesMax: number): Promise<Uint8Array | 'too-large' | 'gone'> {
+  if (request.body === null) return NO_BODY
+  const reader = request.body.getReader()
+  const chunks: Uint8Array[] = []
+  let size = 0
+  try {
+    for (;;) {
+      const { done, value } = await reader.read()
+      if (done) return Buffer.concat(chunks)
+      size += value.byteLength
+      if (size > bytesMax) {
+        cancelLater(reader)
+        return 'too-large'
+      }
+      addPiece(chunks, value)
+    }
+  } catch {
+    return 'gone'
+  }
+}
+
+/** Without the signal: a caller that hangs up does not stop the work. */
+export function withBody(raw: Request, bytes: Uint8Array): Request {
+  const { method, headers, url } = raw
+  const made = new Request(url, {
+    method,
+    headers,
+    ...(bytes.byteLength === 0 ? {} : { body: bytes as Uint8Array<ArrayBuffer> }),
+  })
+  return withMembers(made, raw)
+}
+
+/** What the host has put on its requests besides (`nextUrl`, `cookies`, `params`), read from the one that it made. */
+function withMembers(made: Request, raw: Request): Request {
+  for (let owner: object | null = raw; owner !== null; owner = Object.getPrototypeOf(owner) as object | null) {
+    if (owner === Request.prototype) break
+    for (const name of Object.getOwnPropertyNames(owner)) {
+      if (name in made) continue
+      const get = (): unknown => {
+        const value: unknown = Reflect.get(raw, name)
+        return typeof value === 'function' ? (value.bind(raw) as unknown) : value
+      }
+      Object.defineProperty(made, name, { configurable: true, enumerable: true, get })
+    }
+  }
+  return made
+}
+
+/**
+ * Cancels in a later turn. A web stream over a node stream throws where nobody can catch it when it is cancelled between
+ * being asked for more and getting it.
+ */
+export function cancelLater(stream: Pick<ReadableStreamDefaultReader, 'cancel'> | null): void {
+  setImmediate(() => {
+    stream?.cancel().catch(() => {})
+  })
+}
