@@ -164,7 +164,7 @@ describe('migrate', () => {
     await old.query('begin')
     await old.query('select * from effectively_once.live')
     const running = runMigrations(poolOf(), files, { lockTimeoutMs: 200 })
-    // Each of these would wait behind the queued ALTER; the server cancels one that waits over 2 s.
+    // Each of these would wait for the queued ALTER; the server cancels one that waits over 2 s.
     const reader = await pool.connect()
     await reader.query(`set statement_timeout = '2s'`)
     let blocked = 0
@@ -274,7 +274,7 @@ describe('migrate', () => {
     expect((await migrate(poolOf())).before).toBeNull()
   })
 
-  test("T9: the search path is pinned, whatever the role's is", async () => {
+  test("T9: the search path is pinned, regardless of the role's setting", async () => {
     const files = [
       await versionTable(),
       file('0001_path', `create table :schema.path as select current_setting('search_path')::text as path;`),

@@ -36,7 +36,7 @@ export const messageMutants: readonly Mutant[] = [
       SETTLE,
       SETTLE.replace('lease_until > pg_catalog.clock_timestamp()', 'true'),
       OUTBOX,
-      outbox('I5: an owner whose lease has ended changes nothing, although nobody else came'),
+      outbox('I5: an owner whose lease has ended changes nothing, even without a successor'),
     ],
     'rows-in-flight-read-again': [
       'not seq <@ :inFlight::pg_catalog.int8multirange\n  order by',
@@ -82,7 +82,7 @@ export const messageMutants: readonly Mutant[] = [
       'earlier.seq < parked.seq',
       'earlier.seq < 0',
       OUTBOX,
-      outbox('SC28: rows behind a parked row of their key wait, whatever their own delay'),
+      outbox('SC28: later rows of a key wait for its parked row'),
     ],
     'quarantine-does-not-stop-its-key': [
       'quarantine.seq < parked.seq',
@@ -128,7 +128,7 @@ export const messageMutants: readonly Mutant[] = [
       'this.#confirmedPosition = -1\n    this.dropAhead()',
       'this.#confirmedPosition = -1',
       'test/outbox/relay-order.test.ts',
-      'I8: what a lost connection swallowed is sent again before anything that was read ahead',
+      'I8: messages lost with a connection are sent again before any that were read ahead',
     ],
   }),
   ...inFile('src/domain/outbox/sender.ts', {
@@ -260,7 +260,7 @@ export const messageMutants: readonly Mutant[] = [
       'return this.#disconnects > FLAPS_MAX',
       'return false',
       'test/outbox/relay-flapping.heavy.test.ts',
-      'B45, I12: a message that ends every connection is set aside, and those behind it leave',
+      'B45, I12: a message that ends every connection is set aside, and later ones are published',
     ],
   }),
   ...inFile('src/domain/inbox/decide.ts', {

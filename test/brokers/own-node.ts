@@ -1,5 +1,5 @@
 /**
- * A RabbitMQ node of our own for one test file, a proxy before it, and what tests do with a publisher.
+ * A private RabbitMQ node for one test file, a proxy to it, and functions for publishing.
  */
 import amqp from 'amqplib'
 import { afterAll, afterEach, beforeAll } from 'vitest'
@@ -90,7 +90,7 @@ export function send(publisher: Publisher, messages: readonly OutgoingMessage[])
   }
 }
 
-/** Publishes as a relay does: what ended as disconnected is sent again, in order, until each has a result of its own. */
+/** Publishes as a relay does: messages that end as `disconnected` are sent again, in order, until each has another result. */
 export async function sendUntilSettled(
   publisher: Publisher,
   messages: readonly OutgoingMessage[],
@@ -110,7 +110,7 @@ export async function sendUntilSettled(
   return messages.map(({ id }) => final.get(id))
 }
 
-/** Takes everything out of a queue; the ids of what was in it. */
+/** Empties a queue and returns the ids of its messages. */
 export async function drain(queue: string): Promise<string[]> {
   const connection = await amqp.connect(node.url)
   const channel = await connection.createChannel()
@@ -122,7 +122,7 @@ export async function drain(queue: string): Promise<string[]> {
   return ids
 }
 
-/** Starts the node before the tests of the file and takes it away after them; closes what each test opened. */
+/** Starts the node before the tests of the file and stops it after them. Closes the connections of each test. */
 export function useOwnNode(): void {
   beforeAll(async () => {
     node = await startRabbit({ settings: { max_message_size: String(PAYLOAD_BYTES_MAX) } })

@@ -1,5 +1,5 @@
 /**
- * RabbitMQ publisher in bad weather: a node of our own that is killed, blocked, cut off and rearranged meanwhile.
+ * The RabbitMQ publisher while its node is killed, blocked, cut off or reconfigured.
  */
 import amqp from 'amqplib'
 import { describe, expect, test } from 'vitest'
@@ -35,7 +35,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
 
   test('B49 SC32 R29: SIGKILL of the node with 100 unconfirmed settles each once, and resent none is missing', async () => {
     const here = world()
-    // Far beyond this test's bound: what settles here was settled because the loss was noticed.
+    // Far beyond this test's bound, so a publish can only settle because the loss was noticed.
     const { publisher } = openPublisher(here, { publishTimeoutMs: 60_000 })
     await publisher.ready(within())
     await node.flush()
@@ -93,7 +93,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     await publisher.ready(within())
     await node.memoryAlarm(true)
     try {
-      // The broker tells of the block when the first message comes; what was sent by then runs into the time-out.
+      // The broker reports the block at the first message. Messages sent until then time out.
       const first = send(
         publisher,
         Array.from({ length: 3_000 }, () => message()),
@@ -176,7 +176,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     expect(openMost).toBe(1)
   })
 
-  test('B55: a connect function that never answers is given up in time, and what it brings later is closed', async () => {
+  test('B55: a connect function that never answers is given up in time, and its late connection is closed', async () => {
     const here = world()
     let late: (() => void) | undefined
     const held = new Promise<void>((resolve) => {
@@ -204,7 +204,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     expect(calls).toBe(2)
   })
 
-  test('a publisher that is closed while it connects says so, and tells no time-out', async () => {
+  test('a publisher that is closed while it connects reports the close and not a time-out', async () => {
     const { exchange } = world()
     const states: ConnectionState[] = []
     const silent = rabbitmq(() => new Promise<never>(() => {}), { exchange })
@@ -231,7 +231,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     await admin.close()
   })
 
-  test('R24: without topology a missing exchange is told before anything is published', async () => {
+  test('R24: without topology a missing exchange is reported before anything is published', async () => {
     const exchange = uniqueName('nowhere')
     const publisher = rabbitmq(connect, { exchange, reconnect }).openPublisher({ publishTimeoutMs: 1_000 })
     cleanups.push(() => publisher.close())
@@ -244,7 +244,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     expect(sent.kinds()).toEqual(['disconnected'])
   })
 
-  test('a message over max_message_size is invalid, alone; the limit is kept in mind; nobody else is blamed', async () => {
+  test('a message over max_message_size is invalid, the limit is remembered, and no other message is blamed', async () => {
     const here = world()
     const { publisher } = openPublisher(here)
     await publisher.ready(within())

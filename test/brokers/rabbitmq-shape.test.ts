@@ -1,10 +1,10 @@
 /**
- * What the RabbitMQ adapter decides without a broker: message shape, blame, topology, warnings, wrong arguments.
+ * Parts of the RabbitMQ adapter that need no broker: message shape, blame, topology, warnings, wrong arguments.
  */
 import type amqp from 'amqplib'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import type { AmqpConfirmChannel, AmqpConnection } from '../../src/adapters/brokers/rabbitmq/amqp.ts'
-import { blameOf, consumerTimeoutMs, reasonOf } from '../../src/adapters/brokers/rabbitmq/classify.ts'
+import { amqpReason, blameOf, consumerTimeoutMs } from '../../src/adapters/brokers/rabbitmq/classify.ts'
 import { countWarning, deadLettersOf, startWarning } from '../../src/adapters/brokers/rabbitmq/delivery-limit.ts'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../src/adapters/brokers/rabbitmq/index.ts'
 import { decode, encode } from '../../src/adapters/brokers/rabbitmq/message.ts'
@@ -50,7 +50,7 @@ describe('RabbitMQ message shape', () => {
     expect('options' in unordered && 'eo-ordering-key' in unordered.options.headers).toBe(false)
   })
 
-  test('what an instrument writes into the headers of one message is not on the next one', () => {
+  test('a header that instrumentation adds to one message is not on the next one', () => {
     const bare = { ...message, headers: {} }
     const first = encode(bare, limits)
     if ('options' in first) Object.assign(first.options.headers, { traceparent: '00-1' })
@@ -134,9 +134,9 @@ describe('RabbitMQ errors', () => {
   })
 
   test('a reason is one line, also for errors without a message', () => {
-    expect(reasonOf(Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' }))).toBe('ECONNREFUSED')
-    expect(reasonOf(new Error('a\nb'))).toBe('a b')
-    expect(reasonOf('text')).toBe('unknown error')
+    expect(amqpReason(Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' }))).toBe('ECONNREFUSED')
+    expect(amqpReason(new Error('a\nb'))).toBe('a b')
+    expect(amqpReason('text')).toBe('unknown error')
   })
 
   test("B69: the ack limit is read from the broker's words", () => {
@@ -148,7 +148,7 @@ describe('RabbitMQ errors', () => {
 })
 
 describe('RabbitMQ topology and delivery limit', () => {
-  test('a queue keeps what the broker gives up on and refuses instead of dropping, by default', () => {
+  test('by default a queue keeps dead letters, and refuses messages instead of dropping them', () => {
     const queue = quorumQueue('orders')
     expect(queue.arguments).toEqual({
       'x-queue-type': 'quorum',
@@ -166,7 +166,7 @@ describe('RabbitMQ topology and delivery limit', () => {
     expect(quorumQueue('orders', { deliveryLimit: 5 }).arguments).toMatchObject({ 'x-delivery-limit': 5 })
   })
 
-  test('B76: what is known of the dead letters comes from the topology', () => {
+  test('B76: the dead-letter setting is read from the topology', () => {
     const topology = [topicExchange('events'), quorumQueue('kept'), quorumQueue('dropped', { deadLetters: 'none' })]
     expect(deadLettersOf('kept', topology)).toBe('kept')
     expect(deadLettersOf('dropped', topology)).toBe('dropped')
@@ -242,19 +242,19 @@ describe('RabbitMQ arguments', () => {
       () => rabbitmq(neverConnect, { exchange: 'e' }).openPublisher({ publishTimeoutMs: 0 }),
       /publishTimeoutMs/,
     ],
-  ])('%s is told as a TypeError that names it', (_name, call, words) => {
+  ])('%s throws a TypeError that names it', (_name, call, words) => {
     expect(call).toThrow(TypeError)
     expect(call).toThrow(words)
   })
 
   test.each([null, 'events.dead', 'None', {}, { exchange: '' }, { exchange: 'e', routingkey: 'k' }])(
-    'B76: dead letters that would reach nobody are refused: %j',
+    'B76: dead letters without a destination are refused: %j',
     (deadLetters) => {
       expect(() => quorumQueue('q', { deadLetters: deadLetters as never })).toThrow(/^quorumQueue "q": deadLetters/)
     },
   )
 
-  test('prefetch out of range is told before anything is opened', async () => {
+  test('prefetch out of range is refused before anything is opened', async () => {
     const source = rabbitmqQueue(neverConnect, 'q')
     const subscribing = source.subscribe({ prefetch: 70_000, onDelivery: () => {} }, AbortSignal.timeout(1_000))
     await expect(subscribing).rejects.toThrow(/prefetch/)

@@ -1,5 +1,5 @@
 /**
- * RabbitMQ source in bad weather: ack limit, cancelled consumers, queues that are gone or lose messages.
+ * RabbitMQ source under failures: ack limit, cancelled consumers, queues that are gone or lose messages.
  */
 import amqp from 'amqplib'
 import { describe, expect, test } from 'vitest'
@@ -89,7 +89,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     await admin.close()
   })
 
-  test('R35, B67: a pause leads a queue with a single active consumer to nobody else, and brings no more than the prefetch', async () => {
+  test('R35, B67: a paused single active consumer keeps its queue, and receives no more than the prefetch', async () => {
     const here = world({ singleActiveConsumer: true })
     const { publisher } = openPublisher(here)
     await publisher.ready(within())
@@ -122,7 +122,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     expect(others).toEqual([])
   })
 
-  test('a queue that is not there is told as the reason, and consumed once somebody declares it', async () => {
+  test('a missing queue is reported as the reason, and is consumed once it is declared', async () => {
     const queue = uniqueName('later')
     const source = rabbitmqQueue(connect, queue, { reconnect })
     await expect(source.subscribe({ prefetch: 1, onDelivery: () => {} }, AbortSignal.timeout(500))).rejects.toThrow()

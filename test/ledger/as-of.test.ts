@@ -30,7 +30,7 @@ async function clock(): Promise<string> {
 const believed = (asOf: string) => books.ledger.balance(customer, 'EUR', { asOf })
 
 describe('as of an instant', () => {
-  test('R20: what was believed at 14:02 is answered from what was recorded by then', async () => {
+  test('R20: the balance as of 14:02 includes only the entries recorded by then', async () => {
     const before = await clock()
     const { recordedAt: first } = await books.ledger.post(charged('a', 700n))
     const between = await clock()
@@ -126,7 +126,7 @@ describe('as of an instant', () => {
     const own = await openBooks()
     try {
       await own.ledger.post(charge('a', 1n))
-      // What a clock an hour ahead would have written.
+      // An entry as a clock that is an hour ahead would have written it.
       await own.pool.query('alter table effectively_once.ledger_entry disable trigger ledger_entry_record')
       const { rows } = await own.pool.query(
         `with e as (
@@ -149,7 +149,7 @@ describe('as of an instant', () => {
     }
   })
 
-  test('neither time zone nor date style of the session, nor parsers of the pool, change what is answered', async () => {
+  test('neither time zone nor date style of the session, nor parsers of the pool, change the answer', async () => {
     const posted = await books.ledger.post(charged('a', 700n))
     const pool = new pg.Pool({
       connectionString: books.url,

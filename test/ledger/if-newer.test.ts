@@ -45,7 +45,7 @@ test('of any number of writers at once the newest version stays', async () => {
   }
 })
 
-test('a write that waits for an open transaction is compared with what that has committed', async () => {
+test('a write that waits for an open transaction is compared with the version that it commits', async () => {
   const tx = await books.begin()
   expect(await ifNewer(tx, row(5, 50))).toEqual({ kind: 'stored' })
   const older = ifNewer(books.pool, row(4, 40))
@@ -72,10 +72,10 @@ test('a row without other columns keeps its version', async () => {
 test('a row that was there before its version column is older than any version', async () => {
   await books.pool.query('create table aged (sku text primary key, quantity int, seq bigint)')
   await books.pool.query("insert into aged values ('a', 1, null)")
-  const told = (seq: number) =>
+  const write = (seq: number) =>
     ifNewer(books.pool, { table: 'aged', key: { sku: 'a' }, version: { seq }, set: { quantity: seq } })
-  expect(await told(7)).toEqual({ kind: 'stored' })
-  expect(await told(6)).toEqual({ kind: 'stale', version: 7n })
+  expect(await write(7)).toEqual({ kind: 'stored' })
+  expect(await write(6)).toEqual({ kind: 'stale', version: 7n })
   expect((await books.pool.query('select quantity from aged')).rows).toEqual([{ quantity: 7 }])
 })
 

@@ -50,7 +50,7 @@ test('R21: any interleaving of posts, reversals and rollbacks keeps every sum ze
       const run = `run-${runs}`
       const account = (index: number) => `${run}/account-${index}`
       const idOf = (index: number) => `${run}/entry-${index}`
-      // What was told as posted and committed, as the changes that it stands for.
+      // The changes of the entries that were reported as posted and committed.
       const applied = new Map<string, Step>()
 
       const carryOut = async (one: Step, ledger: Pick<Books['ledger'], 'post' | 'reverse'>) => {
@@ -101,7 +101,7 @@ test('R21: any interleaving of posts, reversals and rollbacks keeps every sum ze
         }),
       )
 
-      /** What an entry changes: its movements, or the opposite of those of the entry that it undoes. */
+      /** The changes of an entry: its movements, or the opposite of those of the entry that it undoes. */
       const changes = (id: string): ReadonlyMap<number, bigint> => {
         const one = applied.get(id)
         const found = new Map<number, bigint>()

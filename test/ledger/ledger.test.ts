@@ -30,7 +30,7 @@ const codeOf = (promise: Promise<unknown>) =>
   )
 
 describe('posting', () => {
-  test('R21: a balance is the sum of movements, exact beyond what numbers hold', async () => {
+  test('R21: a balance is the sum of movements, exact beyond the range of numbers', async () => {
     await books.ledger.post(charged('a', 9_007_199_254_740_993n))
     await books.ledger.post(charged('b', '9223372036854775807'))
     expect(await balances()).toEqual([-9_232_379_236_109_516_800n, 9_232_379_236_109_516_800n])
@@ -68,7 +68,7 @@ describe('posting', () => {
     expect(await books.ledger.entry('none')).toBeUndefined()
   })
 
-  test('the same id with the same content adds nothing, whatever the order of its lines', async () => {
+  test('the same id with the same content adds nothing, in any order of its lines', async () => {
     const entry = charged('a', 700n)
     const first = await books.ledger.post(entry)
     expect(await books.ledger.post(entry)).toEqual({ ...first, kind: 'existing' })
@@ -155,7 +155,7 @@ describe('posting', () => {
     ['id takes', { id: '' }],
     ['note takes', { note: 'x'.repeat(2_001) }],
     ['unknown option', { memo: 'x' } as Partial<NewEntry>],
-  ])('%s is told before anything is sent', async (message, change) => {
+  ])('%s is refused before anything is sent', async (message, change) => {
     const failed = books.ledger.post({ ...charged('a', 700n), ...change })
     await expect(failed).rejects.toThrow(TypeError)
     await expect(failed).rejects.toThrow(message)
@@ -260,7 +260,7 @@ describe('inside a transaction', () => {
     expect(await balances()).toEqual([0n, 0n])
   })
 
-  test('a database without our tables, and something that is no connection, are told', async () => {
+  test('a database without our tables and an invalid connection are refused', async () => {
     const other = createLedger(books.pool, { schema: 'elsewhere' })
     expect(await codeOf(other.post(charged('a', 1n)))).toBe('SCHEMA_MISSING')
     expect(() => createLedger(books.pool, { schema: 'a b' })).toThrow(TypeError)
@@ -305,7 +305,7 @@ describe('undoing', () => {
     })
   })
 
-  test('a repeat finds its own reversal, another is told who was first, and its id stays free', async () => {
+  test('a repeat finds its own reversal, another gets the id of the first, and its id stays free', async () => {
     await books.ledger.post(charged('a', 700n))
     const first = await books.ledger.reverse(id('a'), { id: id('undo') })
     expect(await books.ledger.reverse(id('a'), { id: id('undo') })).toEqual({ ...first, kind: 'existing' })
@@ -346,16 +346,19 @@ describe('in the database', () => {
     'update effectively_once.ledger_movement set amount = 1 where account = $1',
     'delete from effectively_once.ledger_movement where account = $1',
     'insert into effectively_once.ledger_entry (id, fingerprint, lines, recorded_at) values ($1, decode(md5($1), $$hex$$), 2, now()) on conflict (id) do update set note = $1',
-  ])('R20: nobody changes history: %s', async (sql) => {
+  ])('R20: history cannot be changed: %s', async (sql) => {
     await books.ledger.post(charged('a', 700n))
     expect(await codeOf(books.pool.query(sql, [id('a')]))).toBe('EO011')
   })
 
-  test.each(['ledger_movement', 'ledger_entry', 'ledger_entry cascade'])('R20: nobody truncates %s', async (table) => {
-    const code = await codeOf(books.pool.query(`truncate effectively_once.${table}`))
-    // The entries alone are kept by the movements that name them, before any trigger.
-    expect(code).toBe(table === 'ledger_entry' ? '0A000' : 'EO011')
-  })
+  test.each(['ledger_movement', 'ledger_entry', 'ledger_entry cascade'])(
+    'R20: %s cannot be truncated',
+    async (table) => {
+      const code = await codeOf(books.pool.query(`truncate effectively_once.${table}`))
+      // The entries alone are kept by the movements that name them, before any trigger.
+      expect(code).toBe(table === 'ledger_entry' ? '0A000' : 'EO011')
+    },
+  )
 
   test('R20: a session that skips triggers for replication changes nothing either', async () => {
     await books.ledger.post(charged('a', 700n))
@@ -364,7 +367,7 @@ describe('in the database', () => {
     expect(await codeOf(tx.query('delete from effectively_once.ledger_movement'))).toBe('EO011')
   })
 
-  test('who was given rights by default keeps reading and posting, and cannot change', async () => {
+  test('a role with default privileges can read and post, but cannot change entries', async () => {
     const role = `r_${randomUUID().replaceAll('-', '').slice(0, 12)}`
     const other = await openBooks()
     try {
@@ -413,7 +416,7 @@ describe('in the database', () => {
       "values (1, 'a', (-9223372036854775808)), (2, 'b', 9223372036854775807), (3, 'c', 1)",
       '23514',
     ],
-  ])('an entry with %s is refused whoever inserts it', async (_what, lines, movements, code) => {
+  ])('an entry with %s is refused even if it is inserted directly', async (_what, lines, movements, code) => {
     const inserted = books.pool.query(
       `${insertEntry} insert into effectively_once.ledger_movement (entry, line, account, currency, amount, recorded_at) select e.seq, m.line, m.account, 'EUR', m.amount, e.recorded_at from e, (${movements}) as m (line, account, amount)`,
       [id('raw'), lines],

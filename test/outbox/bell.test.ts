@@ -1,4 +1,4 @@
-/** The bell between processes: what becomes of the connection that listens. */
+/** The bell between processes, and its listening connection. */
 import pg from 'pg'
 import { expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'

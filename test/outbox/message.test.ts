@@ -49,7 +49,7 @@ describe('message', () => {
     expect(refused({ topic: 't', payload })).toThrow(TypeError)
   })
 
-  test('a cycle is refused, a Date and an undefined member are what JSON says they are', () => {
+  test('a cycle is refused; a Date and an undefined member are treated as in JSON.stringify', () => {
     const cycle: Record<string, unknown> = {}
     cycle['self'] = cycle
     expect(refused({ topic: 't', payload: cycle })).toThrow(/nested deeper than 128, or a cycle/)
@@ -76,7 +76,7 @@ describe('message', () => {
     [{ headers: { a: 'x'.repeat(17_000) } }, /more than 16384/],
     [{ headers: Object.fromEntries(Array.from({ length: 65 }, (_, i) => [`h${i}`, ''])) }, /more than 64/],
     [{ partition: 1 }, /message: unknown option "partition"/],
-  ])('what a broker or PostgreSQL would refuse fails the work that made it (%#)', (wrong, message) => {
+  ])('a message that a broker or PostgreSQL would refuse fails the work that made it (%#)', (wrong, message) => {
     expect(refused({ topic: 't', payload: 1, ...wrong })).toThrow(message)
   })
 
@@ -121,7 +121,7 @@ describe('buffer', () => {
     ])
   })
 
-  test('a wrong message throws at the call, also when nobody awaits it, and a list is all or none', () => {
+  test('a wrong message throws at the call, even if it is not awaited, and a list is all or none', () => {
     const buffer = new OutboxBuffer(limits)
     expect(() => void buffer.outbox.add({ topic: '', payload: 1 })).toThrow(TypeError)
     expect(

@@ -13,7 +13,7 @@ test('reads grow while they are slow, up to a bound, and shrink again', () => {
   expect([5, 5, 5, 5, 5].map(after)).toEqual([5_000, 2_500, 1_250, 1_000, 1_000])
 })
 
-test('reading that stays slow is told once; a slow read among quick ones is not', () => {
+test('reading that stays slow is reported once; a slow read among quick ones is not', () => {
   const limit = new ReadLimit(1_000)
   expect([60, 5, 60, 60, 5, 60].map((ms) => limit.took(ms))).not.toContain(true)
   limit.took(5)

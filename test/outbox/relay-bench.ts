@@ -1,6 +1,6 @@
 /**
- * What relay tests stand on: a real database, an in-process broker that records what arrives, relays that are stopped
- * at the end, and messages committed through the public surface.
+ * The set-up of relay tests: a real database, an in-process broker that records arrivals, relays that are stopped at
+ * the end, and messages committed through the public API.
  */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
@@ -37,7 +37,7 @@ export interface Bench {
   commit(messages: Message | readonly Message[]): Promise<string[]>
   /** Starts a relay that ends with the bench. */
   relay(options: Partial<RelayOptions> & Pick<RelayOptions, 'broker'>, store?: OutboxStore): Promise<Relay>
-  /** What relays of this bench said, in order. */
+  /** The events of this bench's relays, in order. */
   readonly events: RelayEvent[]
   /** One number of one statement. */
   number(sql: string, values?: unknown[]): Promise<number>
@@ -119,7 +119,7 @@ export function series(orderingKey: string, count: number, topic = 'order.change
 export const bodyOf = (key: string, n: number): string => JSON.stringify({ key, n })
 export const allOf = (key: string, count: number): string[] => Array.from({ length: count }, (_, n) => bodyOf(key, n))
 
-/** A broker with one queue that takes everything, and what arrived in it, in order. */
+/** A broker with one queue for all topics, and its deliveries in order. */
 export interface Sink {
   readonly broker: MemoryBroker
   readonly arrived: Delivery[]

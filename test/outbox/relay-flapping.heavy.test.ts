@@ -1,4 +1,4 @@
-/** A broker that ends the connection for a message, without a word of whose fault it was. */
+/** A broker that drops the connection because of one message, without naming it. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Broker } from '../../src/contracts/broker/contract.ts'
 import { type Bench, openBench, sink, until } from './relay-bench.ts'
@@ -9,7 +9,7 @@ beforeAll(async () => {
 })
 afterAll(() => bench.close())
 
-test('B45, I12: a message that ends every connection is set aside, and those behind it leave', async () => {
+test('B45, I12: a message that ends every connection is set aside, and later ones are published', async () => {
   const { broker, ids } = await sink()
   let ends = true
   const ending: Broker = {

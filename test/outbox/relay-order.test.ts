@@ -13,7 +13,7 @@ import type { Relay } from '../../src/domain/outbox/relay.ts'
 import type { RelayOptions } from '../../src/domain/outbox/relay-options.ts'
 import { meeting, QUICK, until } from './relay-bench.ts'
 
-/** A broker whose answers are given by the test: what arrived, and what waits for an answer. */
+/** A broker whose answers the test controls. */
 function scripted() {
   const arrived: string[] = []
   const waiting: { readonly body: string; readonly answer: (result: PublishResult) => void }[] = []
@@ -59,7 +59,7 @@ async function start(
   return relay
 }
 
-test('I8: what a lost connection swallowed is sent again before anything that was read ahead', async () => {
+test('I8: messages lost with a connection are sent again before any that were read ahead', async () => {
   const store = memory()
   const broker = scripted()
   broker.set('lose')

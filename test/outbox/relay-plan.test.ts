@@ -1,4 +1,4 @@
-/** Plans of the statements in the hot path: what is pending is found through the key, never by scanning history. */
+/** Plans of the statements in the hot path: pending rows are found through the key, never by scanning history. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import * as operator from '../../src/adapters/stores/postgres/outbox/operator.sql.ts'
 import { statements } from '../../src/adapters/stores/postgres/outbox/rows.sql.ts'
@@ -21,7 +21,7 @@ interface Node {
 
 const nodes = (node: Node): Node[] => [node, ...(node.Plans ?? []).flatMap(nodes)]
 
-/** The generic plan: what a prepared statement ends with, whatever its values. */
+/** The generic plan, which a prepared statement ends up using for all values. */
 async function plan(name: string, { text, values }: SqlStatement): Promise<Node[]> {
   const client = await bench.pool.connect()
   try {

@@ -1,4 +1,4 @@
-/** A message that kills whoever sends it, with real processes that really die. */
+/** A message that crashes every relay that sends it, with real processes. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, inject, test } from 'vitest'

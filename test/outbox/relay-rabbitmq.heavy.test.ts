@@ -16,7 +16,7 @@ beforeAll(async () => {
 afterEach(() => bench.reset())
 afterAll(() => bench.close())
 
-/** An exchange and a queue of the test's own, connections that it can break, and what is in the queue. */
+/** An exchange and a queue for one test, with connections that the test can break. */
 async function rabbit(patterns: readonly string[], lengthMax?: number) {
   const [exchange, queue] = [uniqueName('exchange'), uniqueName('queue')]
   const connections = new Set<amqp.ChannelModel>()
@@ -127,7 +127,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     await to.close()
   })
 
-  test('B54, SC32: what a full queue refuses waits with backoff and leaves when there is room, none quarantined', async () => {
+  test('B54, SC32: messages that a full queue refuses wait with backoff and leave when there is room, none quarantined', async () => {
     const to = await rabbit(['#'], 5)
     const relay = await bench.relay({ broker: to.broker })
     const numbered = (from: number, to: number) =>
@@ -156,7 +156,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     const proxy = await tcpProxy({ target: { port: Number(new URL(bench.url).port) } })
     const led = new pg.Pool({ connectionString: proxy.through(bench.url), max: 6, connectionTimeoutMillis: 1_000 })
     led.on('error', () => {})
-    // The statement's text and its name both tell.
+    // Matches both the statement's text and its name.
     const cut = proxy.cutAt((packet) => packet.includes('settle'))
     void cut.met.then(() => {
       proxy.refuse()
@@ -172,7 +172,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     )
     await cut.met
     expect(await bench.pending()).toBe(10)
-    // Longer than its lease away, so the lane is lost with what was confirmed.
+    // The outage outlasts the lease, so the relay loses the lane and forgets its confirms.
     await until('its lane is lost', () => bench.events.some((event) => event.event === 'laneLost'))
     await proxy.pass()
     await until('all are marked', async () => (await bench.pending()) === 0)
@@ -208,7 +208,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     await to.close()
   })
 
-  test('B63: relays that reach no broker leave the lane free, and health tells the age of what waits and that nobody sends it', async () => {
+  test('B63: relays that reach no broker leave the lane free, and health reports the age of the backlog and that no relay sends it', async () => {
     await bench.commit({ topic: 'order.created.v1', payload: 1 })
     await bench.pool.query(`update ${SCHEMA}.outbox set created_at = created_at - interval '9 days'`)
     const away = rabbitmq(() => Promise.reject(new Error('connection refused')), { exchange: 'events' })

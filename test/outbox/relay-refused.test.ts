@@ -1,5 +1,5 @@
 /**
- * What becomes of a message that the broker refuses, and of those behind it.
+ * Messages that the broker refuses, and the later messages of their keys.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
@@ -38,7 +38,7 @@ describe('a message that fails', () => {
     await bench.commit([...series('a', 3, 'late.v1'), ...series('b', 3, 'other.v1')])
     await until('the first is tried again', () => bench.parked('attempts >= 2'))
     await bench.commit([...series('b', 3, 'other.v1'), { topic: 'other.v1', orderingKey: 'a', payload: 'behind' }])
-    await until('what follows in the key waits too', async () => (await bench.parked()) === 4)
+    await until('later messages of the key wait too', async () => (await bench.parked()) === 4)
     expect(bodies()).toEqual([...allOf('b', 3), ...allOf('b', 3)])
     broker.queue('sink', { topics: ['late.v1'] })
     await until('the key flows again', async () => (await bench.pending()) === 0)

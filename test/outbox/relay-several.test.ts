@@ -31,7 +31,7 @@ describe('several relays, and relays that go', () => {
     expect(bodies().map(Number)).toEqual(Array.from({ length: 10_000 }, (_, n) => n + 1))
   })
 
-  test('SC33, R28: stop waits for the confirms of what is in flight, settles it and hands the lane back', async () => {
+  test('SC33, R28: stop waits for the confirms of messages in flight, settles them and hands the lane back', async () => {
     const { broker, ids } = await sink()
     broker.holdConfirms()
     const relay = await bench.relay({ broker, windowMax: 10, batchMax: 10 })
@@ -127,7 +127,7 @@ describe('several relays, and relays that go', () => {
     )
     broker.holdConfirms(false)
     await until('it knows', () => bench.events.some((event) => event.event === 'laneLost'))
-    // What it sent before it could know is at most a window more; the rest is left to whoever gets the lane.
+    // It sends at most one more window before it notices. The rest is left to the next owner.
     const sent = ids().length
     expect(sent).toBeLessThanOrEqual(10)
     expect(await bench.pending()).toBe(20)
@@ -154,7 +154,7 @@ describe('several relays, and relays that go', () => {
     }
   })
 
-  test('SC8: a lane whose acquisition was answered to nobody is free again when that lease is over', async () => {
+  test('SC8: if the answer to an acquisition is lost, the lane is free again when that lease ends', async () => {
     const { broker, bodies } = await sink()
     const proxy = await tcpProxy({ target: { port: Number(new URL(bench.url).port) } })
     const led = new pg.Pool({ connectionString: proxy.through(bench.url), max: 6 })
@@ -174,7 +174,7 @@ describe('several relays, and relays that go', () => {
     await proxy.close()
   })
 
-  test('an outage of the store is told once, however often it is met, and so is its end', async () => {
+  test('an outage of the store and its end are each reported once, however many statements fail', async () => {
     const { broker } = await sink()
     let away = false
     let refused = 0
@@ -189,20 +189,20 @@ describe('several relays, and relays that go', () => {
         }
       },
     })
-    const told = () => bench.events.map(({ event }) => event).filter((kind) => kind.startsWith('store'))
+    const reported = () => bench.events.map(({ event }) => event).filter((kind) => kind.startsWith('store'))
     const relay = await bench.relay({ broker }, store)
     await until('it has its lane', async () => (await relay.health()).lanes.length === 1)
     away = true
     await until('it is met again and again', () => refused > 10)
-    expect(told()).toEqual(['storeUnavailable'])
+    expect(reported()).toEqual(['storeUnavailable'])
     away = false
-    await until('its end is told', () => told().length > 1)
+    await until('its end is reported', () => reported().length > 1)
     await bench.commit({ topic: 't', payload: 1 })
     await relay.drain()
-    expect(told()).toEqual(['storeUnavailable', 'storeAvailable'])
+    expect(reported()).toEqual(['storeUnavailable', 'storeAvailable'])
   })
 
-  test('B63: without a relay, health tells the age of the oldest message and which lanes nobody serves', async () => {
+  test('B63: without a relay, health reports the age of the oldest message and the lanes without an owner', async () => {
     await bench.commit({ topic: 'order.created.v1', payload: 1 })
     await bench.pool.query(`update ${SCHEMA}.outbox set created_at = created_at - interval '9 days'`)
     const view = await bench.store.outbox.pending()
@@ -220,7 +220,8 @@ describe('several relays, and relays that go', () => {
       bench.number(
         `select count(*) from pg_stat_activity where datname = current_database() and state like 'idle in transaction%'`,
       )
-    // A step of the lane may be under way at the moment; what waits for the broker stays for longer than is looked.
+    // A statement of the lane may be running just now. A connection that waited for the broker would outlast this
+    // check.
     await until('no transaction is open', async () => (await inTransaction()) === 0, 10_000)
     // One listens.
     await until('connections are free', () => bench.pool.totalCount - bench.pool.idleCount <= 2, 10_000)

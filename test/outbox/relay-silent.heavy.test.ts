@@ -1,4 +1,4 @@
-/** A queue that does not confirm, in front of everything else. */
+/** A queue that does not confirm, whose messages are first in the outbox. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Broker, PublishResult } from '../../src/contracts/broker/contract.ts'
 import { type Bench, openBench, sink, until } from './relay-bench.ts'
@@ -9,7 +9,7 @@ beforeAll(async () => {
 })
 afterAll(() => bench.close())
 
-test('B45: a queue that does not confirm keeps no message of the others, however many wait for it', async () => {
+test('B45: a queue that does not confirm does not hold up other queues, however many wait for it', async () => {
   const { broker, ids } = await sink()
   const waiting = new Set<(result: PublishResult) => void>()
   let sent = 0

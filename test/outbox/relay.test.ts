@@ -1,5 +1,5 @@
 /**
- * The relay on a real database, towards an in-process broker: what is committed is published.
+ * The relay on a real database, towards an in-process broker: committed messages are published.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { allOf, type Bench, openBench, series, sink, until } from './relay-bench.ts'
@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterEach(() => bench.reset())
 afterAll(() => bench.close())
 
-describe('what is committed is published', () => {
+describe('committed messages are published', () => {
   test('R22, R23, B55: with the broker down work commits; afterwards its messages leave with their ids, nothing counted', async () => {
     const { broker, ids } = await sink()
     broker.outage()
@@ -90,7 +90,7 @@ describe('what is committed is published', () => {
     expect(bodies()).toEqual(['"later"', '"early"'])
   })
 
-  test('B65, I7: under concurrent commits and rollbacks exactly what was committed is published', async () => {
+  test('B65, I7: under concurrent commits and rollbacks exactly the committed messages are published', async () => {
     const { broker, ids } = await sink()
     const relay = await bench.relay({ broker, batchMax: 50 })
     const committed: string[] = []

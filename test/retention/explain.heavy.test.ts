@@ -1,4 +1,4 @@
-/** Plans: what is due is found through an index, whether much of the table is due or nothing of it. */
+/** Plans: due rows are found through an index, whether many are due or none. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
 import { statements } from '../../src/adapters/stores/postgres/retention/batch.sql.ts'
@@ -40,7 +40,7 @@ beforeAll(async () => {
 
 afterAll(() => guard.close())
 
-/** Plan and what was read: run, and rolled back. */
+/** Runs a statement, rolls it back, and returns its plan and the number of pages read. */
 async function ran({ text, values = [] }: PgStatement, passedMs: number): Promise<{ plan: string; pages: number }> {
   const client = await guard.admin.connect()
   try {
@@ -78,7 +78,7 @@ describe(`at ${ROWS} rows`, () => {
   })
 
   test.each(STATEMENTS.filter(([, index]) => index !== 'outbox_history_published'))(
-    'R40: %s reads what it takes when all is due',
+    'R40: %s reads only its batch if all rows are due',
     async (_name, index, statement) => {
       const { plan } = await ran(statement, 10 * ROWS * 1_000)
       expect(plan).toMatch(new RegExp(index))

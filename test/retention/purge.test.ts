@@ -1,4 +1,4 @@
-/** once.admin.purge on a real database: what it keeps, what it leaves to others, and what happens while it runs. */
+/** once.admin.purge on a real database: the rows that it keeps, and concurrent work. */
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
@@ -54,7 +54,7 @@ describe('a late retry and a purge at once', () => {
       Promise.all(keys.flatMap((key) => [order(key, retries), order(key, retries)])),
     ])
     expect(outcomes.filter(({ replayed }) => !replayed)).toHaveLength(keys.length)
-    // Each old record was removed by a purge or by the gate of its retry, and no new one by anybody.
+    // Each old record was removed by a purge or by the gate of its retry, and no new record was removed.
     expect(await recordCount()).toBe(keys.length)
     expect(sum(purged)).toBeLessThanOrEqual(keys.length)
     for (const key of keys) expect(await guard.count(key)).toBe(2)
@@ -90,7 +90,7 @@ describe('a late retry and a purge at once', () => {
     }
   })
 
-  test('R48: an attempt that has replaced an expired record commits behind a purge that came in between', async () => {
+  test('R48: an attempt that has replaced an expired record commits after a purge that came in between', async () => {
     await order('held')
     await expire()
     const outcome = await once.transaction(operationOn('held'), async ({ tx }) => {
@@ -102,7 +102,7 @@ describe('a late retry and a purge at once', () => {
   })
 })
 
-test('SC39, B98, I13: three purges during load remove what is expired, nothing else, and nobody fails', async () => {
+test('SC39, B98, I13: three purges under load remove only expired rows, and no call fails', async () => {
   await guard.admin.query(
     `insert into effectively_once.operation
        (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at,
@@ -126,7 +126,7 @@ test('SC39, B98, I13: three purges during load remove what is expired, nothing e
   stop = true
   await Promise.all(load)
   expect(reports.every(({ complete }) => complete)).toBe(true)
-  // What one of them skipped, because another held it, was that one's to remove.
+  // A row that one purge skipped was removed by the purge that had locked it.
   expect(sum(reports)).toBe(20_000)
   expect(reports.reduce((all, { responses }) => all + responses, 0)).toBe(5_000)
   const { rows } = await guard.admin.query(
@@ -138,7 +138,7 @@ test('SC39, B98, I13: three purges during load remove what is expired, nothing e
   expect((await Promise.all(written.slice(-50).map((key) => order(key)))).every(({ replayed }) => replayed)).toBe(true)
 })
 
-test('I13, B100: however old, what is unfinished, pending, parked, waiting or quarantined stays, and so do its marks', async () => {
+test('I13, B100: unfinished, pending, parked, waiting and quarantined rows stay at any age, and so do their marks', async () => {
   const { admin } = guard
   const old = `now() - interval '10 years'`
   const message = `0, n, gen_random_uuid(), 't', '{}', 'text', 'application/json', '{}', ${old}`
@@ -187,7 +187,7 @@ test('I13, B100: however old, what is unfinished, pending, parked, waiting or qu
   expect(await Promise.all([...tables, 'inbox_quarantine'].map(rowsOf))).toEqual([2, 2, 2, 0, 2, 1, 1])
 })
 
-test('R40: a purge that is stopped tells what it did and how old the oldest row is that it left', async () => {
+test('R40: a purge that is stopped reports its counts and how old the oldest row is that it left', async () => {
   await Promise.all(Array.from({ length: 10 }, (_, at) => order(`stopped-${at}`)))
   await expire()
   const store = guard.once()

@@ -1,5 +1,5 @@
 /**
- * Content of an entry: what is checked before it is sent, and the fingerprint by which a repeat is recognised.
+ * Content of an entry: its checks, and the fingerprint by which a repeat is recognised.
  *
  * @module
  */
@@ -54,14 +54,14 @@ const NAME_BYTES_MAX = 255
 const NOTE_BYTES_MAX = 2_000
 const LINES_MAX = 1_000
 
-/** The movements of an entry, checked. Throws a `TypeError` that names what is wrong. */
+/** Checks the movements of an entry. @throws {TypeError} naming the invalid member. */
 export function checkedMovements(entry: NewEntry): readonly CheckedMovement[] {
   refuseUnknownOptions('post', entry, ['id', 'movements', 'note'])
   const { movements } = entry
   if (!Array.isArray(movements) || movements.length < 2 || movements.length > LINES_MAX) {
     throw new TypeError(`post: movements takes 2 to ${LINES_MAX} lines`)
   }
-  // Not map(), which leaves out what an array does not have.
+  // Not map(), which skips the gaps of an array.
   const checked = Array.from(movements, (movement: Movement, index) => {
     const where = `movements[${index}]`
     refuseUnknownOptions(where, movement, ['account', 'amount', 'currency'])
@@ -79,7 +79,7 @@ export function checkedMovements(entry: NewEntry): readonly CheckedMovement[] {
   return checked
 }
 
-/** An id or an account. PostgreSQL keeps no U+0000, and ill-formed text would become another one on its way. */
+/** An id or an account. PostgreSQL cannot store U+0000, and encoding would change ill-formed text. */
 export function checkedName(where: string, name: unknown): string {
   if (typeof name !== 'string' || name === '' || name.includes('\0') || !name.isWellFormed()) {
     throw new TypeError(`${where} takes a non-empty string without U+0000 and lone surrogates, got ${describe(name)}`)
@@ -115,7 +115,7 @@ function checkedAmount(where: string, amount: unknown): bigint {
   return exact
 }
 
-/** Equal for entries that say the same; the order of their lines says nothing. */
+/** Equal for entries with the same content, in any order of their lines. */
 export function entryFingerprint(movements: readonly CheckedMovement[], note: string | null): Buffer {
   const lines = movements.map(({ account, amount, currency }) => fields(account, currency, String(amount))).sort()
   return digest(fields('entry', note ?? '', note === null ? '' : 'note', ...lines))

@@ -1,5 +1,5 @@
 /**
- * What the ledger offers, as its callers see it.
+ * The public types of the ledger.
  *
  * @module
  */

@@ -2,7 +2,7 @@
  * Absolute state: a row that is replaced by a newer version, and by nothing else.
  *
  * "The stock is 5, as of version 42" may come twice and out of order. Comparing and writing are one statement, so of any
- * number of writers the newest version stays, whoever commits last.
+ * number of writers the newest version stays, in any order of commits.
  *
  * @module
  */
@@ -72,12 +72,12 @@ export async function ifNewer(tx: LedgerConnection, row: VersionedRow): Promise<
   try {
     const { rows } = await tx.query(owned({ text: write, values }))
     if (rows.length > 0) return { kind: 'stored' }
-    // A row that was deleted between the two is as stale as it was: its newer version had been there.
+    // If the row was deleted between the two statements, this version is still stale.
     const found = await tx.query(owned({ text: read, values: keys.map(({ value }) => value) }))
     const version = found.rows[0]?.['version']
     return { kind: 'stale', version: typeof version === 'string' ? BigInt(version) : wanted }
   } catch (error) {
-    // The table is yours: only a lost connection is ours to name.
+    // The table is the application's, so only a lost connection becomes one of our errors.
     throw classify(error) === 'connection' ? toOnceError(error, 'writing a newer row', { pool: tx }) : error
   }
 }

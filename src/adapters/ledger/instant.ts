@@ -12,7 +12,7 @@ export type Instant = Date | string
 /** The server has no year 0, and no zone that is 16 hours from UTC. */
 const ISO = /^(?!0000)(\d{4}-\d{2}-\d{2})T\d{2}:\d{2}(?::\d{2}(?:\.\d{1,6})?)?(?:Z|[+-](?:0\d|1[0-5]):\d{2})$/
 
-/** Text that the server reads as this instant, whatever its settings of zone and style are. */
+/** Text that the server reads as this instant with any time zone and date style. */
 export function instantText(where: string, instant: Instant): string {
   const text = instant instanceof Date && !Number.isNaN(instant.getTime()) ? instant.toISOString() : instant
   if (typeof text === 'string' && isInstant(text)) return text

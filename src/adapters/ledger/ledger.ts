@@ -1,9 +1,9 @@
 /**
  * Ledger: movements that are only ever added.
  *
- * A balance is the sum of movements and is stored nowhere, so two writers cannot overwrite each other's, and a repeat of a
- * post finds its entry by id. Undoing is a further entry; the first stays readable, and what was believed at an instant can
- * be asked for ever after. The database enforces all of it (0006_ledger.sql): other programs that write there can't help it.
+ * A balance is the sum of movements and is not stored, so two writers cannot overwrite each other. A repeated post
+ * finds its entry by id. A reversal is a new entry, so the balance at any past instant stays readable. The database
+ * enforces these rules (0006_ledger.sql), also for other programs.
  *
  * @module
  */
@@ -95,7 +95,7 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
     },
     in: (tx) => {
       if (typeof tx?.query !== 'function') throw new TypeError('ledger.in takes the client of a transaction')
-      // Asked once: a post that is alone by mistake would not vanish with the rest.
+      // Checked once: a post outside a transaction would not roll back with the caller's other writes.
       let open: Promise<void> | undefined
       return ledgerOn(tx, sql, () => (open ??= requireTransaction(tx, { schema, pool: tx })))
     },
@@ -169,8 +169,8 @@ async function settle(
     const open = Number(rows[0]?.['open'])
     if (open === 0) return
     if (performance.now() >= until) {
-      const what = `${open} transactions that may still post an entry up to ${at} were open for ${settleMs} ms (settleMs)`
-      throw new OnceError('TOO_BUSY', what, {
+      const message = `${open} transactions that may still post an entry up to ${at} were open for ${settleMs} ms (settleMs)`
+      throw new OnceError('TOO_BUSY', message, {
         hint: 'Ask again later, ask for an earlier instant, or raise `settleMs`.',
       })
     }

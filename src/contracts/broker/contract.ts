@@ -1,5 +1,5 @@
 /**
- * Broker contract: what the relay needs from a publisher and what the consumer needs from a source.
+ * Broker contract: a publisher for the relay, and a source for the consumer.
  *
  * An adapter takes the user's live objects, imports no vendor, and reports every expected failure as a named
  * result. Its conformance suite is src/contracts/broker/conformance.

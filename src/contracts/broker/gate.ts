@@ -1,5 +1,5 @@
 /**
- * Gate: waiters that look at a condition again whenever somebody says that it may have changed.
+ * Gate: waiters that check their condition again each time the gate is notified.
  *
  * @module
  */
@@ -13,7 +13,7 @@ export class Gate {
   }
 
   /**
-   * Resolves when `passes` returns true. Rejects with what `passes` throws, or with the signal's reason.
+   * Resolves when `passes` returns true. Rejects with an error of `passes`, or with the signal's reason.
    * Bounded by the signal alone.
    */
   async until(passes: () => boolean, signal?: AbortSignal): Promise<void> {

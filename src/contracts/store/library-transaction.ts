@@ -1,5 +1,5 @@
 /**
- * Library transaction: the transaction objects of database libraries, each by members that tell it from the others.
+ * Library transaction: the transaction objects of database libraries, each by members that distinguish it from the others.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Migrations: what a numbered SQL file is, and what is to be done with a database that has some of them.
+ * Migrations: parses numbered SQL files, and plans which of them a database still needs.
  *
  * Pure and the same for every dialect; a store reads its files and its version table and asks `planMigrations`.
  * A file is never edited after a release: its checksum is stored when it is applied and compared ever after.
@@ -43,7 +43,7 @@ export interface MigrationStep {
   readonly sql: string
 }
 
-/** The result of `migrate`. With `dryRun`, what it would do. */
+/** The result of `migrate`, or its plan with `dryRun`. */
 export interface MigrationReport {
   readonly schema: string
   readonly dryRun: boolean
@@ -57,14 +57,14 @@ export interface MigrationReport {
 
 /** Options of `migrate`. */
 export interface MigrateOptions {
-  /** Change nothing, and report what would run. Default false. */
+  /** Change nothing, and report the migrations that would run. Default false. */
   readonly dryRun?: boolean | undefined
   /** Stops between two statements. Committed migrations stay. */
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * What a database's version table means to a release that ships `files`.
+ * The state of a database for a release that ships `files`.
  * - `current`: everything is applied; newer compatible files may be there too.
  * - `pending`: these files are missing.
  * - `newer`: a file this release does not know was applied, and it is breaking.
@@ -76,7 +76,7 @@ export type MigrationPlan =
   | { readonly kind: 'newer'; readonly name: string }
   | { readonly kind: 'edited'; readonly name: string; readonly applied: AppliedMigration }
 
-/** Decides what is to be done. Pure; `files` in ascending order. */
+/** `files` must be in ascending order. */
 export function planMigrations(files: readonly MigrationFile[], applied: readonly AppliedMigration[]): MigrationPlan {
   const known = new Map(files.map((file) => [file.version, file]))
   for (const row of applied) {

@@ -1,13 +1,12 @@
 /**
  * Store contract, outbox half: rows that exist only while they are not settled, and lanes with one owner each.
  *
- * Every method is one atomic step. Methods that take a lease compare owner, fence and a live lease in the same
- * statement and answer `lost` when another owner is there (or nobody); then nothing was changed. Answering `done` they
- * have also renewed the lease and made durable whatever was read before, so a busy owner needs no steps of its own
- * for either. Leases are counted by the database clock; a caller keeps a local deadline from a monotonic clock that
- * it started BEFORE calling. (I5, I6, I7, I8, I14)
+ * Every method is one atomic step. A method that takes a lease checks owner, fence and expiry in the same statement. If
+ * the check fails, it returns `lost` and changes nothing. If it returns `done`, it has also renewed the lease and made
+ * all rows durable that were read before, so a busy owner needs no extra calls. Leases use the database clock; a caller
+ * keeps a local deadline from a monotonic clock that it started BEFORE calling. (I5, I6, I7, I8, I14)
  *
- * A method may be called again when its answer was lost: settling, parking and moving twice is the same as once.
+ * A method may be called again if its answer was lost: settling, parking and moving twice is the same as once.
  *
  * @module
  */
@@ -50,11 +49,11 @@ export type QuarantineReason = 'invalid' | 'undecodable' | 'poison'
 
 /** A parked row that is due for another attempt. */
 export interface ParkedRow extends PendingRow {
-  /** Attempts that were answered no so far. */
+  /** Failed attempts so far. */
   readonly attempts: number
 }
 
-/** The lowest parked (or stopped) row of an ordering key: later rows of that key are parked behind it. */
+/** The lowest parked (or stopped) row of an ordering key: later rows of that key are parked too. */
 export interface StoppedKey {
   readonly orderingKey: string
   readonly seq: number
@@ -69,7 +68,7 @@ export interface LaneLease {
   readonly fence: number
 }
 
-/** A lane as anybody sees it. */
+/** A lane as any relay sees it. */
 export interface LaneView {
   readonly lane: number
   /** Its live owner; null when it is free. */
@@ -110,14 +109,14 @@ export interface ReadResult {
   readonly more?: boolean | undefined
 }
 
-/** What a read that travels with a settling asks for; the rows that are settled are among `inFlight`. */
+/** The read of `settleAndRead`. `inFlight` includes the rows that are being settled. */
 export interface NextRead {
   readonly inFlight: readonly number[]
   readonly limit: number
   readonly bytesMax: number
 }
 
-/** A message that was answered no, on its way to the parked rows. */
+/** A message that the broker did not accept, and that is to be parked. */
 export interface Parking {
   readonly seq: number
   readonly reason: ParkReason
@@ -137,7 +136,7 @@ export interface Quarantining {
   readonly stopsKey: boolean
 }
 
-/** What a settling of parked rows left of their keys. */
+/** The result of `settleParked`. */
 export interface Released {
   readonly kind: LaneStep
   /** The lowest row that is still parked, for each key that has one; the other keys flow again. */
@@ -176,13 +175,13 @@ export interface QuarantinedView {
   readonly quarantinedAtMs: number
 }
 
-/** Rings when work was committed; a hint, never what delivery depends on. */
+/** Rings after a commit. It is only a hint: delivery never depends on it. */
 export interface OutboxBell {
   /** Called after a commit that left messages. Never throws, never waits. */
   ring(): void
   /**
-   * Calls `onRing` for commits of this process, and of others where the store can tell.
-   * @param onState - Told when the store stops or starts to hear other processes; polling goes on either way.
+   * Calls `onRing` for commits of this process, and of others if the store supports that.
+   * @param onState - Called when the store stops or starts to hear other processes; polling goes on either way.
    */
   listen(onRing: () => void, onState?: (state: BellState) => void): BellListener
 }
@@ -208,7 +207,7 @@ export interface OutboxStore {
   /** Keeps the lane. `settled`: nothing is left that could have killed an owner, so deaths are forgotten. */
   renew(lease: LaneLease, leaseMs: number, settled: boolean): Promise<RenewResult>
 
-  /** Hands the lane back. What was claimed alone and was not sent is not counted. */
+  /** Releases the lane, and takes back this ownership's `claimAlone`. */
   release(lease: LaneLease): Promise<LaneStep>
 
   /** Asks the owner of the most lanes for one, when it has at least two more than `owner`. */
@@ -229,7 +228,7 @@ export interface OutboxStore {
   ): Promise<LaneStep>
 
   /**
-   * `settle` and then `read`, in one trip where the store can. With `lost` nothing was changed and no rows are answered.
+   * `settle` and then `read`, in one trip where the store can. With `lost` nothing was changed and no rows are returned.
    */
   settleAndRead(
     lease: LaneLease,
@@ -239,7 +238,7 @@ export interface OutboxStore {
     next: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }>
 
-  /** Keys with parked rows or stopped by quarantine; also makes due what waits for a row that is no longer there. */
+  /** Keys that a parked or quarantined row has stopped. Also makes rows due whose predecessor is gone. */
   stoppedKeys(
     lease: LaneLease,
     leaseMs: number,
@@ -248,7 +247,7 @@ export interface OutboxStore {
   /** Moves failing rows aside, wherever they are, keeping seq. */
   park(lease: LaneLease, leaseMs: number, rows: readonly Parking[]): Promise<LaneStep>
 
-  /** Moves later rows of stopped keys behind them. */
+  /** Parks later rows of stopped keys. */
   parkBehind(lease: LaneLease, leaseMs: number, seqs: readonly number[]): Promise<LaneStep>
 
   /**
@@ -263,7 +262,7 @@ export interface OutboxStore {
   ): Promise<{ readonly rows: readonly ParkedRow[]; readonly nextInMs: number | null }>
 
   /**
-   * Settles parked rows and sends at most `limit` rows of their keys back to their place; of what stays, the lowest
+   * Settles parked rows and moves at most `limit` later rows of their keys back to the outbox. The lowest remaining row
    * of each key is due at once.
    */
   settleParked(
@@ -274,8 +273,8 @@ export interface OutboxStore {
   ): Promise<Released>
 
   /**
-   * Moves rows that can never be sent to the quarantine, wherever they are. Of rows parked behind them the lowest of
-   * each key is due at once, unless `stopsKey`. Deaths are forgotten when one of them is the `poison`.
+   * Moves pending or parked rows that can never be sent to the quarantine. The next parked row of each key is due at
+   * once, unless `stopsKey`. A `poison` row resets the deaths.
    */
   quarantine(lease: LaneLease, leaseMs: number, rows: readonly Quarantining[]): Promise<Omit<Released, 'moved'>>
 
@@ -290,20 +289,21 @@ export interface OutboxStore {
 
   pending(): Promise<PendingView>
 
-  /** The one that lies there longest first; with `ids` only these. */
+  /** Oldest first; with `ids`, only these. */
   quarantined(limit: number, ids?: readonly string[]): Promise<readonly QuarantinedView[]>
 
   /**
    * Sends messages back to their place, with id and seq kept and a fresh attempt budget (SC29, R45, B122).
    * Quarantined ones return to the outbox, parked ones are due at once. Once per message, however often asked.
-   * @returns ids that were moved; `busy` = somebody else has held them for long, and nothing was changed or will be.
+   * @returns The ids that were moved, or `busy` if another transaction locked them for too long. Then nothing changes,
+   * now or later.
    */
   redrive(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>
 
-  /** Deletes quarantined messages for good; rows stopped behind them go on. @returns ids that were deleted, or as above. */
+  /** Deletes quarantined messages for good; later rows of their keys go on. @returns The deleted ids, or `busy`. */
   discard(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>
 
-  /** Accepts that the rows now live in this database cluster (restore, upgrade). What was in flight may be sent again. */
+  /** Accepts that the rows now live in this database cluster (restore, upgrade). Messages in flight may be sent again. */
   adoptCluster(act: Act): Promise<void>
 
   /** Deletes history that was published more than `graceMs` ago, at most `limit` rows. */

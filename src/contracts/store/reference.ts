@@ -1,5 +1,5 @@
 /**
- * Reference store contract: what names an operation in URLs without telling its key.
+ * Reference store contract: a reference names an operation in URLs without revealing its key.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
- * Store contract, what the halves have in common for removing rows whose time is over: one batch a call, each a short
- * transaction of its own, by the store's clock. Several may purge at once: a row that somebody else holds is left to
- * them, so nobody waits and nobody is waited for longer than one batch. (I13, R40)
+ * Store contract, shared types for removing expired rows. Each call is one batch in a short transaction of its own, by
+ * the store's clock. Several purges may run at once. They skip locked rows, so a purge never waits, and holds up other
+ * transactions for one batch at most. (I13, R40)
  *
  * @module
  */
@@ -13,8 +13,8 @@ export interface PurgeBatch {
   /** Most rows; 1 to 4_000. */
   readonly limit: number
   /**
-   * What the batch before it gave: this one goes on there, so that the places of removed rows are not walked again while
-   * an old snapshot keeps them. Rows that were held by somebody else are met by the next purge.
+   * The `after` of the previous batch. Continuing there avoids scanning deleted rows that an old snapshot keeps. Locked
+   * rows that were skipped are left to the next purge.
    */
   readonly after?: string | undefined
 }

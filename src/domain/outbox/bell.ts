@@ -1,6 +1,6 @@
 /**
- * Bell: tells relays of this process that work was committed. A hint that saves a poll, never what delivery
- * depends on; a store that can tell other processes wraps it.
+ * Bell: wakes the relays of this process after a commit. It only shortens the wait for the next poll. A store that can
+ * notify other processes wraps it.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * Buffer: what `outbox.add` of one work collects. The rows leave with the work's COMMIT; a rollback leaves none.
+ * Buffer: collects the rows of `outbox.add` for one work. They are inserted with its COMMIT, and never after a
+ * rollback.
  *
  * Nothing is sent to the database by `add` itself, so a work that adds in a loop pays one statement, and a message
  * can neither be committed alone nor leave before its work (I6, B41).
@@ -42,12 +43,12 @@ export class OutboxBuffer {
     this.outbox = { add: this.#add.bind(this) as Outbox['add'] }
   }
 
-  /** What was added so far, in order. */
+  /** The rows added so far, in order. */
   get rows(): readonly OutboxRow[] {
     return this.#rows
   }
 
-  /** Refuses what comes later: the work has ended. */
+  /** Call when the work has ended. Any later `add` throws. */
   end(): readonly OutboxRow[] {
     this.#ended = true
     return this.#rows
@@ -62,7 +63,7 @@ export class OutboxBuffer {
     return Promise.resolve(this.#take(given))
   }
 
-  /** All or none: a refused list leaves nothing behind. */
+  /** If one message is refused, none of the list is added. */
   #take(messages: readonly Message[]): string[] {
     const { messagesMax, bytesMax } = this.#limits
     if (this.#rows.length + messages.length > messagesMax) {

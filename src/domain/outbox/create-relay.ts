@@ -1,5 +1,5 @@
 /**
- * Makes a relay. Its code is loaded when it is first asked for something.
+ * Creates a relay. Its code is loaded at the first use.
  *
  * @module
  */

@@ -1,8 +1,8 @@
 /**
- * Message: what a work hands to its outbox, and the row it becomes.
+ * Message: the argument of `outbox.add`, and the row that it becomes.
  *
- * Everything is checked here, in the work, so that what a broker or the database would refuse fails the work that
- * made it instead of a relay hours later. Limits are those that AMQP, Kafka headers and PostgreSQL text share.
+ * A message that a broker or the database would refuse must fail its own work, not a relay hours later. So it is
+ * checked here, against the limits that AMQP, Kafka headers and PostgreSQL text share.
  *
  * @module
  */
@@ -37,7 +37,7 @@ export const HEADERS_BYTES_MAX = 16_384
 const HEADER_NAME = /^[!-~]{1,128}$/
 /**
  * Names with a meaning to brokers or to us: routing a copy elsewhere (CC, BCC), counting or delaying deliveries, and
- * what our own publishers add (eo-...).
+ * the headers of our own publishers (eo-...).
  */
 const RESERVED_HEADER =
   /^(cc|bcc|__proto__|eo-.*|x-(death|delay|delivery-count|acquired-count|opt-.*|stream-.*|(first|last)-death-.*))$/i
@@ -49,7 +49,7 @@ const CONTENT_TYPE = /^[!-~]+\/[!-~](?:[ -~]*[!-~])?$/
  * The row that a message becomes.
  *
  * @throws {TypeError} naming the member: unknown members, a topic or key over its limit or with control characters,
- *   reserved or malformed headers, an id that is no UUID, a payload that JSON cannot say or that is over
+ *   reserved or malformed headers, an id that is not a UUID, a payload that JSON cannot keep or that is over
  *   `payloadBytesMax`, bytes without a content type.
  */
 export function toRow(message: Message, limits: OutboxLimits): OutboxRow {
@@ -110,7 +110,7 @@ function body({ payload, contentType }: Message): Body {
 
 function headersText(headers: Message['headers']): string {
   if (headers === undefined) return '{}'
-  // A Map or a Headers has no members: it would be no headers, without a word.
+  // A Map or a Headers object has no members, so its entries would be dropped silently.
   if (typeof headers !== 'object' || headers === null || !isPlain(headers)) {
     throw new TypeError(`message.headers takes a plain object of strings, got ${describe(headers)}`)
   }

@@ -1,5 +1,5 @@
 /**
- * Poll: how long an idle lane waits before it looks by itself. It is the floor under every hint.
+ * Poll: how long an idle lane waits before it reads without a ring of the bell.
  *
  * @module
  */

@@ -1,15 +1,15 @@
 /**
- * Read limit: how many rows a read asks for. Where an old snapshot keeps dead rows each read walks over them, so a slow one
- * shares that walk among more rows. One that was slow alone says nothing: a busy machine does that.
+ * Read limit: how many rows a read asks for. While an old snapshot keeps dead rows, every read scans them, so a higher
+ * limit spreads that cost. A single slow read is not reported, because a busy machine causes those too.
  *
  * @module
  */
 
-/** From so long on a read is slow. Milliseconds. */
+/** A read that takes longer than this is slow. Milliseconds. */
 export const SLOW_READ_MS = 50
 const ROWS_MAX = 10_000
-/** So many slow reads without a quick one between them are told. */
-const TOLD_AFTER = 3
+/** This many slow reads in a row are reported. */
+const REPORT_AFTER = 3
 
 export class ReadLimit {
   readonly #least: number
@@ -35,7 +35,7 @@ export class ReadLimit {
     if (ms > SLOW_READ_MS) {
       this.#slow += 1
       this.#rows = Math.min(ROWS_MAX, this.#rows * 2)
-      return this.#slow === TOLD_AFTER
+      return this.#slow === REPORT_AFTER
     }
     if (ms <= SLOW_READ_MS / 2) {
       this.#slow = 0

@@ -8,7 +8,7 @@
 import type { Backoff } from '../../shared/waiting.ts'
 import { backoffMs } from '../../shared/waiting.ts'
 
-/** Connections in a row on which nothing of a topic was confirmed in time, until it is the topic and not the connection. */
+/** If a topic times out on this many connections in a row, the topic is to blame and not the connection. */
 const WAITS_MAX = 2
 
 interface Topic {
@@ -31,9 +31,9 @@ export class SilentTopics {
   }
 
   /**
-   * A message had no answer for its whole time.
+   * Records that a message timed out.
    *
-   * @param overtaken - Later ones of other topics had theirs.
+   * @param overtaken - Later messages were confirmed.
    * @returns whether its topic is to blame, and not the connection.
    */
   waited(name: string, overtaken: boolean, nowMs: number): boolean {
@@ -63,11 +63,11 @@ export class SilentTopics {
     if (topic === undefined || topic.waits < WAITS_MAX) return 0
     if (nowMs >= topic.probeAt) {
       topic.probing = true
-      // The others wait for what becomes of this one.
+      // The other messages wait for the result of this one.
       topic.probeAt = nowMs + 2 * answerMs
       return 0
     }
-    // Spread, for they would all come back in one moment.
+    // Without jitter they would all be due at the same moment.
     return Math.ceil((topic.probeAt - nowMs) * (1 + Math.random()))
   }
 }

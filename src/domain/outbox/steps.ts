@@ -1,6 +1,6 @@
 /**
- * Steps: what a relay of your own is made of, over the rules of ours: one owner a lane, lowest seq first, nothing
- * removed without owner and fence. Not a faster way: ours keeps messages in flight while it reads.
+ * Steps for a relay of your own, with the rules of ours: one owner a lane, lowest seq first, and no delete without
+ * owner and fence. They are not faster: our relay keeps messages in flight while it reads.
  *
  * @module
  */
@@ -44,7 +44,7 @@ export interface RelaySteps {
   markPublished(ids: string | readonly string[], leaseToken: string): Promise<'settled' | 'fenced'>
   /**
    * Call this if the broker refused a message or no queue takes it. The message waits for its next attempt, and later
-   * messages with its key wait behind it. After a lost connection call nothing: claim again when the lease has ended,
+   * messages with its key wait for it. After a lost connection call nothing: claim again when the lease has ended,
    * or with new steps.
    */
   releaseForRetry(id: string, leaseToken: string, error: string): Promise<'released' | 'fenced'>
@@ -100,7 +100,7 @@ export function makeSteps(store: OutboxStore): RelaySteps {
       const isBehind = ({ orderingKey, seq }: PendingRow) =>
         orderingKey !== null && seq > (stopped.get(orderingKey) ?? seq)
       const behind = fresh.filter(isBehind).map((row) => row.seq)
-      // Also makes durable what was read: nothing may be published before it is on disk.
+      // This also makes the rows durable: none may be published before it is on disk.
       if ((await store.parkBehind(lease, leaseMs, behind)) === 'lost') {
         lose(claimed)
         return undefined
@@ -155,7 +155,7 @@ export function makeSteps(store: OutboxStore): RelaySteps {
   }
 }
 
-/** A lease without a length would be none: any other relay could take the lane at once. */
+/** `leaseMs` is required, because without it another relay could take the lane at once. */
 function checkedClaim(options: Parameters<RelaySteps['claimBatch']>[0]): {
   limit: number
   leaseMs: number

@@ -1,12 +1,12 @@
 /**
- * Purge: removes what is past its retention, in short steps, until nothing is due or the time is over.
+ * Purge: removes expired rows in short batches, until none is due or the time is over.
  *
- * Nothing depends on it: an expired record frees its key by itself, and an expired answer is not given out. It gives
- * back the space, and it is what makes "kept for 24 hours" true of the bytes as well.
+ * Correctness does not depend on it: an expired record frees its key by itself, and an expired response is never
+ * returned. A purge frees the space and actually deletes the data.
  *
- * The store's clock decides what is due (I14), and each batch is a transaction of its own, so that no request waits for
- * more than one batch and a purge that is killed has lost nothing. What is unfinished has no expiry: messages that are
- * pending, parked, waiting or quarantined are never looked at, and the marks of the last two are kept with them (I13).
+ * The store's clock decides which rows are due (I14). Each batch is a transaction of its own, so no request waits for
+ * more than one batch, and a killed purge loses nothing. Pending, parked, waiting and quarantined messages never
+ * expire, and the marks of the last two stay with them (I13).
  *
  * @module
  */
@@ -79,7 +79,7 @@ export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): P
   return { ...counts, lagMs, complete }
 }
 
-/** The parts take turns, so that a backlog of one does not take all the time. Whether nothing was left due. */
+/** The parts take turns, so that one backlog does not use all the time. @returns whether no due row is left. */
 async function untilDone(parts: ReadonlyMap<Part, number>, settings: PurgeSettings): Promise<boolean> {
   const { batchRows: limit, restMs, timeMs, signal } = settings
   const endsAt = performance.now() + timeMs

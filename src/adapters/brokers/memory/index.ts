@@ -2,7 +2,7 @@
  * In-process broker: the shortest readable reference of the broker contract, for tests and for the demo on a
  * machine without RabbitMQ. It keeps nothing when the process ends.
  *
- * Its faults are public methods, so that what a relay or consumer does in bad weather can be tried without a network.
+ * Its faults are public methods, so a relay or consumer can be tested against broker failures without a network.
  *
  * @module
  */

@@ -6,7 +6,7 @@
 
 import type { ConnectionState } from '../../../contracts/broker/contract.ts'
 
-/** Told of every change, in the order of registration. */
+/** Called on every change, in the order of registration. */
 export type LinkListener = (state: ConnectionState) => void
 
 export class MemoryLink {
@@ -29,7 +29,7 @@ export class MemoryLink {
     for (const listener of this.#listeners) listener(state)
   }
 
-  /** Delivers an answer of the broker after the current event, or when held answers are let go. */
+  /** Delivers an answer of the broker after the current event, or when the held answers are released. */
   answer(deliver: () => void): void {
     if (this.#held === undefined) setImmediate(deliver)
     else this.#held.push(deliver)

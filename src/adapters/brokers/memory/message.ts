@@ -7,7 +7,7 @@
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import type { QueuedMessage } from './topology.ts'
 
-/** The delivery of a queued message; its headers are what the sender gave, nothing added. */
+/** The delivery of a queued message. It has only the sender's headers. */
 export function deliveryOf(queued: QueuedMessage, queue: string): Delivery {
   const { message } = queued
   return {

@@ -1,5 +1,5 @@
 /**
- * Queues and routing of the in-process broker: which queues take a topic, what a queue holds, who gets it next.
+ * Queues and routing of the in-process broker.
  *
  * A queue keeps its messages in the order of arrival. A message that comes back (released, or its consumer's
  * connection is gone) returns to its old place, marked redelivered.

@@ -1,6 +1,6 @@
 /**
- * The part of an AMQP 0-9-1 client that the adapter calls, as structural types: amqplib's promise API fits (tried
- * with 2.3, written against what it has had since 0.8), and so does anything of the same shape. Nothing is imported.
+ * The part of an AMQP 0-9-1 client that the adapter calls, as structural types. The promise API of amqplib fits (tested
+ * with 2.3; every member exists since 0.8), and so does any client of the same shape. Nothing is imported.
  *
  * @module
  */
@@ -102,7 +102,7 @@ export interface AmqpConnection {
 /** Opens a new connection each time it is called. */
 export type AmqpConnect = () => Promise<AmqpConnection>
 
-/** What the client knows of the peer beyond the interface; each fact may be missing. */
+/** Facts about the broker that are not in the client's public interface. Each may be missing. */
 export interface PeerFacts {
   /** Version of the broker, as it introduced itself. */
   readonly version: string | undefined
@@ -112,7 +112,7 @@ export interface PeerFacts {
   readonly destroy: () => void
 }
 
-/** Reads what amqplib keeps on `connection.connection`; anything else gives unknowns. */
+/** Reads amqplib's `connection.connection`. With another client the facts are undefined. */
 export function peerFacts(connection: AmqpConnection): PeerFacts {
   const inner = member(connection, 'connection')
   const version = member(member(inner, 'serverProperties'), 'version')

@@ -1,6 +1,5 @@
 /**
- * What an error of channel or connection means: one table, so that one message's fault is never taken for an outage,
- * nor an outage for a message's fault.
+ * Classifies errors of a channel or connection, so that a bad message and an outage are never mistaken for each other.
  *
  * @module
  */
@@ -18,14 +17,14 @@ const REASON_LENGTH_MAX = 300
  * - `size`: a message over the broker's max_message_size; those above the limit can never be sent.
  * - `topic`: this connection's user may not publish under that topic; counts against those messages only.
  * - `message`: some message on its way, but the broker does not say which.
- * - `none`: connection, channel or set-up; counts for nobody.
+ * - `none`: connection, channel or set-up; counts against no message.
  */
 export type Blame =
   | { readonly kind: 'size'; readonly bytesMax: number }
   | { readonly kind: 'topic'; readonly topic: string }
   | { readonly kind: 'message' | 'none' }
 
-/** Reads the broker's words on a closed channel. They are the same from RabbitMQ 3.8 to 4.x. */
+/** Parses the broker's error text for a closed channel. The texts are the same from RabbitMQ 3.8 to 4.x. */
 export function blameOf(error: AmqpError | undefined): Blame {
   if (error === undefined) return { kind: 'none' }
   const size = /message size \d+ is larger than configured max size (\d+)/.exec(error.message)
@@ -45,7 +44,7 @@ export function consumerTimeoutMs(reason: string): number | undefined {
 }
 
 /** One line for people. AMQP errors name things and codes, never a payload. */
-export function reasonOf(error: unknown): string {
+export function amqpReason(error: unknown): string {
   if (!(error instanceof Error)) return 'unknown error'
   const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name
   return (error.message === '' ? code : error.message).replace(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX)

@@ -1,9 +1,9 @@
 /**
  * B76: RabbitMQ 4 drops a message of a quorum queue after 20 deliveries unless the queue dead-letters.
  *
- * AMQP does not tell what kind of queue one consumes from, nor its limit, nor whether a policy dead-letters. What can
- * be known is what was declared through our topology (the broker refuses the declaration when the queue differs),
- * the broker's version, and the count in the headers of a redelivery. So this warns, and says what would settle it.
+ * AMQP does not reveal a queue's type, limit or policies. The adapter knows only its own topology (the broker refuses a
+ * declaration that differs from the queue), the broker's version, and the count in the headers of a redelivery. So it
+ * can only warn and name the remedy.
  *
  * @module
  */
@@ -17,7 +17,7 @@ const LIMIT_DEFAULT = 20
 /** From this count on, a delivery is a sign that the limit is near. */
 const COUNT_NEAR_LIMIT = LIMIT_DEFAULT / 2
 
-/** What is known of what becomes of messages that the broker gives up on. */
+/** The fate of messages that the broker gives up on, as far as it is known. */
 export type DeadLetters = 'kept' | 'dropped' | 'unknown'
 
 /** Reads it from the topology. */
@@ -28,19 +28,19 @@ export function deadLettersOf(queue: string, topology: Topology): DeadLetters {
   return spec.arguments['x-dead-letter-exchange'] === undefined ? 'dropped' : 'kept'
 }
 
-/** The warning at start, when one is due. */
+/** The warning at the start, if there is one. */
 export function startWarning(queue: string, deadLetters: DeadLetters, version: string | undefined): string | undefined {
   if (deadLetters === 'kept') return undefined
   const major = Number.parseInt(version ?? '', 10)
   if (Number.isNaN(major) || major < LIMITED_SINCE_MAJOR) return undefined
-  const what =
+  const problem =
     deadLetters === 'dropped'
       ? `queue "${queue}" is declared without dead letters`
       : `nothing says that queue "${queue}" has dead letters`
-  return `${what}: RabbitMQ ${version} drops a message of a quorum queue after ${LIMIT_DEFAULT} deliveries. ${REMEDY}`
+  return `${problem}: RabbitMQ ${version} drops a message of a quorum queue after ${LIMIT_DEFAULT} deliveries. ${REMEDY}`
 }
 
-/** The warning after a delivery that was handed out many times before, when one is due. */
+/** The warning for a message that was delivered many times, if there is one. */
 export function countWarning(
   queue: string,
   deadLetters: DeadLetters,

@@ -1,9 +1,9 @@
 /**
  * Link: one connection with one channel on it, made again with backoff whenever it is lost.
  *
- * There is one loop, so there is never a second attempt beside the first. A channel that dies alone is replaced on
- * the same connection; everything else gets a new connection. Topology and consumers are set up anew each time.
- * What was on its way is the business of publisher and source: they are told once for each channel.
+ * There is one loop, so two attempts never overlap. If only the channel fails, it is replaced on the same connection;
+ * any other failure gets a new connection. Topology and consumers are set up again each time. Publisher and source
+ * handle their own messages in flight, in `onLost`.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { ConnectionState } from '../../../contracts/broker/contract.ts'
 import { Gate } from '../../../contracts/broker/gate.ts'
 import { type Backoff, type Bounded, backoffMs, bounded, pause } from '../../../shared/waiting.ts'
 import { type AmqpChannel, type AmqpConnect, type AmqpConnection, type AmqpError, peerFacts } from './amqp.ts'
-import { reasonOf } from './classify.ts'
+import { amqpReason } from './classify.ts'
 
 /** Bound for a graceful close of channel or connection; then the socket is cut. */
 const CLOSE_TIMEOUT_MS = 2_000
@@ -78,7 +78,7 @@ export class Link<Channel extends AmqpChannel> {
     if (this.#state.kind === 'open') this.#show()
   }
 
-  /** Something useful came through: the next loss is answered without delay. */
+  /** The link has carried a message, so it reconnects without delay after the next loss. */
   healthy(): void {
     this.#failures = 0
   }
@@ -130,7 +130,7 @@ export class Link<Channel extends AmqpChannel> {
         await this.#serve(connection)
         if (performance.now() - openedAtMs > STABLE_MS) this.healthy()
       } catch (error) {
-        this.#set({ kind: 'closed', reason: reasonOf(error) })
+        this.#set({ kind: 'closed', reason: amqpReason(error) })
       }
       if (connection?.closed === true) connection = undefined
       if (!signal.aborted && this.#failures > 0) await pause(backoffMs(this.#failures, this.#options.reconnect), signal)
@@ -159,7 +159,7 @@ export class Link<Channel extends AmqpChannel> {
       connection.closed = true
       connection.error = error ?? connection.error
       if (this.#session?.connection === connection) {
-        this.#session.end(connection.error === undefined ? 'the connection was closed' : reasonOf(connection.error))
+        this.#session.end(connection.error === undefined ? 'the connection was closed' : amqpReason(connection.error))
       }
     })
     amqp.on('blocked', (reason) => {
@@ -181,7 +181,7 @@ export class Link<Channel extends AmqpChannel> {
       const setUp = await this.#bounded(this.#options.setUp(session.channel, connection.amqp))
       if (setUp.kind === 'timeout') this.abandon(`topology and consumer were not set up within ${openTimeoutMs} ms`)
     } catch (error) {
-      if (this.#session === session) this.replaceChannel(reasonOf(error))
+      if (this.#session === session) this.replaceChannel(amqpReason(error))
     }
     session.ready = true
     if (this.#session === session) this.#show()
@@ -223,16 +223,16 @@ export class Link<Channel extends AmqpChannel> {
       error = cause
     })
     channel.on('close', () => {
-      // The connection's own reason is told right after its channels are closed.
+      // The client reports the connection's own error right after it has closed the channels.
       queueMicrotask(() => {
         if (this.#stopping.signal.aborted) session.end(CLOSED_BY_USER)
-        else session.end(error === undefined ? 'the channel was closed' : reasonOf(error), error)
+        else session.end(error === undefined ? 'the channel was closed' : amqpReason(error), error)
       })
     })
     return session
   }
 
-  /** Open, or blocked: what a live session is. */
+  /** The state of a live session: open or blocked. */
   #show(): void {
     const session = this.#session
     if (session === undefined || !session.ready) return
@@ -264,14 +264,14 @@ export class Link<Channel extends AmqpChannel> {
     this.#track(closeConnection(connection.amqp))
   }
 
-  /** `stop` waits for what is closing in the background. */
+  /** `stop` waits for the closes that run in the background. */
   #track(closing: Promise<unknown>): void {
     this.#closings.add(closing)
     void closing.finally(() => this.#closings.delete(closing))
   }
 
   #set(next: ConnectionState): void {
-    // What breaks off because of a stop is no time-out.
+    // A wait that a stop interrupts is not a time-out.
     const stopped = next.kind === 'closed' && this.#stopping.signal.aborted
     const state = stopped ? { ...next, reason: CLOSED_BY_USER } : next
     const old = this.#state

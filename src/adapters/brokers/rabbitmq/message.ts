@@ -26,7 +26,7 @@ const FIELD_BYTES = 14
 const HEADERS_BYTES_MAX = 60_000
 /** Room in the header frame for the other properties. */
 const PROPERTIES_BYTES = 1_100
-/** RabbitMQ reads these as further routing keys and closes the channel when they are no lists. */
+/** RabbitMQ reads these as further routing keys and closes the channel if they are not lists. */
 const ROUTING_HEADERS = ['CC', 'BCC']
 
 /** A message ready to be handed to the client. */
@@ -35,7 +35,7 @@ export interface EncodedMessage {
   readonly options: AmqpPublishOptions
 }
 
-/** What is known of the limits of this connection and its broker. */
+/** The known limits of this connection and its broker. */
 export interface WireLimits {
   /** Most payload bytes; learned from the broker's first refusal. */
   readonly payloadBytesMax: number
@@ -75,7 +75,7 @@ export function encode(message: OutgoingMessage, limits: WireLimits): EncodedMes
 
 function allHeaders({ headers: users, createdAtMs, orderingKey }: OutgoingMessage): Record<string, unknown> {
   const headers: Record<string, unknown> = { ...users, [CREATED_AT_HEADER]: createdAtMs }
-  // A header copied from a consumed message would lend this one another's order.
+  // A header copied from a consumed message would give this one the other's ordering key.
   if (orderingKey !== null) headers[ORDERING_KEY_HEADER] = orderingKey
   else if (ORDERING_KEY_HEADER in headers) delete headers[ORDERING_KEY_HEADER]
   return headers
@@ -125,13 +125,13 @@ function headersFault(headers: Readonly<Record<string, unknown>>, bytesMax: numb
   return bytes > bytesMax ? `headers of ${bytes} bytes do not fit into one AMQP frame (${bytesMax})` : undefined
 }
 
-function tooLong(what: string, text: string): string | undefined {
+function tooLong(field: string, text: string): string | undefined {
   if (text.length * UTF8_BYTES_MAX <= SHORT_BYTES_MAX) return undefined
   const bytes = Buffer.byteLength(text)
-  return bytes > SHORT_BYTES_MAX ? `${what} of ${bytes} bytes is over AMQP's ${SHORT_BYTES_MAX}` : undefined
+  return bytes > SHORT_BYTES_MAX ? `${field} of ${bytes} bytes is over AMQP's ${SHORT_BYTES_MAX}` : undefined
 }
 
-/** What arrived, in the contract's words. */
+/** Converts an AMQP message to the contract's `Delivery`. */
 export function decode(message: AmqpMessage, queue: string): Delivery {
   const { fields, properties, content } = message
   const headers = properties.headers ?? {}
@@ -156,7 +156,7 @@ function deliveryCount(headers: Readonly<Record<string, unknown>>): number | und
   return counts.length === 0 ? undefined : Math.max(...counts)
 }
 
-/** Our own header first, then AMQP's timestamp: seconds by the book, milliseconds from senders that read it otherwise. */
+/** Prefers our own header. AMQP's timestamp is specified in seconds, but some senders write milliseconds. */
 function sentAtMs(createdAt: unknown, timestamp: unknown): number | undefined {
   if (typeof createdAt === 'number') return createdAt
   if (typeof timestamp !== 'number') return undefined

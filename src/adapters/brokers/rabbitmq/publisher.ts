@@ -1,8 +1,8 @@
 /**
- * Publisher with confirms: every message ends as exactly one result, whatever happens to the channel.
+ * Publisher with confirms: every message ends as exactly one result, even if the channel fails.
  *
  * Confirms are matched by delivery tag, returns by message id: a return carries no tag, comes before the confirm of
- * its message, and others may come in between. We keep our own window of what is unconfirmed instead of the
+ * its message, and others may come in between. We keep our own window of unconfirmed messages instead of the
  * client's callbacks, because not every release of amqplib calls them when the channel dies (B49).
  *
  * @module
@@ -18,7 +18,7 @@ import type {
 import { integerOption } from '../../../shared/options.ts'
 import type { AmqpConfirm, AmqpConfirmChannel, AmqpConnection, AmqpError, AmqpReturn } from './amqp.ts'
 import { peerFacts } from './amqp.ts'
-import { blameOf, reasonOf } from './classify.ts'
+import { amqpReason, blameOf } from './classify.ts'
 import { Link } from './link.ts'
 import { encode, type WireLimits } from './message.ts'
 import type { ConnectOptions } from './options.ts'
@@ -161,7 +161,7 @@ export class RabbitPublisher implements Publisher {
     } catch (error) {
       // A closed channel throws too; the rest are values that AMQP cannot carry.
       const gone = this.#channel === undefined || (error instanceof Error && error.name === 'IllegalOperationError')
-      soon(settled, { kind: gone ? 'disconnected' : 'invalid', reason: reasonOf(error) })
+      soon(settled, { kind: gone ? 'disconnected' : 'invalid', reason: amqpReason(error) })
       this.#whenEmpty()
     }
   }
@@ -214,7 +214,7 @@ export class RabbitPublisher implements Publisher {
   }
 
   #onState(state: ConnectionState): void {
-    // What is not written yet will not be while the broker blocks; what is written may still be confirmed.
+    // A blocked broker takes no more messages, but it may still confirm those already written.
     if (state.kind === 'blocked') {
       const waiting = this.#waiting
       this.#waiting = []
@@ -249,7 +249,7 @@ export class RabbitPublisher implements Publisher {
       for (const entry of sent) if (entry.topic === blame.topic) put(entry, 'refused')
     }
     if (blame.kind === 'none' || faults.size > 0) return faults
-    // Some message is at fault and we do not know which: alone on the channel it cannot hide.
+    // One of the messages is at fault. Sending them one at a time shows which.
     const [only] = sent
     if (only === undefined || sent.length > 1) {
       this.#suspects = sent.length
@@ -288,7 +288,7 @@ export class RabbitPublisher implements Publisher {
     this.#timer.unref()
   }
 
-  /** The channel answers, and a queue does not: that is no reason to give up the connection of all others. */
+  /** If the channel works and one queue does not confirm, only that queue's messages fail. The connection stays. */
   #refuseOvertaken(now: number): void {
     for (const [tag, entry] of this.#window) {
       if (tag >= this.#confirmedTag || entry.deadlineMs > now) return
@@ -304,7 +304,7 @@ export class RabbitPublisher implements Publisher {
     if (oldest === undefined || oldest.deadlineMs > now) return
     const reason = `no confirm within ${this.#options.publishTimeoutMs} ms`
     if (this.#link.state.kind === 'blocked') {
-      // A new connection would be blocked as well. Confirms that come after all find nobody waiting.
+      // A new connection would be blocked as well. Late confirms are ignored.
       for (const [tag, entry] of this.#window) {
         if (entry.deadlineMs > now) break
         this.#window.delete(tag)

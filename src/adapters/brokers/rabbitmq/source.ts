@@ -18,7 +18,7 @@ import type {
 import { integerOption } from '../../../shared/options.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
 import { type AmqpChannel, type AmqpConnection, type AmqpMessage, type AmqpTag, peerFacts } from './amqp.ts'
-import { consumerTimeoutMs, reasonOf } from './classify.ts'
+import { amqpReason, consumerTimeoutMs } from './classify.ts'
 import { countWarning, type DeadLetters, startWarning } from './delivery-limit.ts'
 import { Link } from './link.ts'
 import { decode } from './message.ts'
@@ -121,9 +121,9 @@ class RabbitSubscription implements Subscription {
   }
 
   /**
-   * The consumer stays: the prefetch bounds what can arrive, and that is held back here. Cancelled, it would lead a queue
-   * with a single active consumer to another process, past the messages that this one has in hand; and RabbitMQ gives the
-   * consumer after it a whole prefetch more, so that a store that comes and goes would bring the queue into memory.
+   * The consumer is not cancelled: the prefetch bounds the deliveries, which are held back here. A cancel would pass a
+   * queue with a single active consumer to another process, which would overtake our unsettled messages. RabbitMQ also
+   * gives each new consumer a full prefetch, so repeated pauses would load the whole queue into memory.
    */
   pause(): Promise<void> {
     if (this.#flow === 'running') this.#flow = 'paused'
@@ -168,17 +168,17 @@ class RabbitSubscription implements Subscription {
     if (warning !== undefined) this.#link.warn('limit', warning)
   }
 
-  /** A failure shows as the loss of the channel; the next one starts as the flow then says. */
+  /** A failure shows as the loss of the channel. The next channel starts in the current state of the flow. */
   async #adjustAsked(): Promise<void> {
     const epoch = this.#epoch
     try {
       await this.#adjust()
     } catch (error) {
-      if (epoch !== undefined && epoch === this.#epoch && !epoch.lost) this.#link.replaceChannel(reasonOf(error))
+      if (epoch !== undefined && epoch === this.#epoch && !epoch.lost) this.#link.replaceChannel(amqpReason(error))
     }
   }
 
-  /** Makes the consumer be there or not, as the flow says. */
+  /** Starts or cancels the consumer to match the state of the flow. */
   #adjust(): Promise<void> {
     const turn = this.#turn.then(() => this.#adjustNow())
     this.#turn = turn.catch(() => {})
@@ -188,7 +188,7 @@ class RabbitSubscription implements Subscription {
   async #adjustNow(): Promise<void> {
     const epoch = this.#epoch
     if (epoch === undefined || epoch.lost) return
-    // During a pause none is started: on a new channel the messages are another process's to take, in their order.
+    // No consumer is started during a pause, so that another process can take the messages in their order.
     const wanted = this.#flow === 'running'
     if (this.#flow === 'paused' || wanted === (epoch.consumerTag !== undefined)) return
     const { channel } = epoch
@@ -230,7 +230,8 @@ class RabbitSubscription implements Subscription {
     try {
       this.#options.onDelivery(delivery)
     } catch (error) {
-      // Inside the client this would close the channel and loop: it is the caller's fault, so it is shown as one.
+      // Thrown inside the client, the error would close the channel again and again. It is the caller's bug, so it is
+      // rethrown outside.
       process.nextTick(() => {
         throw error
       })
@@ -256,8 +257,8 @@ class RabbitSubscription implements Subscription {
   }
 
   /**
-   * Takes the deliveries out of the window and tells the broker with as few frames as possible: all tags below the
-   * oldest unsettled one in one frame (`multiple`), which also covers tags settled before, and the others each.
+   * Settles deliveries with as few frames as possible. One `multiple` frame covers all tags below the oldest unsettled
+   * one, including tags settled before. Every other tag gets a frame of its own.
    */
   #settle(deliveries: readonly Delivery[], send: SendSettle): number {
     const epoch = this.#epoch
@@ -278,7 +279,7 @@ class RabbitSubscription implements Subscription {
       }
       if (upTo > 0) this.#send(epoch, upTo, true, send)
     } catch {
-      // The channel is closed and its loss is about to be told: nothing of this reached the broker for sure.
+      // The channel is closed and its loss will be reported. These frames may not have reached the broker.
       return 0
     }
     return tags.length

@@ -50,7 +50,7 @@ export interface QuorumQueueOptions {
   /** Messages that this queue gets. Their exchanges must come before the queue in the topology. */
   readonly bindings?: readonly QueueBinding[] | undefined
   /**
-   * What happens to messages that the broker gives up on. Default: they go to the quorum queue `<name>.dead`, which is
+   * The destination of messages that the broker gives up on. Default: they go to the quorum queue `<name>.dead`, which is
    * declared too. `{ exchange, routingKey? }`: they go to your exchange. `'none'`: they are deleted; RabbitMQ 4 does
    * that with every message after 20 deliveries, so use it only for data that may be lost.
    */
@@ -121,7 +121,7 @@ export function quorumQueue(name: string, options: QuorumQueueOptions = {}): Que
 /** Routes to the queue that the routing key names. */
 const DEFAULT_EXCHANGE = ''
 
-/** A word or an exchange's name in place of the object would send dead letters to nobody. */
+/** A string in place of the object would leave dead letters without a destination. */
 function checkedDeadLetters(
   queue: string,
   given: QuorumQueueOptions['deadLetters'],
@@ -160,7 +160,7 @@ function checkedBinding(binding: QueueBinding): QueueBinding {
   return { exchange: shortName('quorumQueue bindings: exchange', exchange), pattern }
 }
 
-/** What the helpers here make, or objects of their shape. */
+/** Accepts the results of the functions above, or objects of the same shape. */
 export function checkedTopology(where: string, topology: Topology | undefined): Topology {
   if (topology === undefined) return []
   if (!Array.isArray(topology) || !topology.every(isDeclaration)) {

@@ -1,5 +1,5 @@
 /**
- * Lanes in memory: who may publish a lane's rows and until when, and how often a row was claimed alone.
+ * Lanes in memory: owners, leases, and the claims of rows that are sent alone.
  *
  * @module
  */
@@ -29,7 +29,7 @@ export class MemoryLanes {
     this.#database = database
   }
 
-  /** The lane, made when nobody has seen it yet. */
+  /** Creates the lane if it is new. */
   of(lane: number): Lane {
     const known = this.#lanes.get(lane)
     if (known !== undefined) return known
@@ -70,7 +70,7 @@ export class MemoryLanes {
     return { kind: 'acquired', lease: { lane: number, owner, fence: lane.fence }, deaths: lane.deaths }
   }
 
-  /** The lane, its lease renewed, when the caller still owns it. `progress` forgets deaths. */
+  /** Renews and returns the lane if the caller still owns it. `progress` resets the deaths. */
   own(lease: LaneLease, leaseMs: number, progress = false): Lane | undefined {
     const lane = this.of(lease.lane)
     if (!this.#isLive(lane) || lane.owner !== lease.owner || lane.fence !== lease.fence) return undefined

@@ -284,7 +284,7 @@ export class MemoryOutbox implements OutboxStore {
       (row) => ids.includes(row.id) && row.reason !== 'redriven',
     )
     for (const row of redriven) {
-      // When others of its key wait behind it, it is tried from the parked rows, so that they still do.
+      // If later rows of its key are waiting, it is parked, so that they keep waiting for it.
       const aside = this.#parked.has(row.seq) || ('stopsKey' in row && row.stopsKey) || this.#hasParked(row)
       this.#quarantine.delete(row.seq)
       if (aside) this.#parked.set(row.seq, this.#fresh(row))

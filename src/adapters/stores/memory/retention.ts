@@ -6,7 +6,7 @@
 
 import type { PurgeBatch } from '../../../contracts/store/retention.ts'
 
-/** The rows that were due before `beforeMs`, the longest overdue first. */
+/** The rows that were due before `beforeMs`, oldest first. */
 export function batchOf<K, T>(
   rows: ReadonlyMap<K, T>,
   dueAtMs: (row: T) => number,

@@ -1,5 +1,5 @@
 /**
- * What a broker adapter brings to its conformance suite: a fresh broker for each case, and the faults it can make.
+ * The harness that a broker adapter provides for the conformance suite: a fresh broker for each case, and its faults.
  *
  * @module
  */
@@ -20,7 +20,7 @@ export interface BrokerSetup {
   block(on: boolean): Promise<void>
   /** Largest payload that the broker accepts, bytes. Needs `size-limit`. */
   readonly payloadBytesMax: number
-  /** Removes what the case declared and closes what it opened. */
+  /** Removes the case's queues and closes its connections. */
   close(): Promise<void>
 }
 
@@ -34,12 +34,12 @@ export interface BrokerHarness extends Capabilities {
 
 export type BrokerCase = ConformanceCase<BrokerHarness>
 
-/** Bound for whatever a case waits for, milliseconds. */
+/** Bound for every wait of a case, milliseconds. */
 export const CASE_TIMEOUT_MS = 15_000
 /** Publish timeout that cases use when they expect answers. */
 export const PUBLISH_TIMEOUT_MS = 5_000
 
-/** Runs `body` on a fresh set-up and closes it, whatever happens. */
+/** Runs `body` on a fresh set-up, which is closed even if `body` throws. */
 export async function withSetup(harness: BrokerHarness, body: (setup: BrokerSetup) => Promise<void>): Promise<void> {
   const setup = await harness.open()
   try {
@@ -92,7 +92,7 @@ export function publish(publisher: Publisher, outgoing: OutgoingMessage): Promis
   })
 }
 
-/** What a subscription handed over, in order. */
+/** The calls of a subscription's callbacks, in order. */
 export interface Received {
   readonly deliveries: Delivery[]
   readonly lost: Delivery[]
@@ -126,7 +126,7 @@ export async function eventually(what: string, holds: () => boolean): Promise<vo
   }
 }
 
-/** Long enough for a delivery that must not come to have come, where no event can tell. Milliseconds. */
+/** How long a case watches for a delivery that must not arrive, if no event can prove its absence. Milliseconds. */
 export const QUIET_MS = 150
 
 /** A signal for bounded calls of a case. */

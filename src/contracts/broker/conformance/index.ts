@@ -1,5 +1,5 @@
 /**
- * Conformance suite of the broker contract: what every adapter must do, as data, for any test runner.
+ * Conformance suite of the broker contract. The cases are data, so any test runner can run them.
  *
  * @example
  * for (const each of brokerConformance) {

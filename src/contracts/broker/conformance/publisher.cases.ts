@@ -185,7 +185,7 @@ export const publisherCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'R28: the state tells of the loss and of the recovery, and ready waits for the latter',
+    name: 'R28: the state reports the loss and the recovery, and ready waits for the recovery',
     needs: 'disconnect',
     run: (harness) =>
       withSetup(harness, async (setup) => {
@@ -199,7 +199,7 @@ export const publisherCases: readonly BrokerCase[] = [
         })
         await publisher.ready(caseSignal())
         await setup.disconnect()
-        await eventually('the loss is told', () => states.includes('closed'))
+        await eventually('the loss is reported', () => states.includes('closed'))
         await publisher.ready(caseSignal())
         assert.equal(publisher.state.kind, 'open')
         assert.equal(states.at(-1), 'open')
@@ -225,7 +225,7 @@ export const publisherCases: readonly BrokerCase[] = [
         const received = collector()
         const subscription = await source.subscribe({ prefetch: 100, ...received }, caseSignal())
         const stored = kinds.filter((kind) => kind === 'confirmed').length
-        await eventually('what was confirmed', () => received.deliveries.length === stored)
+        await eventually('the confirmed messages arrive', () => received.deliveries.length === stored)
         subscription.ack(received.deliveries)
         let last: PublishResult = { kind: 'refused', reason: '' }
         for (let tries = 0; tries < 200 && last.kind === 'refused'; tries += 1) {
@@ -262,7 +262,7 @@ export const publisherCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'B53: a blocked broker is told as blocked, settles what it gets, and goes on when unblocked',
+    name: 'B53: a blocked broker is reported as blocked, every publish settles, and publishing resumes afterwards',
     needs: 'block',
     run: (harness) =>
       withSetup(harness, async (setup) => {
@@ -294,7 +294,7 @@ export const publisherCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'close waits for the results of what is in flight',
+    name: 'close waits for the results of messages in flight',
     run: (harness) =>
       withSetup(harness, async (setup) => {
         await setup.queue(['t'])

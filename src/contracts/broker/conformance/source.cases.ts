@@ -35,7 +35,7 @@ const idsOf = (deliveries: readonly Delivery[]) => deliveries.map(({ messageId }
 
 export const sourceCases: readonly BrokerCase[] = [
   {
-    name: 'R31: what was acknowledged never comes back, what was not does, marked redelivered',
+    name: 'R31: acknowledged messages never come back, and the others do, marked as redelivered',
     run: (harness) =>
       withSetup(harness, async (setup) => {
         const source = await setup.queue(['t'])
@@ -98,7 +98,7 @@ export const sourceCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'prefetch bounds what is unsettled, and each settled delivery makes room for one more',
+    name: 'prefetch bounds the unsettled deliveries, and each settled delivery makes room for one more',
     run: (harness) =>
       withSetup(harness, async (setup) => {
         const source = await setup.queue(['t'])
@@ -139,7 +139,7 @@ export const sourceCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'B67: a paused subscription gets nothing new, keeps what it has, can settle it, and goes on when resumed',
+    name: 'B67: a paused subscription gets no new deliveries, can settle earlier ones, and goes on when resumed',
     run: (harness) =>
       withSetup(harness, async (setup) => {
         const source = await setup.queue(['t'])
@@ -163,7 +163,7 @@ export const sourceCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'a stopped subscription gets nothing new and can settle what it has',
+    name: 'a stopped subscription gets no new deliveries and can settle earlier ones',
     run: (harness) =>
       withSetup(harness, async (setup) => {
         const source = await setup.queue(['t'])
@@ -187,7 +187,7 @@ export const sourceCases: readonly BrokerCase[] = [
       }),
   },
   {
-    name: 'SC43 R28: after a lost connection the unsettled are told as lost, cannot be settled, and come again',
+    name: 'SC43 R28: after a lost connection unsettled deliveries are reported as lost, cannot be settled, and come again',
     needs: 'disconnect',
     run: (harness) =>
       withSetup(harness, async (setup) => {

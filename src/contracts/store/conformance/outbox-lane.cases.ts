@@ -1,5 +1,5 @@
 /**
- * Lanes: one owner at a time, fenced, by the store's clock. Whoever lost a lane changes nothing.
+ * Lanes: one owner at a time, fenced, by the store's clock. A former owner changes nothing.
  *
  * @module
  */
@@ -85,7 +85,7 @@ async function nothingChanges(bench: OutboxBench, run: (seqs: readonly number[])
 
 export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
   {
-    name: 'SC30: of many relays that want a lane exactly one gets it, and the others are told when to ask again',
+    name: 'SC30: of many relays that want a lane exactly one gets it, and the others learn when to ask again',
     run: (harness) =>
       withOutbox(harness, async ({ outbox }) => {
         const results = await Promise.all(Array.from({ length: 8 }, () => outbox.acquire(0, randomUUID(), LEASE_MS)))
@@ -115,7 +115,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC3: of many that want a lane whose lease has ended exactly one takes it; the old owner is told and changes nothing',
+    name: 'SC3: of many that want a lane whose lease has ended exactly one takes it; the old owner gets lost as its answer and changes nothing',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, own, commit, pendingIds }) => {
@@ -133,7 +133,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC5: who does not own a lane cannot release it',
+    name: 'SC5: only the owner can release a lane',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, own }) => {
@@ -148,7 +148,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC7, R25, I5: an owner that was replaced changes nothing with any step, and is told so by each',
+    name: 'SC7, R25, I5: an owner that was replaced changes nothing with any step, and each returns lost',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async (bench) => {
@@ -166,7 +166,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I5: an owner whose lease has ended changes nothing, although nobody else came',
+    name: 'I5: an owner whose lease has ended changes nothing, even without a successor',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async (bench) => {
@@ -213,7 +213,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC33: a lane that is handed back is free at once, and that is no death',
+    name: 'SC33: a lane that is handed back is free at once, and that does not count as a death',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, own }) => {
         assert.equal(await outbox.release(await own()), 'done')
@@ -223,7 +223,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC38: owners that end without handing back are counted, until one gets something through',
+    name: 'SC38: owners that end without releasing the lane are counted, until one settles a row',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit }) => {
@@ -263,7 +263,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal(await outbox.release(wanted), 'done')
         assert.equal((await outbox.acquire(wanted.lane, third, LEASE_MS)).kind, 'held')
         assert.equal((await outbox.acquire(wanted.lane, poor, LEASE_MS)).kind, 'acquired')
-        // Two against one: nobody is asked any more.
+        // With two lanes against one, no relay is asked.
         await outbox.askForLane(poor, 60_000)
         for (const lease of leases) {
           if (lease !== wanted) assert.equal((await outbox.renew(lease, LEASE_MS, false)).wanted, false)
@@ -271,7 +271,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'lanes are listed with their live owners, also lanes that only rows know',
+    name: 'lanes are listed with their live owners, including new lanes that only have rows',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit, own }) => {
@@ -330,7 +330,7 @@ export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'rows of another database cluster are refused until somebody adopts them, with an audit row',
+    name: 'rows of another database cluster are refused until an operator adopts them, with an audit row',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, own }) => {
         assert.equal(await outbox.release(await own()), 'done')

@@ -42,7 +42,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
         const [parked] = await due()
         assert.deepEqual({ ...present(parked), createdAtMs: 0 }, { ...present(row), createdAtMs: 0, attempts: 1 })
         assert.equal(await outbox.park(lease, LEASE_MS, [{ ...refusal(seq), counts: false }]), 'done')
-        assert.equal((await due())[0]?.attempts, 1, 'what is not its fault does not count')
+        assert.equal((await due())[0]?.attempts, 1, 'a failure that is not its fault does not count')
         assert.equal(await outbox.park(lease, LEASE_MS, [refusal(seq)]), 'done')
         assert.equal((await due())[0]?.attempts, 2)
       }),
@@ -71,7 +71,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC28: rows behind a parked row of their key wait, whatever their own delay; other keys do not',
+    name: 'SC28: later rows of a key wait for its parked row, even if their own delay is over; other keys do not',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit, own, due }) => {
@@ -90,7 +90,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC29, R27: when a parked row is settled, the rows behind it return to their place',
+    name: 'SC29, R27: when a parked row is settled, the later rows of its key return to their place',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, commit, own, due, pendingIds }) => {
         const rows = await commit([rowOf('a'), rowOf('b'), rowOf('a'), rowOf('a'), rowOf('c')])
@@ -110,7 +110,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'rows behind return in portions: the lowest that stays is due at once and still holds back the others',
+    name: 'later rows return in portions: the lowest that stays is due at once and still holds back the others',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, commit, own, due, pendingIds }) => {
         const rows = await commit(Array.from({ length: 6 }, () => rowOf('a')))
@@ -250,7 +250,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'SC29, I8: rows that waited behind a quarantined message go on only after it was sent, not when it is redriven',
+    name: 'SC29, I8: rows that waited for a quarantined message go on only after it was sent, not when it is redriven',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, commit, own, due, pendingIds }) => {
         const rows = await commit([rowOf('a'), rowOf('a'), rowOf('a')])
@@ -310,7 +310,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I16: a discarded message is gone with an audit row, and the rows behind it go on',
+    name: 'I16: a discarded message is gone with an audit row, and the later rows of its key go on',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit, own, due }) => {
         const [one, two, other] = await commit([rowOf('a'), rowOf('a'), rowOf('b')])
@@ -333,7 +333,7 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'redriving what does not exist or is not aside does nothing and leaves no audit row',
+    name: 'redriving an unknown or pending message does nothing and leaves no audit row',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit }) => {
         const [row] = await commit([rowOf()])
@@ -365,11 +365,11 @@ export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal(await outbox.release(lease), 'done')
         const next = await outbox.acquire(0, randomUUID(), LEASE_MS)
         assert.ok(next.kind === 'acquired')
-        assert.equal(next.deaths, 0, 'what killed them is gone')
+        assert.equal(next.deaths, 0, 'the row that killed them is gone')
       }),
   },
   {
-    name: 'R43, B63: what is pending tells the age of the oldest row of each kind, and lanes that nobody serves',
+    name: 'R43, B63: pending reports the age of the oldest row of each kind, and the lanes without a relay',
     needs: 'clock',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit, own }) => {

@@ -1,5 +1,5 @@
 /**
- * Rows: what committed is read, lowest seq first, until it is settled; what is committed late is not skipped.
+ * Committed rows are read, lowest seq first, until they are settled. A row that commits late is not skipped.
  *
  * @module
  */
@@ -163,7 +163,7 @@ export const outboxRowCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B37, I8: settling that reads on answers the lowest rows that are left, without those in flight, page by page',
+    name: 'B37, I8: settleAndRead returns the lowest rows that are left, without those in flight, page by page',
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit, own }) => {
         const kept = { history: true, progress: true }
@@ -241,7 +241,7 @@ export const outboxRowCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'the bell rings whoever listens in this process, until it is closed',
+    name: 'the bell calls each listener of this process until that listener is closed',
     run: (harness) =>
       withOutbox(harness, async ({ outbox }) => {
         let [one, two] = [0, 0]

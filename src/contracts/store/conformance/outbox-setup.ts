@@ -1,5 +1,5 @@
 /**
- * What outbox cases begin with: a store, messages in it, and a relay that owns lane 0.
+ * The set-up of outbox cases: a store, messages in it, and a relay that owns lane 0.
  *
  * @module
  */
@@ -14,7 +14,7 @@ export const LEASE_MS = 30_000
 export const BYTES = 1_000_000
 export const ACT = { actor: 'ops@example.com', reason: 'the queue exists now' }
 
-/** A message's row; `{}` on topic `order.created.v1` unless told otherwise. */
+/** A message's row; `{}` on topic `order.created.v1` by default. */
 export function rowOf(orderingKey: string | null = null, parts: Partial<OutboxRow> = {}): OutboxRow {
   return {
     id: randomUUID(),
@@ -29,17 +29,17 @@ export function rowOf(orderingKey: string | null = null, parts: Partial<OutboxRo
   }
 }
 
-/** An open store with what the cases do most. */
+/** An open store, with shortcuts for the cases. */
 export interface OutboxBench {
   readonly opened: OpenStore<unknown>
   readonly outbox: OutboxStore
-  /** Commits messages in one transaction of the application, and answers their rows as they are read. */
+  /** Commits messages in one transaction of the application, and returns their rows as they are read. */
   readonly commit: (rows: readonly OutboxRow[]) => Promise<PendingRow[]>
   /** Takes a free lane. */
   readonly own: (lane?: number, owner?: string) => Promise<LaneLease>
-  /** Ids of what lane 0 has to read, in order. */
+  /** Ids of the pending rows of lane 0, in order. */
   readonly pendingIds: () => Promise<string[]>
-  /** What is due in lane 0. */
+  /** The parked rows of lane 0 that are due. */
   readonly due: () => Promise<readonly ParkedRow[]>
 }
 
@@ -92,7 +92,7 @@ export function present<T>(value: T | undefined | null): T {
 export const SETTLED = { history: false, progress: true }
 export const RELEASED = { history: false, progress: true, limit: 1_000 }
 
-/** A no by the broker that is tried again after `delayMs`. */
+/** A refusal by the broker that is tried again after `delayMs`. */
 export function refusal(seq: number, delayMs = 0): Parameters<OutboxStore['park']>[2][number] {
   return { seq, reason: 'refused', error: 'nacked', delayMs, counts: true }
 }

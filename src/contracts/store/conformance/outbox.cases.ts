@@ -1,5 +1,5 @@
 /**
- * What every outbox store must hold, whatever it is built on.
+ * The cases that every outbox store must pass.
  *
  * @module
  */

@@ -104,7 +104,7 @@ export const retentionCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'R40: a batch takes the longest overdue first, at most so many, and the next one goes on behind it',
+    name: 'R40: a batch takes the longest overdue first, at most so many, and the next one continues after it',
     needs: 'clock',
     run: (harness) =>
       withRecords(harness, async ({ opened, record, purge, found }) => {

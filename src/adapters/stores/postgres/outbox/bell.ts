@@ -1,11 +1,10 @@
 /**
  * Bell on PostgreSQL: rings in this process at once, and in others by NOTIFY.
  *
- * NOTIFY inside the work's transaction halves the throughput of writers (its commit takes a global lock), so it never
- * goes there: after the commit one NOTIFY for all works of the last few milliseconds leaves in a transaction of its
- * own that does not wait for the disk. Listening holds one connection of the pool. Behind a
- * pooler in transaction mode LISTEN succeeds and nothing ever arrives; a notification to itself finds that out, and
- * the relay is told once and polls.
+ * NOTIFY inside the work's transaction halves the throughput of writers, because its commit takes a global lock. So one
+ * NOTIFY for all commits of the last few milliseconds is sent afterwards, in a transaction of its own. Listening holds
+ * one connection of the pool. Through a pooler in transaction mode LISTEN succeeds but nothing arrives. The bell
+ * detects that by notifying itself and reports it once; the relay then relies on polling.
  *
  * @module
  */
@@ -22,7 +21,7 @@ import { type Statements, statements } from './bell.sql.ts'
 
 /** At most one NOTIFY in this time. */
 const NOTIFY_EVERY_MS = 5
-/** How long a notification to ourselves may take before we are called deaf. */
+/** If a notification to ourselves takes longer than this, the state becomes `deaf`. */
 const ECHO_MS = 2_000
 /** How often a silent connection is asked whether it still hears. */
 const ECHO_EVERY_MS = 60_000
@@ -93,14 +92,14 @@ export class PostgresBell implements OutboxBell {
     }
   }
 
-  /** Never rejects: who does not hear it polls. */
+  /** Never rejects: a relay that misses a notification finds the rows by polling. */
   async #send(payload: string = this.#self): Promise<void> {
     this.#sending = true
     this.#lastSentAt = performance.now()
     try {
       await this.#runner.ask(this.#sql.notify({ channel: this.#channel, payload }), 'waking relays')
     } catch {
-      // The database has worse to tell to those who wait for it.
+      // Statements that have a caller will report the outage.
     } finally {
       this.#sending = false
       if (this.#again) {
@@ -117,7 +116,7 @@ export class PostgresBell implements OutboxBell {
       self: this.#self,
       onNotification: () => this.#local.ring(),
       onState: (state) => {
-        for (const told of this.#states) told(state)
+        for (const onState of this.#states) onState(state)
       },
       echo: (token) => this.#send(token),
     })
@@ -162,14 +161,14 @@ class Ear {
   async #connect(): Promise<void> {
     try {
       if (poolMax(this.#options.pool) < POOL_MIN) {
-        this.#tell({ kind: 'deaf', reason: `listening needs a pool of at least ${POOL_MIN} connections` })
+        this.#report({ kind: 'deaf', reason: `listening needs a pool of at least ${POOL_MIN} connections` })
         return
       }
       const client = await this.#options.pool.connect()
       if (this.#closed) return client.release()
       if (!canNotify(client)) {
         client.release()
-        this.#tell({ kind: 'deaf', reason: 'this client does not report notifications' })
+        this.#report({ kind: 'deaf', reason: 'this client does not report notifications' })
         return
       }
       this.#client = client
@@ -207,7 +206,7 @@ class Ear {
       return
     }
     this.#failures = 0
-    this.#tell({ kind: 'hearing' })
+    this.#report({ kind: 'hearing' })
     this.#after(ECHO_EVERY_MS, () => this.#checkHearing(client))
   }
 
@@ -220,7 +219,7 @@ class Ear {
   #retry(reason: string): void {
     if (this.#closed) return
     this.#drop()
-    this.#tell({ kind: 'deaf', reason })
+    this.#report({ kind: 'deaf', reason })
     this.#failures += 1
     this.#after(backoffMs(this.#failures, RECONNECT), () => this.#connect())
   }
@@ -239,8 +238,8 @@ class Ear {
     client?.release(true)
   }
 
-  /** Each change once. */
-  #tell(state: BellState): void {
+  /** Reports each change once. */
+  #report(state: BellState): void {
     if (this.#closed || this.#state?.kind === state.kind) return
     this.#state = state
     this.#options.onState(state)

@@ -245,7 +245,7 @@ export class PostgresOutbox implements OutboxStore {
   }
 
   async pending(): Promise<PendingView> {
-    const { rows } = await this.#runner.ask(this.#sql.pending(), 'asking what is pending in the outbox')
+    const { rows } = await this.#runner.ask(this.#sql.pending(), 'reading the backlog of the outbox')
     const row: Row = rows[0] ?? {}
     const now = Number(row['now_ms'])
     const age = (at: unknown) => (at === null || at === undefined ? null : Math.max(0, now - Number(at)))

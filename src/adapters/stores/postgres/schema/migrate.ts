@@ -4,7 +4,7 @@
  * Each file runs in a transaction of its own under a transaction-level advisory lock, and its row in the version
  * table commits with it: any number of nodes may migrate at once, a killed one leaves whole files only, and
  * nothing depends on the session, so PgBouncer in transaction mode is fine. A statement that waits for a table
- * lock makes every later reader of that table wait behind it; so a file waits at most `lockTimeoutMs`, gives way,
+ * lock makes every later reader of that table wait too; so a file waits at most `lockTimeoutMs`, gives way,
  * and comes back with jitter. (SC58, B114)
  *
  * @module
@@ -60,7 +60,7 @@ const CONNECTION_LOSSES_MAX = 5
  * @throws {OnceError} `SCHEMA_NEWER` a newer release made a breaking change, or an applied file has another content
  *   here; `REPLICA_REFUSED` the pool leads to a standby or a read-only server; `TOO_BUSY` locks could not be had
  *   within `waitMs`, nothing half done; `STORE_UNAVAILABLE` the connection was lost again and again.
- * @throws {TypeError} An unknown option, or `schema` is no plain lower-case identifier. (T9)
+ * @throws {TypeError} An unknown option, or `schema` is not a plain lower-case identifier. (T9)
  */
 export async function migrate(pool: PgPool, options: PostgresMigrateOptions = {}): Promise<MigrationReport> {
   return runMigrations(pool, await shippedMigrations(), options)
@@ -172,7 +172,7 @@ function newest(applied: readonly { readonly version: number }[]): number | null
   return applied.reduce<number | null>((most, { version }) => (most === null || version > most ? version : most), null)
 }
 
-/** What an error means for the next turn; errors that a repeat cannot mend are thrown on. */
+/** Turns a passing error into a reason to try again, and rethrows any other. */
 function afterError(error: unknown, place: Place): Turn {
   if (sqlState(error) === '55P03')
     return { kind: 'busy', why: 'other transactions held locks on the tables', cause: error }

@@ -21,7 +21,7 @@ import { owned } from '../connection/own-types.ts'
 import { databaseAt, type Place } from '../connection/place.ts'
 import { statements } from './migrate.sql.ts'
 
-/** What one look at a schema found. */
+/** The state of a schema at one moment. */
 export interface SchemaLook {
   readonly plan: MigrationPlan
   readonly applied: readonly AppliedMigration[]
@@ -105,7 +105,7 @@ async function readApplied(client: PgClient, schema: string): Promise<readonly A
   }))
 }
 
-/** Throws when this release must not touch the schema. */
+/** Throws if this release must not touch the schema. */
 export function refuseSchema(look: SchemaLook, schema: string): void {
   if (look.serverVersion < SERVER_VERSION_MIN) {
     throw new Error(
@@ -129,8 +129,8 @@ export function refuseSchema(look: SchemaLook, schema: string): void {
 }
 
 /**
- * Runs `use` on a client of its own, given back afterwards, or destroyed after an error or an abort so that nobody
- * inherits an open transaction.
+ * Runs `use` on a client of its own. After an error or an abort the client is destroyed, so that the pool never lends
+ * out an open transaction.
  *
  * @throws {OnceError} `STORE_UNAVAILABLE` no connection, or it was lost; `REPLICA_REFUSED` a standby said so.
  */
