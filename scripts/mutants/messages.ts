@@ -276,7 +276,7 @@ export const messageMutants: readonly Mutant[] = [
       `'lock_timeout', '2s'`,
       `'lock_timeout', '0'`,
       'test/postgres/message-acts.heavy.test.ts',
-      'I16: an act on messages that cannot be done now is told as busy, and is not done later either',
+      'I16: an act on messages that cannot be done now is reported as busy, and is not done later either',
     ],
   }),
   ...inFile('src/domain/outbox/relay.ts', {

@@ -97,7 +97,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('stops at the first error: COMMIT behind it is not reached, the transaction is failed and nothing stays', async () => {
+  test('stops at the first error: the COMMIT after it is not reached, the transaction is failed and nothing stays', async () => {
     const client = await connected(options)
     await client.query('create table kept (n int)')
     const trip = batch(client, [
@@ -186,7 +186,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('a lost connection is told once, as an error without an SQLSTATE or a FATAL one', async () => {
+  test('a lost connection is reported once, as an error without an SQLSTATE or a FATAL one', async () => {
     const client = await connected(options)
     const ends: unknown[] = []
     const ended = new Promise<void>((resolve) => {

@@ -1,4 +1,4 @@
-/** The wait for a client has one bound, whatever it is spent on. */
+/** All parts of the wait for a client share one limit. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { Connections } from '../../src/adapters/stores/postgres/connection/connections.ts'
 import type { PgClient } from '../../src/adapters/stores/postgres/connection/handle.ts'
@@ -10,10 +10,10 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-test('T6: the wait behind other transactions and the wait for the pool have one bound together', async () => {
+test('T6: the wait for other transactions and the wait for the pool have one bound together', async () => {
   const client: PgClient = { query: () => Promise.reject(new Error('nothing is asked here')), release: () => {} }
   const given = [client]
-  // A pool whose one client went to somebody else while we waited for our turn.
+  // A pool whose only client went to the application while we waited for our turn.
   const pool = { connect: () => new Promise<PgClient>((resolve) => given.splice(0, 1).forEach(resolve)) }
   const connections = new Connections(pool, { limit: 1, acquireTimeoutMs: 1_000, waitersMax: 10 })
   const first = await connections.acquire()
@@ -28,12 +28,12 @@ test('T6: the wait behind other transactions and the wait for the pool have one 
   expect(told).toMatchObject([{ code: 'STORE_UNAVAILABLE' }])
 })
 
-describe('R61: who waits for a connection is served in turns', () => {
+describe('R61: callers that wait for a connection are served in turns', () => {
   const client: PgClient = { query: () => Promise.reject(new Error('nothing is asked here')), release: () => {} }
   const pool = { connect: () => Promise.resolve(client) }
   const tick = () => vi.advanceTimersByTimeAsync(1)
 
-  test('a single caller of one tenant does not stand behind the flood of another', async () => {
+  test('a single caller of one tenant does not wait for the flood of another', async () => {
     const connections = new Connections(pool, { limit: 1, acquireTimeoutMs: 1_000, waitersMax: 1_000 })
     const order: string[] = []
     const ask = (tenant: string) => connections.acquire(tenant).then(() => order.push(tenant))
@@ -48,7 +48,7 @@ describe('R61: who waits for a connection is served in turns', () => {
     expect(order).toHaveLength(153)
   })
 
-  test('a full queue refuses the newest of whoever has most waiting', async () => {
+  test('a full queue refuses the newest caller of the scope with the most waiters', async () => {
     const connections = new Connections(pool, { limit: 1, acquireTimeoutMs: 1_000, waitersMax: 3 })
     await connections.acquire('flood')
     const refused: string[] = []

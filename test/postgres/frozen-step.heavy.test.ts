@@ -6,7 +6,7 @@ import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { eventually } from '../eventually.ts'
 import { newJob, newStep, openJobs, recordOf } from './jobs.ts'
 
-test('SC7, SC47, I5, I12: an owner frozen half way through its COMMIT makes nobody wait: others are told busy, and one takes over when the server has ended it', async () => {
+test('SC7, SC47, I5, I12: an owner frozen half way through its COMMIT blocks no other owner: they get busy, and one takes over when the server has ended it', async () => {
   const database = await openJobs()
   const proxy = await tcpProxy({ target: { port: Number(new URL(database.url).port) } })
   const owner = database.jobs({ connectionString: proxy.through(database.url) }, { answerTimeoutMs: 60_000 })
@@ -34,7 +34,7 @@ test('SC7, SC47, I5, I12: an owner frozen half way through its COMMIT makes nobo
   expect(await others.find(job.id)).toMatchObject({ state: 'processing', fence: 1n })
   expect(await others.complete(lease, recordOf(job))).toBe('fenced')
   expect(await others.writeStep(lease, newStep('b'))).toBe('fenced')
-  // Acts of people too: what is told as not done is not done later either, when the lock is free.
+  // The same for an operator's act: if it is reported as not done, it does not happen once the lock is free.
   const act = { actor: 'test', reason: 'it hangs' }
   expect(await others.redrive(job.id, act)).toBe('busy')
   expect(await others.resolveOperation(recordOf(job), act)).toBe('busy')

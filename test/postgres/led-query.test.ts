@@ -37,7 +37,7 @@ const answer = (value: string): PgStatement => ({
 const REFUSE: PgStatement = { name: 'refuse', text: 'select (1 / $1::int)::text', values: ['0'], columns: ['v'] }
 
 interface Led {
-  /** What `query` returns for the user's statement; undefined when it was not led. */
+  /** The return value of `query` for the user's statement; undefined if it was not led. */
   readonly answer: Promise<pg.QueryResult> | undefined
   /** How the statements in front ended. */
   readonly lead: Promise<readonly PgResult[]>
@@ -84,7 +84,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('I4: a lead that fails keeps the statement from running at all, and both are told why', async () => {
+  test('I4: a lead that fails keeps the statement from running at all, and both get the error', async () => {
     const client = await connected(options)
     const both = led(client, [BEGIN, REFUSE], 'insert into kept values ($1)', [1])
     await expect(both.answer).rejects.toMatchObject({ code: '22012' })
@@ -131,7 +131,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('what the driver refuses, and what has no end of its own, is not led and not sent', async () => {
+  test('a statement that the driver refuses, or that has no Sync of its own, is not led and not sent', async () => {
     const client = await connected(options)
     await client.query({ name: 'taken', text: 'select $1::int', values: [1] })
     for (const args of [
@@ -171,7 +171,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('a lost connection is told to both', async () => {
+  test('a lost connection fails both', async () => {
     const client = await connected(options)
     const lost = new Promise((resolve) => client.once('end', resolve))
     const end = { text: 'select pg_terminate_backend(pg_backend_pid())' }
@@ -181,7 +181,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await lost
   })
 
-  test('what the driver would send with the simple protocol, and queries of the user, are not led and not sent', async () => {
+  test('statements for the simple protocol, and query objects of the user, are not led and not sent', async () => {
     const client = await connected(options)
     expect(led(client, [BEGIN], 'select 1').answer).toBeUndefined()
     expect(led(client, [BEGIN], { text: 'select 1' }).answer).toBeUndefined()

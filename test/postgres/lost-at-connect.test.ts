@@ -5,7 +5,7 @@ import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
 
-/** Emits `error` in the turn in which it is ready, as when the server's last word lies in the same packet. */
+/** Emits `error` in the tick in which it is ready, as if the server's FATAL came in the same packet. */
 class DoomedClient extends pg.Client {
   constructor(config?: pg.ClientConfig) {
     super(config)

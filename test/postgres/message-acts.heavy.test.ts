@@ -1,4 +1,4 @@
-/** Acts of people on messages whose rows somebody else holds, as a frozen COMMIT does. */
+/** Operators' acts on messages whose rows another transaction has locked, as a frozen COMMIT does. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { expect, test } from 'vitest'
@@ -10,7 +10,7 @@ import { migratedDatabase } from '../database.ts'
 
 const ACT = { actor: 'ann', reason: 'ticket 4711' }
 
-test('I16: an act on messages that cannot be done now is told as busy, and is not done later either', async () => {
+test('I16: an act on messages that cannot be done now is reported as busy, and is not done later either', async () => {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url, max: 8 })
   const store = postgres(pool)
@@ -59,7 +59,7 @@ test('I16: an act on messages that cannot be done now is told as busy, and is no
   }
 })
 
-test('I16: an act on messages whose answer is lost is told as perhaps done, and may be done again', async () => {
+test('I16: an act on messages whose answer is lost is reported as perhaps done, and may be done again', async () => {
   const database = await migratedDatabase()
   const proxy = await tcpProxy({ target: { port: Number(new URL(database.url).port) } })
   const pool = new pg.Pool({ connectionString: proxy.through(database.url), max: 4 })

@@ -1,6 +1,6 @@
 /**
  * A pooler in transaction mode does not keep named statements with the client: the server has one of that name
- * already (42P05) or does not know it (26000). Ours then do without names, whoever finds out first.
+ * already (42P05) or does not know it (26000). After the first such error, all our statements go without names.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -25,7 +25,7 @@ test.each(POOLS)(
     const pool = new pg.Pool({ connectionString: guard.url, max: 8, ...config })
     const names = ['inbox_lookup', 'lookup', 'outbox_pending', 'outbox_lanes']
     pool.on('connect', (client) => {
-      // Queued before the pool hands the client out, as a server session from somebody else would have them.
+      // Queued before the pool hands the client out, as if another client had used this server session.
       for (const name of names) void client.query(`prepare eo_effectively_once_${name} as select 1`)
     })
     const { inbox, operations, outbox } = postgres(pool)

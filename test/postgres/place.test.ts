@@ -26,7 +26,7 @@ test('the variable that holds the connection string is named', () => {
   expect(from({ connectionString: process.env['SHOP_DB'] })).toContain('(from DATABASE_URL)')
 })
 
-test('without a connection string the options, the PG variables and the defaults are told apart', () => {
+test('without a connection string the options, the PG variables and the defaults are distinguished', () => {
   expect(from({ host: 'db', port: 1, database: 'shop', user: 'ann' })).toBe(
     'PostgreSQL at db:1, database shop, user ann (from the options of the pool)',
   )

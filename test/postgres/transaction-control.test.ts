@@ -118,7 +118,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('on tx of a pool with %
         tx.query(new pg.Query('commit', (error: unknown) => resolve(error)))
       })
       expect(toldObject).toMatchObject(refused)
-      // Nobody listens.
+      // There is no listener for the error.
       tx.query(new pg.Query('commit'))
       await tx.query('savepoint a')
       await tx.query("insert into orders values ('styles')")

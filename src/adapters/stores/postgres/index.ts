@@ -95,7 +95,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
 const listenedTo = new WeakSet<PgPool>()
 
 /**
- * An idle connection that the server drops makes the pool emit `error`, and an `error` nobody listens to ends the
+ * An idle connection that the server drops makes the pool emit `error`, and an `error` without a listener ends the
  * process. The pool replaces the connection by itself, so there is nothing to do but to listen.
  */
 function keepProcessAlive(pool: PgPool): void {

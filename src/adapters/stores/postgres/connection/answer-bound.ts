@@ -1,8 +1,8 @@
 /**
- * Answer bound: how long an answer is waited for by callers who share a connection, one behind the other.
+ * Answer bound: the time limit for an answer on a connection that several callers use in turn.
  *
- * The one with the least time decides, also when it comes while the answer of another one is already waited for: behind a
- * connection that is dead without a word it would else wait as long as the other one can.
+ * The shortest limit applies, even if its caller arrives during the wait. On a connection that has died silently, that
+ * caller would otherwise wait as long as the one before it.
  *
  * @module
  */
@@ -10,7 +10,7 @@
 import type { Bounded } from '../../../../shared/waiting.ts'
 
 export class AnswerBound {
-  /** What each caller can wait, milliseconds. */
+  /** The limit of each caller, milliseconds. */
   readonly #callers: number[] = []
   /** Sets the timer of the answer that is waited for now. */
   #set: () => void = () => {}

@@ -1,17 +1,17 @@
 /**
- * Classify: what an error from the driver means. One table, one test.
+ * Classify: the meaning of a driver's error. One table, one test.
  *
  * @module
  */
 
 /**
- * - `connection`: no answer, or the server ended the session: whatever was in flight is undecided.
+ * - `connection`: no answer, or the server ended the session. Statements in flight are undecided.
  * - `retry`: the transaction was rolled back and a fresh one may succeed (40001, 40P01).
  * - `conflict`: a unique violation of the named constraint.
  * - `gate`: raised by our own gate (EO001 to EO005).
  * - `replica`: standby or read-only server.
  * - `schema`: our tables or functions are not there.
- * - `privilege`: the server says that the role may not do it (42501); what a function raises under that code is `other`.
+ * - `privilege`: the role lacks a right (42501). If a function raises that code itself, it counts as `other`.
  * - `statement`: a named statement is not known on this connection (a pooler in transaction mode).
  * - `aborted`: the transaction is already failed (25P02).
  * - `tooLarge`: raised by our own limit on outcomes (EO006).
@@ -70,7 +70,7 @@ export function violatedConstraint(error: unknown, schema: string): string | und
   return typeof error.constraint === 'string' ? error.constraint : undefined
 }
 
-/** What `error` means. No SQLSTATE (socket errors, driver time-outs) and FATAL or PANIC are `connection`. */
+/** An error without an SQLSTATE (socket, driver time-out) or with severity FATAL or PANIC is `connection`. */
 export function classify(error: unknown): ErrorKind {
   const state = sqlState(error)
   if (state === undefined) return 'connection'

@@ -20,7 +20,7 @@ import { wireOf } from './wire/strategies.ts'
 export interface ConnectionLimits {
   /** Most of our transactions at once. */
   readonly limit: number
-  /** Longest wait for a client, behind our other transactions and at the pool together, milliseconds. */
+  /** Longest wait for a client, in our queue and at the pool together, milliseconds. */
   readonly acquireTimeoutMs: number
   /** Most callers waiting for a client. */
   readonly waitersMax: number
@@ -114,7 +114,7 @@ export class Connections<C extends PgClient> {
   /**
    * Runs `work` on a client and gives it back. After `boundMs` without an end the client is destroyed and the call
    * fails; any error that leaves the client's state uncertain destroys it too. So does a transaction that is open in the
-   * end: the pool had handed out a client inside somebody else's, and nothing that `work` did is committed.
+   * end: the pool had handed out a client inside a foreign transaction, and nothing that `work` did is committed.
    *
    * @param transactional - `work` opens a transaction: any error destroys the client.
    */
@@ -131,7 +131,7 @@ export class Connections<C extends PgClient> {
           }
           const fail = (error: Error) => {
             const kind = classify(error)
-            // Only in somebody else's transaction can a statement be told that it has failed already.
+            // A single statement gets 25P02 only inside a foreign transaction.
             const inherited = kind === 'aborted' && !transactional
             const uncertain = transactional || inherited || kind === 'connection'
             give(uncertain ? new Error('the statement failed', { cause: error }) : undefined)

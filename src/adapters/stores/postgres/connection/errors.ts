@@ -1,5 +1,5 @@
 /**
- * Errors of the store: what a driver's error becomes for the caller. The text names the server, the database and the role,
+ * Errors of the store: turns a driver's error into the caller's. The text names the server, the database and the role,
  * never a password or a value of a statement.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Handle: what we call on the user's node-postgres objects, declared structurally so that any version fits and
+ * Handle: the members of node-postgres' objects that we call, declared structurally so that any version fits and
  * nothing is installed twice.
  *
  * @module

@@ -1,8 +1,8 @@
 /**
- * Lock limit: a statement that gives up by itself when somebody else holds what it changes.
+ * Lock limit: a statement gives up by itself if another transaction has locked its rows.
  *
- * Without it a caller is told after its own time-out that the database did not answer, and the statement takes effect
- * when the lock is free: what a person was told as not done would be done later.
+ * Without it the caller would time out, and the statement would still take effect once the lock is free. An operator's
+ * act that was reported as failed would then happen later.
  *
  * @module
  */

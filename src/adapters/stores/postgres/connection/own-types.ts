@@ -1,5 +1,5 @@
 /**
- * Own types: how the answers to our statements are read, whatever parsers the application has given to its pool.
+ * Own types: the parsers for the answers to our statements. The application may have given others to its pool.
  *
  * @module
  */
@@ -34,8 +34,8 @@ function asText(text: string): string {
 /** `bytea_output` is the session's: hexadecimal, or text with octal escapes. */
 export function asBytes(text: string): Buffer {
   if (text.startsWith('\\x')) return Buffer.from(text.slice(2), 'hex')
-  const unescaped = text.replace(/\\(\\|[0-7]{3})/g, (_, what: string) =>
-    what === '\\' ? what : String.fromCharCode(Number.parseInt(what, 8)),
+  const unescaped = text.replace(/\\(\\|[0-7]{3})/g, (_, code: string) =>
+    code === '\\' ? code : String.fromCharCode(Number.parseInt(what, 8)),
   )
   return Buffer.from(unescaped, 'latin1')
 }

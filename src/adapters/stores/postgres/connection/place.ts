@@ -4,7 +4,7 @@
  * @module
  */
 
-/** What an error can name: the schema of our tables, and the connection that was used. */
+/** The details that an error can name: the schema of our tables, and the connection that was used. */
 export interface Place {
   /** Quoted identifier. */
   readonly schema?: string | undefined
@@ -42,7 +42,7 @@ export function databaseAt(place: Place): string {
   return database === undefined ? 'this database' : `database ${database}`
 }
 
-/** Undefined when the pool does not tell. */
+/** Undefined if the pool does not show it. */
 export function databaseOf({ pool }: Place): string | undefined {
   return targetOf(pool)?.database
 }
@@ -53,7 +53,7 @@ export function isSameDatabase(one: object, other: object): boolean {
   return a?.host !== undefined && a.host === b?.host && a.port === b.port && a.database === b.database
 }
 
-/** The role that connects; undefined when the pool does not tell. */
+/** The role that connects; undefined if the pool does not show it. */
 export function roleOf({ pool }: Place): string | undefined {
   return targetOf(pool)?.user
 }
@@ -94,7 +94,7 @@ function optionsOf(pool: object | undefined): Readonly<Record<string, unknown>> 
 }
 
 /**
- * Undefined for a text that is not a URL, and for one with an `@` behind its host: there, a password with a special
+ * Undefined for a text that is not a URL, and for one with an `@` after its host: there, a password with a special
  * character was cut in two, and the rest of it would be taken for a port or a database.
  */
 function partsOf(connectionString: string): Readonly<Record<string, unknown>> | undefined {
@@ -102,7 +102,7 @@ function partsOf(connectionString: string): Readonly<Record<string, unknown>> | 
     const [host, database] = connectionString.split(' ')
     return { host, database }
   }
-  // The driver takes an empty host behind a user, where a query gives the folder of a socket.
+  // The driver takes an empty host after a user, where a query gives the folder of a socket.
   const complete = URL.canParse(connectionString) ? connectionString : connectionString.replace('@/', '@localhost/')
   if (!URL.canParse(complete)) return undefined
   const { username, hostname, port, pathname, search, hash, searchParams } = new URL(complete)

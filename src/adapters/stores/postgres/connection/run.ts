@@ -51,7 +51,7 @@ export class StatementRunner<C extends PgClient> {
   }
 
   /**
-   * An act of a person or a webhook, whose statement answers by a word. `busy`: somebody else has held what it changes for
+   * An act of an operator or a webhook, whose statement returns one word. `busy`: another transaction locked its rows for
    * as long as the statement waits, and nothing was changed.
    *
    * @throws {OnceError} COMMIT_UNRESOLVED when its answer was lost: it may have been done, and may be done again.
@@ -75,7 +75,7 @@ export class StatementRunner<C extends PgClient> {
   }
 }
 
-/** Sends a statement again while that is what its error asks for. `send` gets it with a name only where names work. */
+/** Sends a statement again after a rollback by the database, or without its name if a pooler does not support names. */
 export async function repeated(
   settings: PostgresSettings,
   statement: PgStatement,

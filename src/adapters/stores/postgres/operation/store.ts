@@ -1,5 +1,5 @@
 /**
- * Operations on PostgreSQL: the gate in front of the work's first statement, the record behind its last.
+ * Operations on PostgreSQL: the gate before the work's first statement, the record after its last.
  *
  * @module
  */
@@ -132,7 +132,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     }
   }
 
-  /** Somebody's record is there; an expired one makes room. */
+  /** Another attempt's record exists. If it has expired, it is deleted for the next try. */
   async #lost(id: string): Promise<StatementResult> {
     try {
       await this.#send(this.#sql.removeExpired({ id }))
@@ -177,7 +177,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
 
   async addIn(tx: C, rows: readonly OutboxRow[]): Promise<void> {
     try {
-      // A ROLLBACK may lie in front of this in the driver's queue; then both statements would commit by themselves, each
+      // A ROLLBACK may be waiting in the driver's queue. Both statements would then commit by themselves, each
       // with an id of its own (B43).
       const { rows: ids } = await tx.query(owned(this.#sql.transactionId()))
       const insert = outboxInsertIf(this.#settings.schema, rows, String(ids[0]?.['xid']))

@@ -1,5 +1,5 @@
 /**
- * SQL code: a user's text without what only looks like code: literals, quoted names and comments.
+ * SQL code: a user's text without its literals, quoted names and comments.
  *
  * @module
  */

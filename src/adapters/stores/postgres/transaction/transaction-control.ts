@@ -26,9 +26,9 @@ export function transactionControl(text: string): string | undefined {
 }
 
 /**
- * What `text` does to a transaction as a whole.
+ * The effect of `text` on a transaction as a whole.
  * - `begin`, `commit`, `rollback`: this, and nothing else; `words` has the options, in lower case.
- * - `mixed`: it begins or ends one beside other statements, or in a way for which no savepoint can stand.
+ * - `mixed`: it begins or ends one among other statements, or in a way that a savepoint cannot replace.
  */
 export interface TransactionAct {
   readonly kind: 'begin' | 'commit' | 'rollback' | 'mixed'

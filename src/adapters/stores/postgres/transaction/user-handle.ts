@@ -1,5 +1,5 @@
 /**
- * User's handle: what a work gets as `tx`. It is the client itself, with a `query` of ours, and with what is ours refused.
+ * User's handle: the `tx` of a work. It is the client itself with our own `query`, and it refuses to end the transaction.
  *
  * @module
  */
@@ -14,11 +14,11 @@ import { textOf } from '../guarded/call.ts'
 import { transactionControl } from './transaction-control.ts'
 import { Written } from './written.ts'
 
-/** The transaction behind a handle, for a pool that works in it. */
+/** The transaction of a handle, for a pool that works in it. */
 export interface HandledTransaction {
   /** The pool that its client comes from. */
   readonly pool: object
-  /** Statements asked for inside it, by whomever. */
+  /** Counts the statements in it, including our own. */
   readonly statements: number
   readonly written: Written
   /** Set if the work has used a pool that is not part of it (../guarded/unguarded-use.ts). */
@@ -29,9 +29,9 @@ export interface HandledTransaction {
   readonly ended: Promise<void>
   /** The server has confirmed its COMMIT. */
   readonly isCommitted: boolean
-  /** A time limit, a lost connection, the gate or a conflict has ended it, whatever the work answered. */
+  /** A time limit, a lost connection, the gate or a conflict has ended it, even if the work returned. */
   readonly isCutOff: boolean
-  /** Nothing of it may be committed; whoever tries is given `reason`. */
+  /** Makes a later commit roll back and fail with `reason`. */
   doom(reason: OnceError): void
 }
 
@@ -168,7 +168,7 @@ export function refusedQuery(args: readonly unknown[], cause?: unknown): unknown
   return refused(args, new OnceError('NOT_A_TRANSACTION', 'tx was used after its transaction had ended', { cause }))
 }
 
-/** The error for a statement that would begin or end the transaction behind `tx`; undefined = it may be sent. */
+/** The error for a statement that would begin or end the transaction of `tx`; undefined if it may be sent. */
 function controlOf(args: readonly unknown[]): OnceError | undefined {
   const [statement] = args
   const text =
@@ -188,7 +188,7 @@ export function refused(args: readonly unknown[], error: OnceError): unknown {
   const callback = args.at(-1)
   if (typeof callback !== 'function') {
     if (isSubmittable(statement)) {
-      queueMicrotask(() => tell(statement, error))
+      queueMicrotask(() => failQueryObject(statement, error))
       return statement
     }
     const answer = Promise.reject(error)
@@ -200,8 +200,8 @@ export function refused(args: readonly unknown[], error: OnceError): unknown {
   return undefined
 }
 
-/** As the driver does it, except that an error that nobody listens to does not end the process. */
-function tell(statement: object, error: OnceError): void {
+/** As the driver does, except that an error without a listener does not end the process. */
+function failQueryObject(statement: object, error: OnceError): void {
   try {
     ;(statement as { handleError?: (error: Error) => void }).handleError?.(error)
   } catch {}

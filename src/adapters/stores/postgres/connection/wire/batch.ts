@@ -3,10 +3,10 @@
  *
  * A driver ends every statement with a Sync of its own, and each Sync has an answer of its own: a system call on the
  * server, a packet, a wake-up of this process. A batch has one Sync. The server stops at the first error and skips the
- * rest, so a COMMIT at the end is never reached behind a failed statement; the transaction is then open and failed.
+ * rest, so a COMMIT at the end is never reached after a failed statement; the transaction is then open and failed.
  *
  * To the driver a batch is a query object of the user ("submittable", as a cursor is). A client that does not take
- * one gets the same statements as one simple-query string (./inline.ts). A statement of the user can travel behind
+ * one gets the same statements as one simple-query string (./inline.ts). A statement of the user can travel after
  * ours under the same Sync: ./led-query.ts.
  *
  * @module
@@ -16,10 +16,10 @@ import type { PgClient, PgResult, PgStatement } from '../handle.ts'
 import { encodeBatch, encodeQuery, type WireStatement } from './encode.ts'
 import type { BatchEnd } from './wire.ts'
 
-/** What batches need of one client. */
+/** The parts of one client that batches need. */
 export interface BatchPort {
   readonly stream: Stream
-  /** Text by name of what the server has prepared on this connection. */
+  /** The texts that are prepared on this connection, by name. */
   readonly prepared: Map<string, string>
   readonly Batch: new (port: BatchPort, statements: readonly PgStatement[], prepare: boolean, end: BatchEnd) => object
   /** The driver's class of queries. */
@@ -35,7 +35,7 @@ interface Stream {
 
 const ports = new WeakMap<object, BatchPort | null>()
 
-/** How batches are written for this client; null when it is not made of what we know. */
+/** Null if the client does not have the internals of node-postgres. */
 export function batchPort(client: object): BatchPort | null {
   let port = ports.get(client)
   if (port === undefined) {
@@ -79,7 +79,7 @@ const classes = new WeakMap<object, BatchPort['Batch']>()
 
 /**
  * The class of batches for one version of the driver. A pipelining client takes query objects of its own class only, so
- * ours stands in line behind it; its constructor, which makes a whole result, is not run.
+ * ours inherits from that class. Its constructor, which makes a whole result, is not run.
  */
 function batchClass(driverQuery: object): BatchPort['Batch'] {
   let made = classes.get(driverQuery)

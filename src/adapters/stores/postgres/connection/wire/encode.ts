@@ -1,7 +1,7 @@
 /**
- * Wire: several prepared statements as one piece of PostgreSQL's protocol (version 3), with one Sync at the end or none.
+ * Encode: several prepared statements as one piece of PostgreSQL's protocol (version 3), with at most one Sync.
  *
- * Nothing is described: the sender knows what its own statements answer. Values travel as text, bytes and `PgArray`s as
+ * Our statements are not described, because their columns are known. Values travel as text, bytes and `PgArray`s as
  * they are.
  *
  * @module
@@ -19,7 +19,7 @@ export interface WireStatement {
 }
 
 /**
- * Encodes Parse (where wanted), Bind and Execute of each statement, then Sync, unless what is sent behind it brings one.
+ * Encodes Parse (if needed), Bind and Execute of each statement, then Sync unless the next message brings one.
  *
  * @throws {TypeError} for a value that has no text form.
  */
@@ -30,7 +30,7 @@ export function encodeBatch(statements: readonly WireStatement[], sync = true): 
   return encoded()
 }
 
-/** Encodes a batch and, under its own name, the user's statement behind it, whose rows are described, under one Sync. */
+/** Encodes a batch and, under its own name, the user's statement after it, whose rows are described, under one Sync. */
 export function encodeLed(statements: readonly WireStatement[], { parse, name, values }: WireStatement): Buffer {
   end = 0
   batch(statements)
@@ -110,7 +110,7 @@ const SCRATCH_BYTES_MAX = 1_048_576
 let scratch: Buffer = Buffer.allocUnsafe(SCRATCH_BYTES)
 let end = 0
 
-/** Closing a name that is not there is no error, so whatever an earlier attempt left behind is gone before it is parsed. */
+/** An earlier attempt may have prepared the name, so it is closed first. Closing an unknown name is not an error. */
 function encodeParse(name: string, text: string): void {
   if (name !== '') {
     const closing = open(CLOSE)
@@ -255,7 +255,7 @@ function uuid(text: string): void {
     scratch[end + written] = byteValue
     written += 1
   }
-  if (wrong || written < UUID_BYTES) throw new TypeError('a value that is no uuid cannot be sent as one')
+  if (wrong || written < UUID_BYTES) throw new TypeError('a value that is not a uuid cannot be sent as one')
   end += UUID_BYTES
 }
 
@@ -287,7 +287,7 @@ function utf8(text: string): void {
 }
 
 /**
- * Names of ours in a batch are not the driver's, which keeps a list of its own of what it has prepared: they end
+ * The driver keeps its own list of prepared statements. To stay apart from those, the names in a batch end
  * differently.
  */
 const NAME_SUFFIX = '_b'

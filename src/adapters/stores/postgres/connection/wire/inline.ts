@@ -1,9 +1,9 @@
 /**
  * Inline: a statement with its values written into the text, for the one case where values cannot be bound: several
- * statements in one simple-query string, which is how a driver without pipelining saves round trips.
+ * statements in one simple-query string, which saves round trips on a driver that takes no batches.
  *
- * Text goes as hexadecimal of its UTF-8 bytes, so no character of a value is ever syntax, whatever the session's
- * quoting settings are. (T9)
+ * Text goes as hexadecimal of its UTF-8 bytes, so no character of a value is ever syntax, under any of the session's
+ * quoting settings. (T9)
  *
  * @module
  */

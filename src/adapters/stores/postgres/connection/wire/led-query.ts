@@ -8,9 +8,9 @@
  * driver starts to write its own, and keeps the answers to our part. Only statements with values are led: the driver
  * sends them with the extended protocol, where the simple one would skip its own end too.
  *
- * A tool that wraps the driver's `query` (tracing) may hand on a copy of what it is given, and a copy has no lead: the
+ * A tool that wraps the driver's `query` (tracing) may pass on a copy of its argument, and a copy has no lead: the
  * statement would run alone, outside of any transaction. So the values are put in when the driver takes the query
- * itself. A copy is refused by the server for its missing parameters, and the caller hears that nothing was led.
+ * itself. The server refuses a copy for its missing parameters, and the statement is then sent another way.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { Answers, type BatchPort, type CommandComplete, type DataRow, onWire } f
 import { encodeBatch, encodeLed, isPlainValue, type WireStatement } from './encode.ts'
 import { type FirstStatement, isSubmittable, type Lead } from './wire.ts'
 
-/** What we use of the driver's query. */
+/** The members of the driver's query that this file uses. */
 interface DriverQuery {
   name?: string | undefined
   text?: unknown
@@ -34,7 +34,7 @@ interface DriverQuery {
   readonly binary?: unknown
   readonly portal?: unknown
   callback?: ((error: Error | null, result: unknown) => void) | undefined
-  /** The driver reads it from what it is given to send. */
+  /** The driver reads it from the argument of `query`. */
   query_timeout?: unknown
   submit(connection: DriverConnection): unknown
   prepare(connection: DriverConnection): void
@@ -43,7 +43,7 @@ interface DriverQuery {
   handleError(error: Error, connection: DriverConnection): void
 }
 
-/** Where the driver keeps what is prepared, or was sent to be, on a connection. */
+/** The driver's lists of statements that are prepared, or being prepared, on a connection. */
 interface DriverConnection {
   readonly parsedStatements?: Record<string, unknown>
   readonly submittedNamedStatements?: Record<string, unknown>
@@ -136,13 +136,13 @@ function withCallerStack(error: Error): Error {
   return error
 }
 
-/** Resolves when a promise that was resolved in the same turn with what follows is connected to it. */
+/** Waits two microtasks, until the outer promise has adopted this one. Only then can V8 trace the stack to the caller. */
 const connected = (): Promise<void> => Promise.resolve().then(() => {})
 
 /** Functions `query` that were seen to hand on copies. */
 const copying = new WeakSet<object>()
 
-/** What the driver would refuse is left to it, and so is what it sends without an end, or (no text) without preparing it. */
+/** False if the driver would refuse the statement, or send it without a Sync or with the simple protocol. */
 function isLeadable(query: DriverQuery, client: PgClient): boolean {
   const { text, values, rows, name, callback } = query
   if (typeof text !== 'string' || text === '' || !Array.isArray(values) || values.length === 0 || Boolean(rows))
@@ -223,8 +223,8 @@ function extend(Base: DriverQueryClass): LedQueryClass {
     }
 
     /**
-     * The user's statement for our own encoder, where it sends exactly what the driver would: in one piece with the lead
-     * it costs less. What the driver writes down when it prepares a name is left to the driver.
+     * The user's statement for our own encoder, if that sends exactly the same as the driver. One buffer with the lead
+     * costs less. The first use of a name is left to the driver, which has to note it.
      */
     #onWire(): WireStatement | undefined {
       const { name, text, values, types, binary, portal } = this
