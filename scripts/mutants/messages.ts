@@ -149,8 +149,8 @@ export const messageMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/inbox/dispatcher.ts', {
     'acknowledged-before-the-commit': [
-      '    return this.#processor.one(',
-      '    if (envelope.delivery !== undefined) this.#acknowledge([envelope.delivery])\n    return this.#processor.one(',
+      '    return this.#attempts.run(',
+      '    if (envelope.delivery !== undefined) this.#acknowledge([envelope.delivery])\n    return this.#attempts.run(',
       CONSUMER,
       'R31, SC43: nothing is acknowledged before the commit',
     ],
@@ -183,10 +183,10 @@ export const messageMutants: readonly Mutant[] = [
       inbox('I16: a discarded delivery is gone with an audit row'),
     ],
   }),
-  ...inFile('src/domain/inbox/processor.ts', {
+  ...inFile('src/domain/inbox/fallback.ts', {
     'acknowledged-although-the-claim-is-lost': [
-      'return item.delivery === undefined ? DONE :',
-      'return item.delivery !== null ? DONE :',
+      'return envelope.delivery === undefined ? DONE :',
+      'return envelope.delivery !== null ? DONE :',
       'test/inbox/lost-claim.test.ts',
       'on memory I9, I15: a redelivered message whose claim is lost while it runs is applied all the same',
     ],

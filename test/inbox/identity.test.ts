@@ -125,7 +125,7 @@ describe("a user's identify", () => {
     const refusal = refused({ messageId: 'm-1', body: Buffer.from('{"a":1}') }, { identify })
     expect(refusal.reason).toBe('no-identity')
     expect(refusal.error).toMatch(/^RangeError at inbox\/identity\.test\.ts:/)
-    expect(Buffer.from(refusal.kept.body).toString()).toBe('{"a":1}')
+    expect(Buffer.from(refusal.stored.body).toString()).toBe('{"a":1}')
   })
 
   test('R34: another function of the user that throws makes the message undecodable, and it keeps its id', () => {
@@ -297,10 +297,10 @@ describe('what a message is', () => {
       ['a number as specversion', { specversion: 1 }],
       ['no type', { type: undefined }],
     ])('structured, with %s', (_, parts) => {
-      const { reason, error, kept, mark } = refused(structured(parts))
+      const { reason, error, stored, mark } = refused(structured(parts))
       expect([reason, mark.messageId]).toEqual(['undecodable', undefined])
       expect(error).toMatch(/a CloudEvent needs (id|source|specversion|type), a string/)
-      expect(Buffer.from(kept.body).toString()).toBe(JSON.stringify({ ...full, ...parts }))
+      expect(Buffer.from(stored.body).toString()).toBe(JSON.stringify({ ...full, ...parts }))
     })
 
     test.each<[string, Record<string, unknown>]>([

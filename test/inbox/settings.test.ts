@@ -61,24 +61,27 @@ describe('options of a consumer', () => {
   })
 
   test('R34: the defaults are those of the documentation', () => {
-    const { run, due, prefetch, concurrency, stopTimeoutMs, item } = settings({})
-    expect({ prefetch, concurrency, stopTimeoutMs, decode: item.decode }).toEqual({
+    expect(settings({})).toMatchObject({
       prefetch: 20,
       concurrency: 10,
       stopTimeoutMs: 30_000,
       decode: 'json',
+      retentionMs: 14 * DAY_MS,
+      attemptsMax: 10,
+      backoff: { minMs: 1_000, maxMs: 300_000 },
+      handlerTimeoutMs: 300_000,
+      leaseMs: 30_000,
+      pollMs: 1_000,
+      stopKeyOnWaiting: false,
+      types: undefined,
     })
-    expect(run.open.retentionMs).toBe(14 * DAY_MS)
-    expect(run).toMatchObject({ attemptsMax: 10, backoff: { minMs: 1_000, maxMs: 300_000 }, handlerTimeoutMs: 300_000 })
-    expect(due).toMatchObject({ leaseMs: 30_000, pollMs: 1_000, headsOnly: false, types: undefined })
     const batch = settings({ handle: undefined, handleBatch: () => {} })
     expect([batch.batch?.max, batch.concurrency, batch.prefetch]).toEqual([250, 2, 1_000])
   })
 
   test('I8: a key stops behind a waiting message when order is asked for, unless told otherwise', () => {
-    expect(settings({ orderBy: true }).due.headsOnly).toBe(true)
-    expect(settings({ orderBy: true }).run.stopKeyOnWaiting).toBe(true)
-    expect(settings({ orderBy: () => 'k', stopKeyOnWaiting: false }).run.stopKeyOnWaiting).toBe(false)
+    expect(settings({ orderBy: true }).stopKeyOnWaiting).toBe(true)
+    expect(settings({ orderBy: () => 'k', stopKeyOnWaiting: false }).stopKeyOnWaiting).toBe(false)
   })
 
   test('R34: names of handlers are types, not members of Object', () => {

@@ -11,6 +11,7 @@ import { openInbox } from '../../contracts/store/legacy.ts'
 import type { InboxTransaction, InboxVerdict } from '../../contracts/store/transaction.ts'
 import { type ErrorCode, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'
+import { pause } from '../../shared/waiting.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { type End, type Guard, runGuarded, type StopSource } from '../transaction/flow.ts'
 import type { Envelope } from './envelope.ts'
@@ -22,17 +23,16 @@ type Verdicts = readonly InboxVerdict[]
 export type AttemptResult =
   | { readonly kind: 'committed'; readonly verdicts: Verdicts; readonly outputs: number; readonly stale: boolean }
   | { readonly kind: 'refused'; readonly verdicts: Verdicts }
-  /** A batch that did not wait for its marks was refused. Asking first shows which message is not new. */
-  | { readonly kind: 'doubtful' }
-  | { readonly kind: 'conflict'; readonly error: unknown }
   | { readonly kind: 'failed' | 'connectionLost'; readonly error: unknown }
   /** The store failed. `trouble`: it cannot be asked at all. `unfit`: it does not accept these messages. */
   | { readonly kind: 'trouble' | 'unfit'; readonly error: unknown }
   | { readonly kind: 'unresolved' | 'fenced' | 'stopped' }
 
-export interface AttemptSettings {
+/** Ends that call for a new transaction. `doubtful`: a batch that did not wait for its marks has a known message. */
+type Repeat = { readonly kind: 'doubtful' } | { readonly kind: 'conflict'; readonly error: unknown }
+
+export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'> {
   readonly consumer: string
-  readonly open: Omit<InboxOpenOptions, 'marksFirst'>
   readonly handlerTimeoutMs: number
   readonly stopKeyOnWaiting: boolean
   /** Ask the store before any of the handler's code runs. */
@@ -43,24 +43,80 @@ export interface AttemptSettings {
 export type Work<Tx> = (context: WorkContext<Tx>, ifNewer: IfNewer, fresh: readonly Envelope[]) => unknown
 export type IfNewer = BatchContext<unknown>['ifNewer']
 
-/** Runs `work` once for `items`, with their marks first if `careful`. Never rejects. */
-export function attempt<Tx>(
-  host: ConsumerHost<Tx>,
-  items: readonly Envelope[],
-  work: Work<Tx>,
-  settings: AttemptSettings,
-  stop: StopSource,
-  careful = false,
-): Promise<AttemptResult> {
-  const eager = careful || settings.eager || settings.stopKeyOnWaiting || items.some((item) => item.marksFirst)
-  const guard = new MessageGuard(host, items, work, settings, stop, eager)
-  return runGuarded(host, guard, { eager, timeoutMs: settings.handlerTimeoutMs, workKind: 'consumer' })
+const CONFLICTS_MAX = 5
+/** Duplicates come in bursts, so after one this many batches wait for their marks. */
+const CAREFUL_BATCHES = 32
+
+/** Runs the transactions of one consumer, and aborts them when it stops. */
+export class Attempts<Tx> implements StopSource {
+  readonly #host: ConsumerHost<Tx>
+  readonly #settings: AttemptSettings
+  /** A list and not a Set, for the reason given in ../operation/in-flight.ts. */
+  readonly #listeners: ((reason: Error) => void)[] = []
+  #reason: OnceError | undefined
+  #carefulBatches = 0
+
+  constructor(host: ConsumerHost<Tx>, settings: AttemptSettings) {
+    this.#host = host
+    this.#settings = settings
+  }
+
+  /** One attempt, which may take several transactions. Never rejects. */
+  async run(envelopes: readonly Envelope[], work: Work<Tx>): Promise<AttemptResult> {
+    if (this.#reason !== undefined) return { kind: 'stopped' }
+    const timeoutMs = this.#settings.handlerTimeoutMs
+    let eager = this.#needsMarksFirst(envelopes)
+    try {
+      for (let conflicts = 0; ; ) {
+        const guard = new MessageGuard(this.#host, envelopes, work, this.#settings, this, eager)
+        const result = await runGuarded(this.#host, guard, { eager, timeoutMs, workKind: 'consumer' })
+        if (result.kind === 'doubtful') {
+          this.#carefulBatches = CAREFUL_BATCHES
+          eager = true
+          continue
+        }
+        if (result.kind !== 'conflict') return result
+        conflicts += 1
+        if (conflicts > CONFLICTS_MAX) {
+          const message = `The transaction was rolled back by conflicts ${conflicts} times`
+          return { kind: 'failed', error: result.error ?? new OnceError('TOO_BUSY', message) }
+        }
+        await pause(Math.random() * 10 * 2 ** conflicts)
+      }
+    } catch (error) {
+      // A user's own store may throw from `open` instead of rejecting.
+      return { kind: isTrouble(error) ? 'trouble' : 'unfit', error }
+    }
+  }
+
+  #needsMarksFirst(envelopes: readonly Envelope[]): boolean {
+    const careful = envelopes.length > 1 && this.#carefulBatches > 0
+    if (careful) this.#carefulBatches -= 1
+    const { eager, stopKeyOnWaiting } = this.#settings
+    return careful || eager || stopKeyOnWaiting || envelopes.some((envelope) => envelope.marksFirst)
+  }
+
+  listen(listener: (reason: Error) => void): void {
+    if (this.#reason === undefined) this.#listeners.push(listener)
+    else listener(this.#reason)
+  }
+
+  ignore(listener: (reason: Error) => void): void {
+    const index = this.#listeners.indexOf(listener)
+    if (index !== -1) this.#listeners.splice(index, 1)
+  }
+
+  /** Aborts the running transactions, and those that start later. */
+  stop(): void {
+    this.#reason = new OnceError('TOO_BUSY', 'The consumer was stopped')
+    for (const listener of this.#listeners.splice(0)) listener(this.#reason)
+  }
 }
 
-class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult, InboxTransaction<Tx>> {
+class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult | Repeat, InboxTransaction<Tx>> {
   readonly stop: StopSource
   readonly #host: ConsumerHost<Tx>
-  readonly #items: readonly Envelope[]
+  readonly #envelopes: readonly Envelope[]
   readonly #work: Work<Tx>
   readonly #settings: AttemptSettings
   readonly #marksFirst: boolean
@@ -70,7 +126,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult, 
 
   constructor(
     host: ConsumerHost<Tx>,
-    items: readonly Envelope[],
+    envelopes: readonly Envelope[],
     work: Work<Tx>,
     settings: AttemptSettings,
     stop: StopSource,
@@ -78,39 +134,40 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult, 
   ) {
     this.stop = stop
     this.#host = host
-    this.#items = items
+    this.#envelopes = envelopes
     this.#work = work
     this.#settings = settings
     this.#marksFirst = marksFirst
   }
 
   open(): Promise<InboxTransaction<Tx>> {
-    const { stopKeyOnWaiting, open } = this.#settings
-    const runs = this.#items.map((item) => ({
-      mark: item.mark,
-      claim: item.claim,
-      stopKey: stopKeyOnWaiting ? item.key : undefined,
-      override: item.override,
+    const { stopKeyOnWaiting, retentionMs, idleTimeoutMs, isolation } = this.#settings
+    const runs = this.#envelopes.map((envelope) => ({
+      mark: envelope.mark,
+      claim: envelope.claim,
+      stopKey: stopKeyOnWaiting ? envelope.key : undefined,
+      override: envelope.override,
     }))
-    return openInbox(this.#host.store, runs, { ...open, marksFirst: this.#marksFirst })
+    return openInbox(this.#host.store, runs, { retentionMs, idleTimeoutMs, isolation, marksFirst: this.#marksFirst })
   }
 
   work(context: WorkContext<Tx>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
     this.#verdicts = verdicts
-    const fresh = verdicts === undefined ? this.#items : this.#items.filter((_, index) => verdicts[index] === 'new')
+    const fresh =
+      verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
     return this.#work(context, (entity, version) => handled(this.#ifNewer(transaction, entity, version)), fresh)
   }
 
   record(): undefined {}
 
-  report(end: End<Verdicts, undefined>): AttemptResult {
+  report(end: End<Verdicts, undefined>): AttemptResult | Repeat {
     switch (end.kind) {
       case 'committed': {
-        const verdicts = this.#verdicts ?? this.#items.map(() => 'new' as const)
+        const verdicts = this.#verdicts ?? this.#envelopes.map(() => 'new' as const)
         return { kind: 'committed', verdicts, outputs: end.outputs, stale: this.#stale }
       }
       case 'refused':
-        if (!this.#marksFirst && this.#items.length > 1) return { kind: 'doubtful' }
+        if (!this.#marksFirst && this.#envelopes.length > 1) return { kind: 'doubtful' }
         return { kind: 'refused', verdicts: end.verdict }
       case 'failed':
       case 'timedOut':
@@ -137,32 +194,6 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult, 
     const newer = await transaction.ifNewer(this.#settings.consumer, checkedEntity(entity), checkedVersion(version))
     if (!newer) this.#stale = true
     return newer
-  }
-}
-
-/** Cuts off the attempts of a consumer when it stops. */
-export class ConsumerStop implements StopSource {
-  /** A list and not a Set, for the reason given in ../operation/in-flight.ts. */
-  readonly #listeners: ((reason: Error) => void)[] = []
-  #reason: OnceError | undefined
-
-  get stopped(): boolean {
-    return this.#reason !== undefined
-  }
-
-  listen(listener: (reason: Error) => void): void {
-    if (this.#reason === undefined) this.#listeners.push(listener)
-    else listener(this.#reason)
-  }
-
-  ignore(listener: (reason: Error) => void): void {
-    const index = this.#listeners.indexOf(listener)
-    if (index !== -1) this.#listeners.splice(index, 1)
-  }
-
-  stop(): void {
-    this.#reason = new OnceError('TOO_BUSY', 'The consumer was stopped')
-    for (const listener of this.#listeners.splice(0)) listener(this.#reason)
   }
 }
 

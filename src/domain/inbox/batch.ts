@@ -1,142 +1,79 @@
 /**
- * Batch: many messages in one transaction. When that does not work out, fewer are tried together, down to one; then it is
- * a message like any other (./processor.ts). (SC41, SC46)
+ * Batch: many messages in one transaction. A batch that fails is split until the failing message is alone. (SC41, SC46)
  *
  * @module
  */
 
-import type { InboxStore } from '../../contracts/store/inbox.ts'
-import { isTrouble, type Work } from './attempt.ts'
+import type { AttemptResult, Attempts, Work } from './attempt.ts'
 import type { Envelope } from './envelope.ts'
+import { type Disposition, DONE, type Fallback, LOSSES_MAX, refused } from './fallback.ts'
 import type { MessageEvents } from './message-events.ts'
-import { type Disposition, LOSSES_MAX, type Processor, type Tried, waitingRow } from './processor.ts'
 
 export interface BatchHost<Tx> {
-  readonly store: Pick<InboxStore<Tx>, 'wait'>
-  readonly runner: Processor<Tx>
-  readonly tell: MessageEvents
-  readonly consumer: string
-  /** How soon a message that stands behind another is looked at again, milliseconds. */
-  readonly pollMs: number
+  readonly attempts: Attempts<Tx>
+  readonly fallback: Fallback<Tx>
+  readonly events: MessageEvents
+  readonly work: Work<Tx>
 }
 
 type Dispositions = Map<Envelope, Disposition>
 
-export class BatchProcessor<Tx> {
-  readonly #host: BatchHost<Tx>
-
-  constructor(host: BatchHost<Tx>) {
-    this.#host = host
-  }
-
-  /** Never throws. None of the messages is claimed: such a one runs in a transaction of its own. */
-  async run(items: readonly Envelope[], work: Work<Tx>): Promise<Dispositions> {
-    const into: Dispositions = new Map()
-    await this.#together(items, work, into)
-    return into
-  }
-
-  async #together(items: readonly Envelope[], work: Work<Tx>, into: Dispositions): Promise<void> {
-    const [first] = items
-    if (first === undefined) return
-    const startedMs = performance.now()
-    const result = await this.#host.runner.attempted(items, work)
-    const many = items.length > 1
-    switch (result.kind) {
-      case 'committed':
-      case 'refused':
-        // One of them is being worked on elsewhere: alone, the others need not wait for it.
-        if (many && result.verdicts.includes('busy')) return await this.#each(items, work, into)
-        return await this.#settle(items, result, startedMs, into)
-      case 'failed':
-        if (many) return await this.#split(items, work, result.error, into)
-        break
-      case 'connectionLost':
-        if (many && first.losses >= LOSSES_MAX) return await this.#each(items, work, into)
-        break
-      case 'unfit':
-        if (many) return await this.#each(items, work, into)
-        break
-      case 'fenced':
-      case 'stopped':
-      case 'trouble':
-      case 'unresolved':
-        break
+/** Adds a disposition for each message to `into`. None of the messages may be claimed. */
+export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope[], into: Dispositions): Promise<void> {
+  const [first] = batch
+  if (first === undefined) return
+  const startedMs = performance.now()
+  const result = await host.attempts.run(batch, host.work)
+  if (batch.length > 1 && result.kind === 'failed') return await split(host, batch, result.error, into)
+  if (batch.length > 1 && isBlockedByOne(result, first.losses)) {
+    for (const envelope of batch) {
+      envelope.marksFirst = true
+      await runBatch(host, [envelope], into)
     }
-    for (const item of items) into.set(item, await this.#host.runner.settle(item, result))
+    return
   }
-
-  async #each(items: readonly Envelope[], work: Work<Tx>, into: Dispositions): Promise<void> {
-    for (const item of items) {
-      item.marksFirst = true
-      into.set(item, await this.#host.runner.one(item, work))
+  if (result.kind !== 'committed' && result.kind !== 'refused') {
+    for (const envelope of batch) into.set(envelope, await host.fallback.settle(envelope, result))
+    return
+  }
+  const durationMs = performance.now() - startedMs
+  const waitingForKey: Envelope[] = []
+  for (const [index, envelope] of batch.entries()) {
+    const verdict = result.verdicts[index] ?? 'busy'
+    if (verdict === 'new' && result.kind === 'committed') {
+      host.events.applied(envelope, result, durationMs)
+      into.set(envelope, DONE)
+    } else if (verdict === 'behind') {
+      waitingForKey.push(envelope)
+    } else {
+      into.set(envelope, await host.fallback.settle(envelope, refused(verdict)))
     }
   }
+  if (waitingForKey.length > 0) await host.fallback.waitTogether(waitingForKey, into)
+}
 
-  /**
-   * Messages whose bodies could not be read need no halving; the others are tried in two halves, in order, so that what
-   * stands behind a failing message of its key still does.
-   */
-  async #split(items: readonly Envelope[], work: Work<Tx>, error: unknown, into: Dispositions): Promise<void> {
-    const { runner, tell, consumer } = this.#host
-    tell.split(consumer, items.length, error)
-    const readable: Envelope[] = []
-    for (const item of items) {
-      const { undecodable } = item.message
-      if (undecodable === undefined) readable.push(item)
-      else into.set(item, await runner.settle(item, { kind: 'failed', error: undecodable }))
-    }
-    if (readable.length < items.length) return await this.#together(readable, work, into)
-    const middle = Math.ceil(items.length / 2)
-    await this.#together(items.slice(0, middle), work, into)
-    await this.#together(items.slice(middle), work, into)
-  }
+/** True if one message may block the others: it is busy elsewhere, the store rejects it, or it keeps ending the session. */
+function isBlockedByOne(result: AttemptResult, losses: number): boolean {
+  if (result.kind === 'committed' || result.kind === 'refused') return result.verdicts.includes('busy')
+  return result.kind === 'unfit' || (result.kind === 'connectionLost' && losses >= LOSSES_MAX)
+}
 
-  async #settle(
-    items: readonly Envelope[],
-    result: Extract<Tried, { kind: 'committed' | 'refused' }>,
-    startedMs: number,
-    into: Dispositions,
-  ): Promise<void> {
-    const { runner, tell } = this.#host
-    const behind: Envelope[] = []
-    for (const [index, item] of items.entries()) {
-      const verdict = result.verdicts[index] ?? 'busy'
-      if (verdict === 'new' && result.kind === 'committed') {
-        tell.applied(item, result, startedMs)
-        into.set(item, { kind: 'done' })
-      } else if (verdict === 'behind') {
-        behind.push(item)
-      } else {
-        into.set(item, await runner.settle(item, { kind: 'refused', verdicts: [verdict] }))
-      }
-    }
-    if (behind.length > 0) await this.#waitTogether(behind, into)
+/** Removes messages with unreadable bodies. Otherwise runs the two halves in order, which keeps the order of each key. */
+async function split<Tx>(
+  host: BatchHost<Tx>,
+  batch: readonly Envelope[],
+  error: unknown,
+  into: Dispositions,
+): Promise<void> {
+  host.events.split(batch.length, error)
+  const readable: Envelope[] = []
+  for (const envelope of batch) {
+    const { undecodable } = envelope.message
+    if (undecodable === undefined) readable.push(envelope)
+    else into.set(envelope, await host.fallback.settle(envelope, { kind: 'failed', error: undecodable }))
   }
-
-  /** Many messages that stand behind others of their keys: one statement, in their order. */
-  async #waitTogether(items: readonly Envelope[], into: Dispositions): Promise<void> {
-    const { store, runner, tell, pollMs } = this.#host
-    const next = { reason: 'behind', dueInMs: pollMs } as const
-    try {
-      const results = await store.wait(items.map((item) => waitingRow(item, next, 0, undefined)))
-      for (const [index, item] of items.entries()) {
-        if (results[index] === 'mismatch') {
-          into.set(item, await runner.settle(item, { kind: 'refused', verdicts: ['mismatch'] }))
-          continue
-        }
-        tell.waiting(item, next, undefined)
-        into.set(item, { kind: 'done' })
-      }
-    } catch (error) {
-      // When it is one message that the store will not take, the others need not wait for it.
-      const verdicts = ['behind'] as const
-      for (const item of items) {
-        into.set(
-          item,
-          isTrouble(error) ? { kind: 'trouble', error } : await runner.settle(item, { kind: 'refused', verdicts }),
-        )
-      }
-    }
-  }
+  if (readable.length < batch.length) return await runBatch(host, readable, into)
+  const middle = Math.ceil(batch.length / 2)
+  await runBatch(host, batch.slice(0, middle), into)
+  await runBatch(host, batch.slice(middle), into)
 }

@@ -1,5 +1,5 @@
 /**
- * Body: bytes of a message as JSON, without surprises. (T10)
+ * Body: parses the untrusted bytes of a message as text or JSON. (T10)
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { endOfString, parseExactly } from '../../shared/exact-json.ts'
 
 const BRAND = Symbol.for('effectively-once.UndecodableBody')
 
-/** The body cannot be read as asked. A message that meets it is quarantined at once, with its bytes. */
+/** The body is not in the expected format. Its message is quarantined at once, with its bytes. */
 export class UndecodableBody extends Error {
   override readonly name = 'UndecodableBody'
 
@@ -20,7 +20,7 @@ export class UndecodableBody extends Error {
     Object.defineProperty(this, BRAND, { value: true })
   }
 
-  /** Two copies of the package agree on what an UndecodableBody is. */
+  /** True for errors of another installed copy of the package as well. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && BRAND in value
   }
@@ -29,8 +29,8 @@ export class UndecodableBody extends Error {
 /**
  * Parses UTF-8 JSON. An integer that a number cannot hold becomes a BigInt.
  *
- * @throws {UndecodableBody} No UTF-8, no JSON, or members that change prototypes when an object is copied
- *   (`__proto__`, `constructor.prototype`). The message names the trouble, never the content.
+ * @throws {UndecodableBody} Invalid UTF-8 or JSON, or members that change prototypes when an object is copied
+ *   (`__proto__`, `constructor.prototype`). The message names the problem, never the content.
  */
 export function readJson(bytes: Uint8Array): unknown {
   const text = readText(bytes)
@@ -40,28 +40,25 @@ export function readJson(bytes: Uint8Array): unknown {
     value = parseExactly(text)
   } catch (error) {
     if (error instanceof RangeError) throw new UndecodableBody(`the body cannot be read: ${error.message}`)
-    throw new UndecodableBody(`a body of ${bytes.byteLength} bytes is no JSON`)
+    throw new UndecodableBody(`a body of ${bytes.byteLength} bytes is not JSON`)
   }
-  // Escapes can hide a name, so their presence is enough to look; most bodies have neither.
+  // An escape can hide one of the names. Most bodies have neither, and skip the walk.
   if (text.includes('__proto__') || text.includes('constructor') || text.includes('\\u')) refuseHostileNames(value)
   return value
 }
 
-/** @throws {UndecodableBody} The bytes are no UTF-8. */
+/** @throws {UndecodableBody} The bytes are not UTF-8. */
 export function readText(bytes: Uint8Array): string {
-  if (!isUtf8(bytes)) throw new UndecodableBody(`a body of ${bytes.byteLength} bytes is no UTF-8`)
+  if (!isUtf8(bytes)) throw new UndecodableBody(`a body of ${bytes.byteLength} bytes is not UTF-8`)
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')
   return text.charCodeAt(0) === 0xfeff ? text.slice(1) : text
 }
 
-/**
- * Deepest nesting. What the parser needs for a level is seventy times the byte that opens it: 10 MB of `[` took 700 MB
- * and seconds, in which nothing else of the process ran.
- */
+/** The parser needs about 70 bytes for each level: 10 MB of `[` took 700 MB and blocked the process for seconds. */
 const DEPTH_MAX = 10_000
 
 function isTooDeep(text: string): boolean {
-  // Each level takes a character: most bodies need no look.
+  // Each level takes a character, so a short body cannot be too deep.
   if (text.length <= DEPTH_MAX) return false
   let depth = 0
   for (let at = 0; at < text.length; at += 1) {
@@ -74,7 +71,7 @@ function isTooDeep(text: string): boolean {
   return false
 }
 
-/** Walks without recursion: depth is the sender's choice. */
+/** Not recursive, because the sender chooses the depth. */
 function refuseHostileNames(root: unknown): void {
   const open: unknown[] = [root]
   while (open.length > 0) {

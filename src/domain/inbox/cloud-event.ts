@@ -48,9 +48,9 @@ export function cloudEventAttribute(headers: Readonly<Record<string, unknown>>, 
 }
 
 /**
- * The event when the content type says that the body is one.
+ * Parses the event if the content type says that the body is one.
  *
- * @throws {UndecodableBody} The body is no event, or a batch of events: one delivery is one message here.
+ * @throws {UndecodableBody} The body is not an event, or is a batch of events: one delivery is one message here.
  */
 export function structuredEvent(contentType: string | undefined, body: Uint8Array): StructuredEvent | undefined {
   if (contentType === undefined || !contentType.includes('cloudevents')) return undefined
@@ -58,7 +58,7 @@ export function structuredEvent(contentType: string | undefined, body: Uint8Arra
   if (!STRUCTURED.test(contentType)) return undefined
   const event = readJson(body)
   if (typeof event !== 'object' || event === null || Array.isArray(event)) {
-    throw new UndecodableBody('the body is no CloudEvent')
+    throw new UndecodableBody('the body is not a CloudEvent')
   }
   const { id, source, type, specversion, partitionkey, data, data_base64: base64 } = event as Record<string, unknown>
   return {
@@ -72,8 +72,8 @@ export function structuredEvent(contentType: string | undefined, body: Uint8Arra
 }
 
 /**
- * Refuses a structured event without one of the required attributes: each of them is a string with something in it. An
- * event without a source is not taken for one of an empty source, or events of two producers would be one.
+ * Refuses a structured event without one of the required attributes: each must be a non-empty string. An
+ * absent source is not read as an empty one, because the ids of two producers could then collide.
  *
  * @throws {UndecodableBody}
  * @see CloudEvents 1.0.2, Required Attributes.
@@ -86,8 +86,8 @@ export function requireComplete({ id, source, specVersion, type }: StructuredEve
 }
 
 /**
- * The same for headers that say that the message is an event. Only what names it is required here: senders that map
- * attributes to headers leave the type to the message's own property.
+ * The same for an event in binary mode. Only id and source are required, because such senders put the type into the
+ * message's own property.
  *
  * @throws {UndecodableBody}
  */

@@ -12,8 +12,8 @@ import { Loop } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { kindOfError } from './envelope.ts'
 import type { ConsumerReport } from './events.ts'
+import { kindOfError } from './message-events.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import { Poller } from './poller.ts'
 import type { ConsumerSettings } from './settings.ts'
@@ -46,11 +46,11 @@ export class ConsumerShell<Tx> implements Consumer {
       pollSoon: () => this.wake(),
       stopping: this.#loop.signal,
     })
-    this.#poller = new Poller(settings.due, {
+    this.#poller = new Poller(settings, {
       store: host.store,
       loop: this.#loop,
       holder: this.#dispatcher,
-      purged: (count) => this.#emit({ event: 'purged', consumer: settings.name, count }),
+      purged: (count) => this.#emit({ event: 'purged', consumer: settings.consumer, count }),
       storeFailed,
     })
   }
@@ -158,7 +158,7 @@ export class ConsumerShell<Tx> implements Consumer {
     const { signal } = this.#loop
     await this.#subscription?.pause().catch(() => {})
     for (let round = 1; !signal.aborted; round += 1) {
-      await pause(lookAgainMs(round, this.#settings.due.pollMs), signal)
+      await pause(lookAgainMs(round, this.#settings.pollMs), signal)
       if (signal.aborted) return
       try {
         await this.#probe()
@@ -189,7 +189,7 @@ export class ConsumerShell<Tx> implements Consumer {
         if (!isOnceError(error) || !error.retryable) throw error
         this.#becomePaused(error)
       }
-      await pause(lookAgainMs(round, this.#settings.due.pollMs), signal)
+      await pause(lookAgainMs(round, this.#settings.pollMs), signal)
       signal.throwIfAborted()
     }
   }
@@ -206,7 +206,7 @@ export class ConsumerShell<Tx> implements Consumer {
     if (this.#state === state && this.#reason === reason) return
     this.#state = state
     this.#reason = reason
-    this.#emit({ event: 'state', consumer: this.#settings.name, state, reason })
+    this.#emit({ event: 'state', consumer: this.#settings.consumer, state, reason })
   }
 
   #emit(event: ConsumerReport): void {

@@ -1,5 +1,5 @@
 /**
- * Makes a consumer. Its code is loaded when it is first asked for something.
+ * Makes a consumer. Its code is loaded at its first use.
  *
  * @module
  */
@@ -21,7 +21,7 @@ const IDLE: ConsumerHealth = {
  * Makes a consumer; nothing happens before `start`.
  *
  * @throws {TypeError} naming the option.
- * @throws {OnceError} HORIZON_TOO_SHORT when repeats can come later than they are recognised.
+ * @throws {OnceError} HORIZON_TOO_SHORT if a repeat can arrive after its mark has expired.
  */
 export function createConsumer<Tx>(options: ConsumerOptions<Tx>, host: ConsumerHost<Tx>): Consumer {
   const settings = checkedSettings(options)

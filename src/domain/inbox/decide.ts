@@ -1,5 +1,5 @@
 /**
- * Decide: what becomes of a message after one attempt. Pure; the shell in ./processor.ts does it. (R34)
+ * Decide: where a message goes if an attempt has not applied it. Pure functions; ./fallback.ts acts on them. (R34)
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { type Backoff, backoffMs } from '../../shared/waiting.ts'
 import { UndecodableBody } from './body.ts'
 import { Unprocessable } from './unprocessable.ts'
 
-export interface Limits {
+export interface RetryLimits {
   readonly attemptsMax: number
   readonly backoff: Backoff
 }
@@ -20,17 +20,19 @@ export interface Limits {
  * - `wait`: it comes again from the waiting table.
  * - `again`: the same delivery is tried again here, uncounted.
  */
-export type Next =
+export type Decision =
   | { readonly kind: 'settle' }
   | { readonly kind: 'quarantine'; readonly reason: InboxQuarantineReason }
   | { readonly kind: 'wait'; readonly reason: 'failed' | 'no-handler' | 'behind'; readonly dueInMs: number }
   | { readonly kind: 'again'; readonly afterMs: number }
 
+export type WaitDecision = Extract<Decision, { kind: 'wait' }>
+
 /**
- * After the store's verdict against running it. `busy` counts how often in a row that was the answer: its owner may be
- * frozen, and a delivery that is kept for long takes the place of another one.
+ * `busy` counts the `busy` verdicts so far. After a few the message moves to the store: its other owner may be frozen, and
+ * a delivery that stays here uses up the prefetch.
  */
-export function afterVerdict(verdict: Exclude<InboxVerdict, 'new'>, busy: number, behindMs: number): Next {
+export function afterVerdict(verdict: Exclude<InboxVerdict, 'new'>, busy: number, behindMs: number): Decision {
   switch (verdict) {
     case 'duplicate':
       return { kind: 'settle' }
@@ -45,19 +47,19 @@ export function afterVerdict(verdict: Exclude<InboxVerdict, 'new'>, busy: number
   }
 }
 
-/** While the same message is worked on elsewhere. */
+/** Pauses while another transaction works on the same message. */
 const BUSY: Backoff = { minMs: 20, maxMs: 1_000 }
-/** So often, in about a second, it is tried again where it is; then it waits in the store. */
+/** These tries take about a second together. */
 const BUSY_MAX = 6
 
-/** After a failed attempt, the `attempt`-th. */
+/** `attempt` is the number of the attempt that failed, from 1. */
 export function afterFailure(
   error: unknown,
   undecodable: boolean,
   attempt: number,
-  limits: Limits,
+  limits: RetryLimits,
   random: () => number = Math.random,
-): Next {
+): Decision {
   if (undecodable || error instanceof UndecodableBody) return { kind: 'quarantine', reason: 'undecodable' }
   if (error instanceof Unprocessable) return { kind: 'quarantine', reason: 'refused' }
   if (attempt >= limits.attemptsMax) return { kind: 'quarantine', reason: 'exhausted' }

@@ -1,8 +1,8 @@
 /**
  * Dispatcher: takes a message from its delivery to its acknowledgement. (I9, R30, R31)
  *
- * A delivery goes into the local queue, `next` decides when it starts, and the processor runs its transaction. It is
- * acknowledged only after the processor has returned `done`. The methods are in that order.
+ * A delivery goes into the local queue, `next` decides when it starts, and an attempt runs its transaction. It is
+ * acknowledged after that commit, or after the fallback has stored it. The methods are in that order.
  *
  * @module
  */
@@ -11,16 +11,16 @@ import type { ConnectionState, Delivery, Subscription } from '../../contracts/br
 import type { ClaimDueOptions, ClaimedDue, InboxStore, WaitingClaim } from '../../contracts/store/inbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
-import { ConsumerStop } from './attempt.ts'
-import { BatchProcessor } from './batch.ts'
+import { Attempts } from './attempt.ts'
+import { runBatch } from './batch.ts'
 import { type Envelope, envelopeOfClaimed, examine, type Refusal } from './envelope.ts'
 import type { ConsumerReport } from './events.ts'
+import { type Disposition, DONE, Fallback, type NotApplied } from './fallback.ts'
 import { LocalQueue } from './local-queue.ts'
 import { MessageEvents } from './message-events.ts'
 import { type DispatchState, LINGER_MS, next } from './next.ts'
 import type { ConsumerHost } from './options.ts'
 import type { ClaimHolder } from './poller.ts'
-import { type Disposition, Processor } from './processor.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface DispatcherHost {
@@ -47,9 +47,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
   readonly #store: InboxStore<Tx>
   readonly #host: DispatcherHost
   readonly #owner: string = randomUUID()
-  readonly #attempts = new ConsumerStop()
-  readonly #processor: Processor<Tx>
-  readonly #batches: BatchProcessor<Tx>
+  readonly #attempts: Attempts<Tx>
+  readonly #fallback: Fallback<Tx>
+  readonly #events: MessageEvents
   readonly #queue = new LocalQueue()
   #subscription: Subscription | undefined
   #refusals: Refusal[] = []
@@ -71,11 +71,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#settings = settings
     this.#store = consumer.store
     this.#host = host
-    const tell = new MessageEvents(settings.onEvent === undefined ? undefined : host.emit)
-    const runner = new Processor(consumer, settings.run, tell, this.#attempts)
-    this.#processor = runner
-    const { pollMs } = settings.run
-    this.#batches = new BatchProcessor({ store: consumer.store, runner, tell, consumer: settings.name, pollMs })
+    this.#attempts = new Attempts(consumer, settings)
+    this.#events = new MessageEvents(settings.consumer, settings.onEvent === undefined ? undefined : host.emit)
+    this.#fallback = new Fallback(consumer.store, settings, this.#events)
   }
 
   // ---- from the delivery to the acknowledgement
@@ -89,7 +87,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   }
 
   #receive(delivery: Delivery): void {
-    const examined = examine(delivery, this.#settings.item)
+    const examined = examine(delivery, this.#settings)
     if ('reason' in examined) this.#refusals.push(examined)
     else this.#queue.add(examined)
     this.#schedule()
@@ -152,13 +150,23 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const [first] = envelopes
     if (first === undefined) return
     if (batch === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first))
-    const ended = this.#batches.run(envelopes, batch.work)
-    this.#occupySlot(ended.then((dispositions) => this.#finish(envelopes, (envelope) => dispositions.get(envelope))))
+    const host = { attempts: this.#attempts, fallback: this.#fallback, events: this.#events, work: batch.work }
+    const dispositions = new Map<Envelope, Disposition>()
+    const finish = () => this.#finish(envelopes, (envelope) => dispositions.get(envelope))
+    this.#occupySlot(runBatch(host, envelopes, dispositions).then(finish))
   }
 
   #processOne(envelope: Envelope): Promise<void> {
-    const work = this.#settings.batch?.work ?? this.#settings.workFor(envelope.message.type)
-    return this.#processor.one(envelope, work).then((disposition) => this.#finish([envelope], () => disposition))
+    const { attemptsMax, batch, workFor } = this.#settings
+    if ((envelope.claim?.attempts ?? 0) > attemptsMax) return this.#notApplied(envelope, { kind: 'exhausted' })
+    const work = batch?.work ?? workFor(envelope.message.type)
+    if (work === undefined) return this.#notApplied(envelope, { kind: 'noHandler' })
+    const startedMs = performance.now()
+    return this.#attempts.run([envelope], work).then((result) => {
+      if (result.kind !== 'committed') return this.#notApplied(envelope, result)
+      this.#events.applied(envelope, result, performance.now() - startedMs)
+      return this.#finish([envelope], () => DONE)
+    })
   }
 
   #occupySlot(work: Promise<void>): void {
@@ -206,10 +214,15 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const deliveries = this.#acks.splice(0)
     if (deliveries.length === 0) return
     const late = deliveries.length - (this.#subscription?.ack(deliveries) ?? 0)
-    if (late > 0) this.#host.emit({ event: 'lateAck', consumer: this.#settings.name, count: late })
+    if (late > 0) this.#host.emit({ event: 'lateAck', consumer: this.#settings.consumer, count: late })
   }
 
   // ---- detours
+
+  async #notApplied(envelope: Envelope, result: NotApplied): Promise<void> {
+    const disposition = await this.#fallback.settle(envelope, result)
+    this.#finish([envelope], () => disposition)
+  }
 
   #linger(): void {
     this.#lingerTimer ??= setTimeout(() => {
@@ -239,7 +252,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const started = this.#queue.loseDeliveries(deliveries)
     const lost = new Set(deliveries)
     this.#refusals = this.#refusals.filter((refusal) => !lost.has(refusal.delivery))
-    if (lost.size > 0) this.#host.emit({ event: 'lost', consumer: this.#settings.name, count: lost.size, started })
+    if (lost.size > 0) this.#host.emit({ event: 'lost', consumer: this.#settings.consumer, count: lost.size, started })
     this.#schedule()
   }
 
@@ -247,7 +260,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   async #refuse(): Promise<void> {
     this.#isRefusing = true
     let pauseMs = 0
-    for (const [refusal, disposition] of await this.#processor.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
+    for (const [refusal, disposition] of await this.#fallback.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
       if (disposition.kind === 'done') this.#acknowledge([refusal.delivery])
       else this.#refusals.push(refusal)
       if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
@@ -282,9 +295,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const suspects = this.#queue.peekSuspects(LOOKUP_MAX)
     if (suspects.length < 2) return
     try {
-      const duplicates = await this.#processor.findDuplicates(suspects)
+      const duplicates = await this.#fallback.findDuplicates(suspects)
       this.#queue.removeSuspects(duplicates)
-      this.#finish(duplicates, () => ({ kind: 'done' }))
+      this.#finish(duplicates, () => DONE)
     } catch (error) {
       this.#host.storeFailed(error)
     }
@@ -293,12 +306,12 @@ export class Dispatcher<Tx> implements ClaimHolder {
   async #runStoredSuspect(): Promise<void> {
     const row = await this.#store.claimSuspect(this.claimOptions()).catch(this.#host.storeFailed)
     if (row === undefined) this.#storeHasSuspects = false
-    else await this.#processOne(this.#queue.startSuspect(envelopeOfClaimed(row, this.#settings.item)))
+    else await this.#processOne(this.#queue.startSuspect(envelopeOfClaimed(row, this.#settings)))
   }
 
   async #runSuspect(envelope: Envelope): Promise<void> {
     if (envelope.claim === undefined) {
-      const answer = await this.#processor.claim(envelope, this.#owner, this.#settings.due.leaseMs)
+      const answer = await this.#fallback.claim(envelope, this.#owner, this.#settings.leaseMs)
       if (answer.kind !== 'claimed') return this.#finish([envelope], () => answer)
       this.#queue.setClaim(envelope, answer.claim)
     }
@@ -308,7 +321,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   // ---- called by the poller
 
   claimOptions(): Omit<ClaimDueOptions, 'limit'> {
-    const { consumer, leaseMs, types, headsOnly } = this.#settings.due
+    const { consumer, leaseMs, types, stopKeyOnWaiting: headsOnly } = this.#settings
     return { consumer, owner: this.#owner, leaseMs, types, headsOnly, except: this.#queue.startedIds() }
   }
 
@@ -321,7 +334,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   }
 
   addClaimed({ claimed, suspects }: ClaimedDue): void {
-    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings.item))
+    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings))
     this.#storeHasSuspects ||= suspects
     this.#schedule()
   }

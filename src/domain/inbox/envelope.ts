@@ -1,5 +1,6 @@
 /**
- * Envelope: one message in a consumer's hands, from the broker or from the waiting table.
+ * Envelope: a message together with the data that the consumer needs to process it. It is made from a delivery of the
+ * broker, or from a row of the waiting table.
  *
  * @module
  */
@@ -24,12 +25,12 @@ import { retoStored, storable, toStored } from './stored-delivery.ts'
 export interface Envelope {
   readonly mark: InboxMark
   readonly message: DeliveredMessage
-  /** Orders messages within this process; undefined = no order. */
+  /** Orders messages within this process. Undefined if no order is needed. */
   readonly key: string | undefined
   /** The broker's delivery, to be acknowledged; undefined when it comes from the waiting table. */
   readonly delivery: Delivery | undefined
-  /** As it is stored when it cannot be applied now. */
-  readonly kept: () => KeptDelivery
+  /** The form in which it goes to waiting or quarantine. */
+  readonly stored: () => KeptDelivery
   /** An operator has allowed it to run although its mark has expired. */
   readonly override: boolean
 
@@ -54,7 +55,7 @@ export interface Refusal {
   readonly reason: Extract<InboxQuarantineReason, 'no-identity' | 'undecodable'>
   readonly error: string
   readonly mark: Omit<InboxMark, 'messageId'> & { readonly messageId: string | undefined }
-  readonly kept: KeptDelivery
+  readonly stored: KeptDelivery
 }
 
 export interface EnvelopeSettings {
@@ -68,7 +69,7 @@ export interface EnvelopeSettings {
 
 const NAMELESS = 'nothing names the message'
 
-/** What a delivery is: an item to handle, or a refusal to quarantine. Never throws. */
+/** Returns an envelope to process, or a refusal to quarantine. Never throws. */
 export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelope | Refusal {
   let event: StructuredEvent | undefined
   let identity: MessageIdentity | undefined
@@ -80,7 +81,7 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
     identified = true
     if (identity === undefined) return refusal(delivery, event, settings, undefined, 'no-identity', NAMELESS)
     const message = new DeliveredMessage(delivery, event, identity, settings.decode, headers)
-    if (settings.typeOf !== undefined) message.type = textOf('typeOf', settings.typeOf(message))
+    if (settings.typeOf !== undefined) message.type = checkedText('typeOf', settings.typeOf(message))
     return {
       mark: {
         id: markId(settings.consumer, identity.source, identity.id),
@@ -92,7 +93,7 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
       message,
       key: keyOf(message, settings.orderBy),
       delivery,
-      kept: () =>
+      stored: () =>
         toStored(delivery, {
           type: message.type,
           orderingKey: keyOf(message, settings.orderBy) ?? message.orderingKey,
@@ -107,13 +108,13 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
     }
   } catch (thrown) {
     const error = readable(thrown)
-    // An `identify` that throws leaves the message without a name; every other trouble is with its content.
+    // If `identify` throws, the message has no id. Every other error is about its content.
     const reason = identified || error instanceof UndecodableBody ? 'undecodable' : 'no-identity'
     return refusal(delivery, event, settings, identity, reason, describeError(error))
   }
 }
 
-/** A claimed row of the waiting table as an item; its identity is the stored one, whatever the settings say now. */
+/** Uses the stored identity, even if `identify` has changed since. */
 export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSettings): Envelope {
   const delivery = retoStored(claimed.delivery)
   const { mark, claim } = claimed
@@ -127,7 +128,7 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
     message,
     key: settings.orderBy === undefined ? undefined : claimed.delivery.orderingKey,
     delivery: undefined,
-    kept: () => claimed.delivery,
+    stored: () => claimed.delivery,
     claim,
     override: claimed.override,
     suspect: claimed.suspect,
@@ -137,7 +138,7 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
   }
 }
 
-/** Bytes of a row that a release or a person has damaged are the handler's to find undecodable. */
+/** A damaged row must not throw here. Its handler finds the body undecodable. */
 function structuredOrNone(delivery: Delivery): StructuredEvent | undefined {
   try {
     return structuredEvent(delivery.contentType, delivery.body)
@@ -146,10 +147,10 @@ function structuredOrNone(delivery: Delivery): StructuredEvent | undefined {
   }
 }
 
-/** A message that was refused before it had a type gets the one of today: what refused it may have been mended. */
+/** A message that was quarantined without a type gets one now, because `typeOf` may have been fixed since. */
 function typeOrNone(message: DeliveredMessage, { typeOf }: EnvelopeSettings): string | undefined {
   try {
-    return typeOf === undefined ? undefined : textOf('typeOf', typeOf(message))
+    return typeOf === undefined ? undefined : checkedText('typeOf', typeOf(message))
   } catch {
     return undefined
   }
@@ -178,11 +179,11 @@ function refusal(
       messageId: identity?.id,
       fingerprint: Buffer.from(digest, 'hex'),
     },
-    kept: toStored(delivery, { type: undefined, orderingKey: delivery.orderingKey, ids: idsOf(delivery, event) }),
+    stored: toStored(delivery, { type: undefined, orderingKey: delivery.orderingKey, ids: idsOf(delivery, event) }),
   }
 }
 
-/** SHA-256 of what must be equal when the id comes again: the type (not the route, which dead-lettering changes) and the body. */
+/** SHA-256 of the content that a repeated id must have: type and body. Not the topic, which dead-lettering changes. */
 function fingerprintOf(
   message: DeliveredMessage,
   delivery: Delivery,
@@ -203,17 +204,17 @@ export function contentFingerprint(delivery: Delivery): Uint8Array {
 function keyOf(message: DeliveredMessage, orderBy: EnvelopeSettings['orderBy']): string | undefined {
   if (orderBy === undefined) return undefined
   const key = orderBy === true ? message.orderingKey : orderBy(message)
-  return key === undefined || key === null ? undefined : shortened(storable(textOf('orderBy', key)))
+  return key === undefined || key === null ? undefined : shortened(storable(checkedText('orderBy', key)))
 }
 
-/** What the user's function says: it reads bodies of any kind, so that its type promises nothing. */
-function textOf(option: string, given: unknown): string {
+/** The user's function reads untrusted bodies, so it may return any value in spite of its type. */
+function checkedText(option: string, given: unknown): string {
   if (typeof given !== 'string')
     throw inOwnWords(new TypeError(`${option} must return text, but returned ${typeof given}`))
   return given
 }
 
-/** What was thrown, or an error in its place when it cannot be looked at (an accessor, a proxy). */
+/** Replaces a thrown value that throws when it is read (a getter, a proxy). */
 function readable(thrown: unknown): unknown {
   try {
     describeError(thrown)
@@ -221,11 +222,4 @@ function readable(thrown: unknown): unknown {
   } catch {
     return inOwnWords(new Error('an object was thrown that cannot be read'))
   }
-}
-
-/** Code or name of an error: for events, which must not carry content. */
-export function kindOfError(error: unknown): string {
-  if (typeof error !== 'object' || error === null) return typeof error
-  if ('code' in error && typeof error.code === 'string') return error.code
-  return error instanceof Error ? error.name : 'object'
 }

@@ -1,8 +1,9 @@
 /**
- * Identity: which value of a delivery names the logical message.
+ * Identity: finds the id of the logical message in a delivery.
  *
- * An ordered table of places; the first usable value wins. Ids are never invented and never taken from what changes
- * between sends (delivery tag, correlation id, time of receipt): a message without one is quarantined. (R05, R38, B73)
+ * The first usable value in an ordered table of places wins. An id is never invented, and never taken from a value that
+ * changes between sends (delivery tag, correlation id, time of receipt). A message without an id is quarantined. (R05,
+ * R38, B73)
  *
  * @module
  */
@@ -20,7 +21,7 @@ import {
 /** An id and the namespace in which it is unique. */
 export interface MessageIdentity {
   readonly id: string
-  /** CloudEvents source, or what the user's `identify` says; '' when the id needs none. */
+  /** The CloudEvents source, or the one that `identify` returns. Empty if the id needs none. */
   readonly source: string
 }
 
@@ -35,13 +36,13 @@ export type Identify = (
   body: () => unknown,
 ) => string | { readonly id: string; readonly source?: string | undefined } | null | undefined
 
-/** One place, and who writes it. */
+/** A place where senders put the id. */
 interface Place {
   readonly name: string
-  /** The header that it is, when it is one. */
+  /** Set if the place is a header. */
   readonly header?: string
   readonly find: (delivery: Delivery, event: StructuredEvent | undefined) => Candidate | undefined
-  /** Throws when the place is taken by something that is not what it says; no later place is believed then. */
+  /** Throws if the place is in use but invalid. Later places are not tried then. */
   readonly check?: (delivery: Delivery, event: StructuredEvent | undefined) => void
 }
 
@@ -57,7 +58,7 @@ const header = (name: string): Place => ({
 })
 
 /**
- * Places in the order in which they are believed. Ids that a framework kept from the first send come first, because
+ * Places in the order in which they are tried. Ids that a framework kept from the first send come first, because
  * its own retries replace the others (MassTransit's scheduled redelivery, Brighter's requeue).
  */
 export const PLACES: readonly Place[] = [
@@ -83,7 +84,7 @@ export const PLACES: readonly Place[] = [
     },
     check: ({ headers }) => requireNamed(headers),
   },
-  // MassTransit, Wolverine and CAP put the same id here; Spring AMQP and plain senders when they are told to.
+  // MassTransit, Wolverine and CAP put the same id here; Spring AMQP and plain senders if configured to.
   {
     name: 'message-id',
     find: ({ messageId }) => (messageId === undefined ? undefined : { id: messageId }),
@@ -92,17 +93,17 @@ export const PLACES: readonly Place[] = [
 
 const ID_HEADERS: ReadonlySet<string> = new Set(PLACES.flatMap((place) => place.header ?? []))
 
-/** Whether any header says something about a message: most messages have none that does, and need no look. */
+/** True if a header can hold an id or a CloudEvents attribute. Most messages have none, and skip the table. */
 export function headersMatter(headers: Readonly<Record<string, unknown>>): boolean {
   for (const name in headers) if (ID_HEADERS.has(name) || isCloudEventHeader(name)) return true
   return false
 }
 
 /**
- * The identity of a delivery, or undefined when it has none that can be used.
+ * The identity of a delivery, or undefined if it has no usable one.
  *
- * @param headers - false = no header matters (see `headersMatter`).
- * @throws {UndecodableBody} It says that it is a CloudEvent and lacks an attribute that one needs.
+ * @param headers - The result of `headersMatter`.
+ * @throws {UndecodableBody} The delivery is a CloudEvent without a required attribute.
  */
 export function identityOf(
   delivery: Delivery,
@@ -129,25 +130,25 @@ export function identityOf(
   return undefined
 }
 
-/** Every id that a delivery carries, by place: kept with waiting and quarantined messages for the person who looks. */
+/** Every id of a delivery, by place. Stored with waiting and quarantined messages, to help an operator. */
 export function idsOf(delivery: Delivery, event: StructuredEvent | undefined): Record<string, string> {
   const found: Record<string, string> = {}
   for (const place of PLACES) {
-    const id = textOf(place.find(delivery, event)?.id)
+    const id = idText(place.find(delivery, event)?.id)
     if (id !== undefined) found[place.name] = id.slice(0, ID_BYTES_MAX)
   }
   return found
 }
 
 function usable(candidate: Candidate): MessageIdentity | undefined {
-  const id = normalisedId(textOf(candidate.id))
+  const id = normalisedId(idText(candidate.id))
   if (id === undefined) return undefined
-  const source = textOf(candidate.source) ?? ''
+  const source = idText(candidate.source) ?? ''
   if (source === '') return { id, source }
   return source.includes('\0') || !source.isWellFormed() ? undefined : { id, source: shortened(source) }
 }
 
-function textOf(value: unknown): string | undefined {
+function idText(value: unknown): string | undefined {
   if (typeof value === 'string') return value
   if (typeof value === 'bigint' || (typeof value === 'number' && Number.isSafeInteger(value))) return String(value)
   if (value instanceof Uint8Array) return Buffer.from(value).toString('utf8')
@@ -178,7 +179,7 @@ export function normalisedId(given: string | undefined): string | undefined {
   return dashed(hex)
 }
 
-/** As it is, or its hash when it is long: for what is compared and indexed. */
+/** Replaces a long text by its hash, so that it fits into an index. */
 export function shortened(text: string): string {
   // No character is longer than three bytes for each of its UTF-16 units.
   if (text.length * 3 <= ID_BYTES_MAX) return text

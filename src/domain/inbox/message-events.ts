@@ -1,75 +1,80 @@
 /**
- * MessageEvents: what the listener of a consumer hears about messages. Names and numbers, never content. (T7)
+ * Message events: builds the events about messages for `onEvent`. They contain names and numbers, never content. (T7)
  *
  * @module
  */
 
 import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
 import type { AttemptResult } from './attempt.ts'
-import type { Next } from './decide.ts'
-import { type Envelope, kindOfError, type Refusal } from './envelope.ts'
+import type { WaitDecision } from './decide.ts'
+import { type Envelope, type Refusal } from './envelope.ts'
 import type { ConsumerReport } from './events.ts'
 
 export class MessageEvents {
+  readonly #consumer: string
   readonly #emit: ((event: ConsumerReport) => void) | undefined
 
-  /** @param emit - undefined = nobody listens, and nothing is made for nobody. */
-  constructor(emit: ((event: ConsumerReport) => void) | undefined) {
+  /** @param emit - Undefined without an `onEvent` callback. Then no event is built. */
+  constructor(consumer: string, emit: ((event: ConsumerReport) => void) | undefined) {
+    this.#consumer = consumer
     this.#emit = emit
   }
 
-  applied(item: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, startedMs: number): void {
-    this.#emit?.({
-      event: 'applied',
-      ...about(item),
-      attempt: item.message.attempt,
-      outputs: result.outputs,
-      stale: result.stale,
-      durationMs: performance.now() - startedMs,
-    })
+  applied(envelope: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, durationMs: number): void {
+    const { consumer, messageId: id, source } = envelope.mark
+    const { type, attempt } = envelope.message
+    const { outputs, stale } = result
+    // No spread, because this runs for every message.
+    this.#emit?.({ event: 'applied', consumer, id, source, type, attempt, outputs, stale, durationMs })
   }
 
-  /** What is told with the message's name alone. */
-  met(event: 'duplicate' | 'mismatch' | 'leaseLost' | 'unresolved', item: Envelope): void {
-    this.#emit?.({ event, ...about(item) })
+  /** For events that only name the message. */
+  report(event: 'duplicate' | 'mismatch' | 'leaseLost' | 'unresolved', envelope: Envelope): void {
+    this.#emit?.({ event, ...about(envelope) })
   }
 
-  waiting(item: Envelope, next: Pick<Extract<Next, { kind: 'wait' }>, 'reason' | 'dueInMs'>, error: unknown): void {
-    const { reason, dueInMs } = next
+  waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
     this.#emit?.({
       event: 'waiting',
-      ...about(item),
+      ...about(envelope),
       reason,
-      attempt: item.message.attempt,
+      attempt: envelope.message.attempt,
       dueInMs,
-      errorName: kind(error),
+      errorName: errorNameOf(error),
     })
   }
 
-  quarantined(item: Envelope, reason: InboxQuarantineReason, attempts: number, error: unknown): void {
-    this.#emit?.({ event: 'quarantined', ...about(item), reason, attempts, errorName: kind(error) })
+  quarantined(envelope: Envelope, reason: InboxQuarantineReason, attempts: number, error: unknown): void {
+    this.#emit?.({ event: 'quarantined', ...about(envelope), reason, attempts, errorName: errorNameOf(error) })
   }
 
-  refused({ mark, kept, reason }: Refusal): void {
+  refused({ mark, stored, reason }: Refusal): void {
     const { consumer, source, messageId: id } = mark
-    this.#emit?.({ event: 'quarantined', consumer, id, source, type: kept.type ?? kept.topic, reason, attempts: 0 })
+    this.#emit?.({ event: 'quarantined', consumer, id, source, type: stored.type ?? stored.topic, reason, attempts: 0 })
   }
 
-  /** The store will not take this message, for a reason of its own. */
-  error(item: Envelope, error: unknown): void {
-    this.#emit?.({ event: 'error', ...about(item), errorName: kindOfError(error) })
+  /** The store is available, but has rejected this message. */
+  error(envelope: Envelope, error: unknown): void {
+    this.#emit?.({ event: 'error', ...about(envelope), errorName: kindOfError(error) })
   }
 
-  split(consumer: string, size: number, error: unknown): void {
-    this.#emit?.({ event: 'split', consumer, size, errorName: kindOfError(error) })
+  split(size: number, error: unknown): void {
+    this.#emit?.({ event: 'split', consumer: this.#consumer, size, errorName: kindOfError(error) })
   }
 }
 
-function about(item: Envelope): { consumer: string; id: string; source: string; type: string } {
-  const { consumer, messageId, source } = item.mark
-  return { consumer, id: messageId, source, type: item.message.type }
+function about(envelope: Envelope): { consumer: string; id: string; source: string; type: string } {
+  const { consumer, messageId, source } = envelope.mark
+  return { consumer, id: messageId, source, type: envelope.message.type }
 }
 
-function kind(error: unknown): string | undefined {
+function errorNameOf(error: unknown): string | undefined {
   return error === undefined ? undefined : kindOfError(error)
+}
+
+/** Code or name of an error: for events, which must not carry content. */
+export function kindOfError(error: unknown): string {
+  if (typeof error !== 'object' || error === null) return typeof error
+  if ('code' in error && typeof error.code === 'string') return error.code
+  return error instanceof Error ? error.name : 'object'
 }

@@ -38,7 +38,7 @@ export interface ReceivedMessage {
   readonly sentAt: Date | undefined
 }
 
-/** What a body is read as. */
+/** The format of a body. */
 export type Decode = 'json' | 'text' | 'bytes'
 
 export class DeliveredMessage implements ReceivedMessage {
@@ -60,7 +60,7 @@ export class DeliveredMessage implements ReceivedMessage {
   #body: unknown
   #read = false
 
-  /** @param headers - false = no header matters. */
+  /** @param headers - False if no header is a CloudEvents attribute. */
   constructor(
     delivery: Delivery,
     event: StructuredEvent | undefined,

@@ -18,14 +18,9 @@ const PURGE_AGAIN_MIN_MS = 1_000
 /** Extra rows that a quick look reads, because other processes may be claiming the first ones. */
 const FRONT_EXTRA = 16
 
-export interface DueSettings {
-  readonly consumer: string
+export interface PollerSettings {
   readonly leaseMs: number
   readonly pollMs: number
-  /** Types that have a handler; undefined if all have one. */
-  readonly types: readonly string[] | undefined
-  /** Only the earliest waiting message of a key may run. */
-  readonly headsOnly: boolean
   /** Every message of this consumer is a waiting row, so there may be very many. */
   readonly expectsBacklog?: boolean
   /** How long marks stay after their retention, so that a late repeat is reported as expired. */
@@ -54,7 +49,7 @@ export interface PollerHost {
 }
 
 export class Poller {
-  readonly #settings: DueSettings
+  readonly #settings: PollerSettings
   readonly #host: PollerHost
   #claiming: Promise<number | undefined> | undefined
   #nextPurgeMs: number
@@ -63,7 +58,7 @@ export class Poller {
   /** When a look at all rows last found nothing, by the monotonic clock. */
   #foundNothingMs = Number.NEGATIVE_INFINITY
 
-  constructor(settings: DueSettings, host: PollerHost) {
+  constructor(settings: PollerSettings, host: PollerHost) {
     this.#settings = settings
     this.#host = host
     this.#nextPurgeMs = performance.now() + Math.random() * settings.purgeEveryMs

@@ -11,24 +11,22 @@ import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../..
 import { describe, functionOption } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
-import type { Work } from './attempt.ts'
+import type { AttemptSettings, Work } from './attempt.ts'
 import type { EnvelopeSettings } from './envelope.ts'
 import { type ConsumerReport, consumerEvent } from './events.ts'
+import type { FallbackSettings } from './fallback.ts'
 import type { ConsumerOptions } from './options.ts'
-import type { DueSettings } from './poller.ts'
-import type { ProcessorSettings } from './processor.ts'
+import type { PollerSettings } from './poller.ts'
 import { batchWorkOf, workOf } from './work.ts'
 
-export interface ConsumerSettings<Tx> {
-  readonly name: string
+export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings, FallbackSettings, PollerSettings {
   readonly source: Source
   readonly prefetch: number
   readonly concurrency: number
   readonly stopTimeoutMs: number
   readonly onEvent: ((event: ConsumerReport) => void) | undefined
-  readonly item: EnvelopeSettings
-  readonly run: ProcessorSettings
-  readonly due: DueSettings
+  /** Types that have a handler; undefined if all have one. */
+  readonly types: readonly string[] | undefined
   /** Set when messages are handled in batches. */
   readonly batch: { readonly max: number; readonly work: Work<Tx> } | undefined
   /** The work for one message of a type; undefined = no handler. */
@@ -91,7 +89,7 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
     throw new TypeError(`a consumer takes options, got ${describe(options)}`)
   }
   const checked = CONSUMER_OPTIONS.read<typeof options>('consumer', options)
-  const { name, source, orderBy, handleBatch, batchMax, concurrency, pollMs, onEvent } = checked
+  const { name, source, orderBy, handleBatch, batchMax, onEvent } = checked
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw new TypeError(`name takes 1 to 100 visible ASCII characters, got ${describe(name)}`)
   }
@@ -108,42 +106,13 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
   refuseShortRetention(retentionMs, horizonMs, attemptsMax * (checked.backoff.maxMs + handlerTimeoutMs) + leaseMs)
 
   return {
-    name,
-    source,
-    prefetch: checked.prefetch,
-    concurrency,
-    stopTimeoutMs: checked.stopTimeoutMs,
+    ...checked,
+    ...PURGE,
+    consumer: name,
     onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
-    item: {
-      consumer: name,
-      decode: checked.decode,
-      identify: options.identify,
-      typeOf: options.typeOf,
-      contentOf: options.contentOf,
-      orderBy,
-    },
-    run: {
-      consumer: name,
-      open: {
-        retentionMs,
-        idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
-        isolation: checked.isolation,
-      },
-      handlerTimeoutMs,
-      stopKeyOnWaiting,
-      eager: checked.eager,
-      attemptsMax,
-      backoff: checked.backoff,
-      pollMs,
-    },
-    due: {
-      consumer: name,
-      leaseMs,
-      pollMs,
-      types: options.handlers === undefined ? undefined : Object.keys(options.handlers),
-      headsOnly: stopKeyOnWaiting,
-      ...PURGE,
-    },
+    idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
+    stopKeyOnWaiting,
+    types: options.handlers === undefined ? undefined : Object.keys(options.handlers),
     batch: handleBatch && { max: batchMax, work: batchWorkOf(handleBatch) },
     workFor: handlers,
     probe: {

@@ -1,5 +1,5 @@
 /**
- * Kept: a delivery as it lies in waiting or quarantine, and back again, header values of every kind included.
+ * Stored delivery: converts a delivery to and from its form in waiting and quarantine, with header values of every type.
  *
  * @module
  */
@@ -18,7 +18,7 @@ interface Transport {
   readonly ids: Readonly<Record<string, string>>
 }
 
-/** What is stored. `type` and `orderingKey` are those the consumer works with; the sender's own go with the rest. */
+/** `about` has the type and the key that the consumer uses. The sender's own go into `transport`. */
 export function toStored(
   delivery: Delivery,
   about: {
@@ -40,9 +40,9 @@ export function toStored(
     topic: storable(delivery.topic),
     type: about.type === undefined ? undefined : storable(about.type),
     contentType: delivery.contentType === undefined ? undefined : storable(delivery.contentType),
-    // An index holds no entry of any length, and a sender may write anything.
+    // Index entries have a size limit, and a sender may use a key of any length.
     orderingKey: about.orderingKey === undefined ? undefined : shortened(storable(about.orderingKey)),
-    sentAtMs: isMoment(delivery.sentAtMs) ? delivery.sentAtMs : undefined,
+    sentAtMs: isStorableTime(delivery.sentAtMs) ? delivery.sentAtMs : undefined,
     transport: JSON.stringify(transport),
     body: delivery.body,
   }
@@ -66,7 +66,7 @@ export function retoStored(kept: KeptDelivery): Delivery {
   }
 }
 
-/** What a release or a person has damaged is a message without headers: its handler finds out, and nobody else. */
+/** A damaged row becomes a message without headers, so it can only fail its own handler. */
 function readTransport(text: string): Omit<Partial<Transport>, 'headers'> & Pick<Delivery, 'headers'> {
   try {
     const transport = JSON.parse(text) as Transport
@@ -79,22 +79,19 @@ function readTransport(text: string): Omit<Partial<Transport>, 'headers'> & Pick
 }
 
 /** Years 1970 to 9999: a sender may write anything into a timestamp. */
-function isMoment(ms: number | undefined): boolean {
+function isStorableTime(ms: number | undefined): boolean {
   return ms !== undefined && ms >= 0 && ms < 253_402_300_800_000
 }
 
-/** Text that every store can hold; only routing facts come here, the body and the headers are kept whole. */
+/** Makes text valid for every store. Only used for routing data: body and headers are stored unchanged. */
 export function storable(text: string): string {
   return text.replaceAll('\0', '\ufffd').toWellFormed()
 }
 
-/** Deepest nesting of a header that is kept. A sender can nest thousands of lists in one, and no stack would do. */
+/** A sender can nest thousands of lists in a header, which would overflow the stack. */
 const HEADER_DEPTH_MAX = 256
 
-/**
- * JSON with marks for what JSON has not: `{"$": kind, "v": text}`; an object that has a member `$` is marked too. What
- * lies deeper than `HEADER_DEPTH_MAX` is left out.
- */
+/** Objects, and values that JSON lacks, become `{"$": kind, "v": value}`. Values below `HEADER_DEPTH_MAX` are dropped. */
 function encode(value: unknown, depth: number = 0): unknown {
   if (depth > HEADER_DEPTH_MAX) return { $: 'undefined' }
   if (value === undefined) return { $: 'undefined' }
@@ -106,7 +103,7 @@ function encode(value: unknown, depth: number = 0): unknown {
   if (Array.isArray(value)) return value.map((member) => encode(member, depth + 1))
   if (typeof value === 'object' && value !== null) {
     const entries = Object.entries(value).map(([name, member]) => [name, encode(member, depth + 1)] as const)
-    // Entries as a list, so that a member called __proto__ is a member here and there.
+    // A list of entries, so that a member called __proto__ survives.
     return { $: 'object', v: entries }
   }
   return typeof value === 'function' || typeof value === 'symbol' ? { $: 'undefined' } : value

@@ -1,5 +1,5 @@
 /**
- * Unprocessable: a handler's word that a message can never be applied.
+ * Unprocessable: the error that a handler throws for a message that can never be applied.
  *
  * @module
  */

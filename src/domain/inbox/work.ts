@@ -12,8 +12,8 @@ import type { BatchContext, BatchHandler, Handler, HandlerContext } from './opti
 
 /** A handler for single messages as the work of an attempt. */
 export function workOf<Tx>(handler: Handler<Tx>): Work<Tx> {
-  return (context, ifNewer, [item]) =>
-    item === undefined ? undefined : handler(new MessageContext(context, ifNewer, item))
+  return (context, ifNewer, [envelope]) =>
+    envelope === undefined ? undefined : handler(new MessageContext(context, ifNewer, envelope))
 }
 
 /** A handler for batches as the work of an attempt. */
@@ -54,8 +54,8 @@ class MessageContext<Tx> extends ConsumerContext<Tx> implements HandlerContext<T
 class MessagesContext<Tx> extends ConsumerContext<Tx> implements BatchContext<Tx> {
   readonly messages: BatchContext<Tx>['messages']
 
-  constructor(context: WorkContext<Tx>, ifNewer: IfNewer, items: readonly Envelope[]) {
+  constructor(context: WorkContext<Tx>, ifNewer: IfNewer, envelopes: readonly Envelope[]) {
     super(context, ifNewer)
-    this.messages = items.map((item) => item.message)
+    this.messages = envelopes.map((envelope) => envelope.message)
   }
 }

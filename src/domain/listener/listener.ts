@@ -139,8 +139,8 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     },
   })
   const afterCommit = () => store.outbox.bell.ring()
-  const due = { ...settings.due, expectsBacklog: true }
-  return new ConsumerShell({ ...settings, due }, { store: store.inbox, outbox: outboxLimits, afterCommit })
+  const consumerHost = { store: store.inbox, outbox: outboxLimits, afterCommit }
+  return new ConsumerShell({ ...settings, expectsBacklog: true }, consumerHost)
 }
 
 function startingJob<Tx>(name: string, job: ListenerJob<Tx>): Handler<Tx> {
