@@ -10,20 +10,20 @@ export type Work<Tx> = (context: Pick<WorkContext<Tx>, 'tx' | 'outbox' | 'signal
 /** Returns `done`, or a text with the code of the error. A consumer returns `duplicate` for a message that it knows. */
 type Run = <Tx>(once: Once<Tx>, work: Work<Tx>, options?: { key?: string; timeoutMs?: number }) => Promise<string>
 
-const done = () => 'done'
+const succeeded = () => 'done'
 const codeOf = (error: unknown) => (isOnceError(error) ? error.code : 'own error')
 
 const operation: Run = (once, work, { key = randomUUID(), timeoutMs } = {}) =>
   once
     .transaction({ scope: 'kinds', key, payload: null }, async (context) => void (await work(context)), { timeoutMs })
-    .then(done, codeOf)
+    .then(succeeded, codeOf)
 
 const step: Run = (once, work, { key = randomUUID(), timeoutMs } = {}) =>
   once
     .run({ scope: 'kinds', key, payload: null }, (op) =>
       op.transaction('step', async (context) => void (await work(context)), { timeoutMs }),
     )
-    .then(done, codeOf)
+    .then(succeeded, codeOf)
 
 const route =
   (hasKey: boolean): Run =>
