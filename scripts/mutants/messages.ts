@@ -271,10 +271,10 @@ export const messageMutants: readonly Mutant[] = [
       'on memory B79, R34: messages that a frozen consumer works on do not take the place of others',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/connection/lock-limit.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/quarantine.sql', {
     'acts-wait-for-locks': [
-      `'lock_timeout', '2s'`,
-      `'lock_timeout', '0'`,
+      `'2s', true)) is not null then`,
+      `'0', true)) is not null then`,
       'test/postgres/message-acts.heavy.test.ts',
       'I16: an act on messages that cannot be done now is reported as busy, and is not done later either',
     ],
