@@ -52,7 +52,7 @@ export const httpMutants: readonly Mutant[] = [
       "connection[CUT] = 'later'",
       'connection[CUT] = undefined',
       SCENARIOS,
-      'routes on memory express 5 what a handler does after its answer is dropped',
+      'routes on memory express 5 a second answer or an error after the first answer is dropped',
     ],
     'empty-answer-stored-for-a-caller-that-hangs-up': [
       'holder.connectionCloses(error)',
@@ -66,7 +66,7 @@ export const httpMutants: readonly Mutant[] = [
       'if (heldBytes + bytes > HELD_BYTES_MAX) return undefined',
       '',
       'test/http/outage.heavy.test.ts',
-      'T6: what waits to be stored is bounded',
+      'T6: answers that wait to be stored are bounded',
     ],
   }),
   ...inFile('src/http/response/response.ts', {
@@ -82,7 +82,7 @@ export const httpMutants: readonly Mutant[] = [
       "  if (decision !== true) return { kind: 'forbidden' }",
       '',
       SCENARIOS,
-      on('T3: rights that were withdrawn end the replay before anything stored is told'),
+      on('T3: rights that were withdrawn end the replay before anything stored is revealed'),
     ],
     'mismatch-gets-the-stored-answer': [
       '  refuseOther(record, asked.fingerprint, engine.secrets)\n',
@@ -116,7 +116,7 @@ export const httpMutants: readonly Mutant[] = [
       'if ((await now()).getTime() - madeAt > windowMs) {',
       'if (false) {',
       SCENARIOS,
-      on('a time-ordered key from before the retention is refused where the route checks that'),
+      on('a time-ordered key from before the retention is refused if the route checks that'),
     ],
   }),
   ...inFile('src/http/request/attempt.ts', {

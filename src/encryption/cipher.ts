@@ -3,8 +3,8 @@
  *
  *   head | length of the key id | key id | nonce | content | tag
  *
- * The record's id and all that stands in front of the content are authenticated, so bytes that were moved to another row, key
- * or tenant do not open (T2). A record's key is derived from the ring's key and the record's id, so that random nonces never
+ * The record's id and all bytes before the content are authenticated, so bytes that were moved to another row, key or
+ * tenant do not open (T2). A record's key is derived from the ring's key and the record's id, so that random nonces never
  * come near their limit.
  *
  * @module
@@ -13,7 +13,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from '../shared/crypto.ts'
 import { KEY_BYTES, type KeyRing } from './key-ring.ts'
 
-/** What is encrypted: each format has a label and a first part of its own. */
+/** A kind of encrypted data. Each has its own label and leading bytes. */
 export interface Format {
   readonly label: string
   readonly head: readonly number[]
@@ -32,7 +32,7 @@ export function encrypt(content: Uint8Array, id: string, { label, head }: Format
   return Buffer.concat([start, cipher.update(content), cipher.final(), cipher.getAuthTag()])
 }
 
-/** @throws when the key is not in the ring, or the bytes are not those that `encrypt` made for this record. */
+/** @throws if the key is not in the ring, or the bytes are not those that `encrypt` made for this record. */
 export function decrypt(bytes: Buffer, id: string, format: Format, ring: KeyRing): Buffer {
   const start = bytes.subarray(0, keyIdEnd(bytes, format) + NONCE_BYTES)
   const decipher = createDecipheriv(

@@ -16,7 +16,7 @@ export interface EncryptionKeys {
   /** Keys by id, 32 bytes each; ids are 1 to 32 letters, digits, `.`, `_`, `-`. */
   readonly keys: Readonly<Record<string, Uint8Array>>
   /**
-   * Refuse stored data that is not encrypted, so that nobody without a key can replace it in the table. Set this when
+   * Refuse stored data that is not encrypted, so that it cannot be replaced in the table without a key. Set this after
    * everything that was stored before the encryption has expired. Default false.
    */
   readonly refusePlain?: boolean | undefined
@@ -33,7 +33,7 @@ export const KEY_BYTES = 32
 const KEY_ID = /^[A-Za-z0-9._-]{1,32}$/
 
 /**
- * Checks a key ring where it is configured.
+ * Checks the option `encryption`.
  *
  * @throws {TypeError} naming the option, never a key.
  */

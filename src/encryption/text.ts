@@ -28,9 +28,9 @@ export function isEncrypted(text: string | null | undefined): text is string {
 }
 
 /**
- * What `encryptText` was given for this place.
+ * Returns the text that `encryptText` encrypted for this place.
  *
- * @throws {OnceError} SECRET_MISSING when its key is not in the ring; RESULT_UNAVAILABLE when it was changed or moved.
+ * @throws {OnceError} SECRET_MISSING if its key is not in the ring; RESULT_UNAVAILABLE if it was changed or moved.
  */
 export function decryptText(text: string, place: string, ring: KeyRing | undefined): string | null {
   const bytes = Buffer.from(text.slice(PREFIX.length), 'base64')
@@ -39,7 +39,7 @@ export function decryptText(text: string, place: string, ring: KeyRing | undefin
     const content = decrypt(bytes, place, FORMAT, ring)
     return content.byteLength === 0 ? null : content.toString('utf8')
   } catch (cause) {
-    throw new OnceError('RESULT_UNAVAILABLE', 'what is stored encrypted cannot be opened', { cause })
+    throw new OnceError('RESULT_UNAVAILABLE', 'The stored data cannot be decrypted', { cause })
   }
 }
 

@@ -1,9 +1,9 @@
 /**
  * Canonical JSON of JSON text as it came over the wire (RFC 8785), or the reason why it would lose something.
  *
- * An own scanner instead of JSON.parse, because parsing already loses: it keeps the last of two equal
- * members, rounds 64-bit integers, and the decoder before it turns every bad byte into U+FFFD. Two bodies that
- * differ only in what was lost would then be equal, and the second would get the outcome of the first.
+ * An own scanner instead of JSON.parse, because parsing already loses: it keeps the last of two equal members, rounds
+ * 64-bit integers, and the decoder before it turns every bad byte into U+FFFD. Two bodies that differ only in the lost
+ * parts would then be equal, and the second would get the outcome of the first.
  *
  * Work is linear in the size (n log n in the members of one object) for any input: depth is bounded, members
  * are compared by sorting instead of a hash table whose collisions a sender may choose, and no expression here
@@ -16,7 +16,7 @@ import { JSON_DEPTH_MAX } from '../shared/json-walk.ts'
 import { canonicalNumber } from './decimal.ts'
 import { quoted } from './json-string.ts'
 
-/** Why a text has no canonical form that says the same. */
+/** Why a text has no lossless canonical form. */
 export type LossReason =
   | 'invalid-utf8'
   | 'bom'
@@ -33,11 +33,11 @@ export type CanonicalText =
   | { readonly lossless: false; readonly reason: LossReason }
 
 /**
- * Canonicalises JSON text, or says why that would lose something: invalid UTF-8, a byte order mark, a repeated
- * member, a lone surrogate, nesting deeper than 128, a number that a double cannot keep digit by digit, no JSON.
- * Never throws for any bytes. When lossless, `json` is `canonicalJson(JSON.parse(text))`.
+ * Canonicalises JSON text, or returns why that would lose something: invalid UTF-8, a byte order mark, a repeated member, a
+ * lone surrogate, nesting deeper than 128, a number that a double cannot keep digit by digit, invalid JSON. Never throws
+ * for any bytes. If lossless, `json` is `canonicalJson(JSON.parse(text))`.
  *
- * @see RFC 8785 (canonical form), RFC 7493 (what survives every parser)
+ * @see RFC 8785 (canonical form), RFC 7493 (interoperable JSON)
  */
 export function canonicalText(bytes: Uint8Array): CanonicalText {
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return { lossless: false, reason: 'bom' }
@@ -78,7 +78,7 @@ const OBJECT_CLOSE = 0x7d
 /** The bit that makes an ASCII letter lower case. */
 const LOWER_CASE = 0x20
 
-/** The units that end a plain run inside a string: quote, backslash, and what is below U+0020. */
+/** The units that end a plain run inside a string: quote, backslash, and all below U+0020. */
 const RUN_END = /["\\]|[^ -\uffff]/g
 /** Runs are looked at by a loop up to here, then by the expression, which is faster on long ones. */
 const RUN_LOOP_MAX = 16
@@ -101,7 +101,7 @@ interface Member {
   readonly json: string
 }
 
-/** Every method returns undefined when the text has no canonical form; `reason` then says why. */
+/** Every method returns undefined and sets `reason` if the text has no canonical form. */
 class Scanner {
   reason: LossReason = 'syntax'
   readonly #text: string
@@ -189,7 +189,7 @@ class Scanner {
     return `${json}}`
   }
 
-  /** The string that starts here: what it says, and its canonical spelling. */
+  /** The string that starts here: its value and its canonical spelling. */
   #string(): { readonly text: string; readonly json: string } | undefined {
     const start = this.#at + 1
     let end = this.#runEnd(start)
@@ -223,7 +223,7 @@ class Scanner {
     return RUN_END.test(this.#text) ? RUN_END.lastIndex - 1 : this.#text.length
   }
 
-  /** The unit that an escape stands for; `at` is behind its backslash. Leaves the position behind the escape. */
+  /** The unit that an escape stands for; `at` is after its backslash. Leaves the position after the escape. */
   #escape(at: number): string | undefined {
     const letter = this.#text.charAt(at)
     if (letter === 'u') {

@@ -1,5 +1,5 @@
 /**
- * JSON numbers as exact decimals: does a double keep what was written?
+ * JSON numbers as exact decimals, to check that a double keeps all written digits.
  *
  * `9007199254740993` parses to the double 9007199254740992 and `0.1000000000000000055` to 0.1: to a
  * handler they look equal, to the sender they are not. The question is asked on digits, never in floating point.
@@ -8,8 +8,8 @@
  */
 
 /**
- * Canonical text (RFC 8785, section 3.2.2.3) of a JSON number, or why it has none that is equal to it.
- * `token` must match the JSON grammar. Linear in its length.
+ * Canonical text (RFC 8785, section 3.2.2.3) of a JSON number, or the reason why that text would be another number. `token`
+ * must match the JSON grammar. Linear in its length.
  */
 export function canonicalNumber(token: string): string | 'number-range' | 'number-precision' {
   const value = Number(token)

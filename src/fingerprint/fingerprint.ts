@@ -1,9 +1,9 @@
 /**
- * Fingerprint: what a payload is compared by, so that one key never answers for two intents. (R03, R04)
+ * Fingerprint: the hash by which payloads are compared, so that one key never answers for two intents. (R03, R04)
  *
- * A fingerprint is SHA-256 over a label and the payload's canonical form, or over its raw bytes when no canonical
- * form says the same. The label names form and version and no label begins another one, so forms and
- * versions never collide. It is unkeyed: the process compares with it. What is stored may be keyed (./stored.ts).
+ * A fingerprint is SHA-256 over a label and the payload's canonical form, or over its raw bytes if that form would lose
+ * something. The label names form and version and no label begins another one, so forms and versions never collide. It is
+ * unkeyed: the process compares with it. The stored form may be keyed (./stored.ts).
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { canonicalText } from './canonical-text.ts'
 import { canonicalJson, canonicalParsedJson } from './canonical-value.ts'
 
 /**
- * What the fingerprint was made from.
+ * The input of the fingerprint.
  * - `canonical`: content in a form in which spelling does not matter, usually canonical JSON.
  * - `raw`: the bytes as received.
  * - `parsed`: canonical JSON of a body that a framework had already parsed. Equal to `canonical` for the same content,
@@ -44,18 +44,18 @@ export function fingerprint(payload: unknown): Fingerprint {
 }
 
 /**
- * Fingerprint of a value that a parser made from wire JSON, for frameworks that keep no raw body. Its `value` is
- * that of `fingerprintBytes` on the body when parsing lost nothing.
+ * Fingerprint of a value that a parser made from wire JSON, for frameworks that keep no raw body. Its `value` is that of
+ * `fingerprintBytes` on the body if parsing lost nothing.
  *
- * @throws {TypeError} as `fingerprint`, and when a loss can be seen (whole numbers beyond 2^53 - 1, U+FFFD).
+ * @throws {TypeError} as `fingerprint`, and if a loss can be seen (whole numbers beyond 2^53 - 1, U+FFFD).
  */
 export function fingerprintParsed(body: unknown): Fingerprint {
   return { mode: 'parsed', value: sha256Text(LABEL_CANONICAL + canonicalParsedJson(body)) }
 }
 
 /**
- * Fingerprint of JSON as it came over the wire: `canonical` when a canonical form says the same, else `raw`, which
- * costs at worst a false mismatch when a sender re-spells such a body. No bytes make it throw.
+ * Fingerprint of JSON as it came over the wire: `canonical` if the canonical form loses nothing, otherwise `raw`, which
+ * costs at worst a false mismatch if a sender re-spells such a body. No bytes make it throw.
  *
  * For lossless JSON it equals `fingerprint(JSON.parse(body))`.
  *

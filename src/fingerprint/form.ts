@@ -7,8 +7,8 @@
 export type FormPair = readonly [name: Buffer, value: Buffer]
 
 /**
- * Names and values in order. As browsers and `URLSearchParams` decode: `+` is a space, a `%` without two hex digits
- * stands for itself, `a` is `a=`, empty sequences between `&` are no pair.
+ * Names and values in order. As browsers and `URLSearchParams` decode: `+` is a space, a `%` without two hex digits stands
+ * for itself, `a` is `a=`, empty sequences between `&` are skipped.
  */
 export function formPairs(encoded: Uint8Array): FormPair[] {
   const bytes = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.byteLength)

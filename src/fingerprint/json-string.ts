@@ -1,5 +1,5 @@
 /**
- * JSON strings in canonical spelling (RFC 8785, section 3.2.2.2): only what must be escaped is escaped.
+ * JSON strings in canonical spelling (RFC 8785, section 3.2.2.2), with only the necessary escapes.
  *
  * Code that is ready to hash must never meet a lone surrogate: UTF-8 has no spelling for it, encoders
  * replace it by U+FFFD, and then two different texts are equal.
@@ -18,7 +18,7 @@ export function isWellFormed(text: string): boolean {
   return text.isWellFormed()
 }
 
-/** `text` between quotes, canonically escaped; undefined when it holds a lone surrogate. */
+/** `text` between quotes, canonically escaped; undefined if it holds a lone surrogate. */
 export function quoted(text: string): string | undefined {
   return isVerbatim(text) ? `"${text}"` : escaped(text)
 }
@@ -33,8 +33,8 @@ export function isVerbatim(text: string): boolean {
   return true
 }
 
-// For well-formed text JSON.stringify escapes exactly what RFC 8785 asks for: quote, backslash, \b \t \n \f \r,
-// and the other units below U+0020 as \u00xx in lower case.
+// For well-formed text JSON.stringify escapes exactly the characters that RFC 8785 asks for: quote, backslash, \b \t \n \f
+// \r, and the other units below U+0020 as \u00xx in lower case.
 function escaped(text: string): string | undefined {
   return isWellFormed(text) ? JSON.stringify(text) : undefined
 }

@@ -1,6 +1,5 @@
 /**
- * Media types as far as a fingerprint needs them (RFC 9110, section 8.3.1): what must be read the same way, and
- * which spellings make no difference.
+ * Parses media types (RFC 9110, section 8.3.1), so that their spelling does not change a fingerprint.
  *
  * @module
  */
@@ -35,7 +34,7 @@ export function isJson(type: MediaType): boolean {
   return type.essence === 'application/json' || type.essence.endsWith('+json')
 }
 
-/** Whether text in this type is UTF-8: said, or not said at all. `utf8` is a common misspelling. */
+/** Whether the charset is UTF-8 or absent. `utf8` is a common misspelling. */
 export function isUtf8(type: MediaType): boolean {
   const charset = type.parameters.get('charset')
   return charset === undefined || charset === 'utf-8' || charset === 'utf8'

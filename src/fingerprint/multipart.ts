@@ -16,7 +16,7 @@ export interface MultipartPart {
   readonly content: Buffer
 }
 
-/** The parts in order, or undefined when `body` is not plainly a multipart body with this boundary. Linear. */
+/** The parts in order, or undefined if `body` is not plainly a multipart body with this boundary. Linear. */
 export function multipartParts(body: Uint8Array, boundary: string): MultipartPart[] | undefined {
   if (!BOUNDARY.test(boundary)) return undefined
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength)

@@ -1,10 +1,10 @@
 /**
  * Fingerprint of an HTTP request: method, path, query, media type, content encoding, chosen headers, body.
  *
- * The principal is not in it (that is the scope, and tokens rotate between attempts), nor is anything that a
- * retry may change without meaning something else: tracing, dates, signatures, forwarding. A request that is
- * understood gets a form in which spelling makes no difference; whatever could be read in two ways is compared by
- * its bytes. So the worst error is a false mismatch, never the answer to another request.
+ * The principal is not in it (that is the scope, and tokens rotate between attempts), nor is anything that a retry may
+ * change without meaning something else: tracing, dates, signatures, forwarding. A request that is understood gets a form
+ * in which spelling makes no difference; a request that could be read in two ways is compared by its bytes. So the worst
+ * error is a false mismatch, never the answer to another request.
  *
  * @module
  */
@@ -158,7 +158,7 @@ function checkRequest(request: FingerprintRequest): void {
   if (given > 1) throw new TypeError('request takes one of body, bodySha256, parsed and fields')
 }
 
-/** What somebody has parsed or picked from was decoded before. */
+/** A parsed body and chosen fields are always decoded. */
 function isDecoded(request: FingerprintRequest): boolean {
   return request.contentDecoded === true || request.parsed !== undefined || request.fields !== undefined
 }
@@ -172,7 +172,7 @@ interface Body {
   readonly sha256: Uint8Array
 }
 
-/** `type` is undefined when it is not known how to read the body. */
+/** `type` is undefined if the format of the body is unknown. */
 function bodyOf(request: FingerprintRequest, type: MediaType | undefined, rules: Rules): Body {
   if (request.fields !== undefined) return body('fields', 'canonical', canonicalJson(request.fields))
   if (request.parsed !== undefined) return body('json', 'parsed', canonicalParsedJson(request.parsed))
@@ -187,7 +187,7 @@ function body(form: BodyForm, mode: FingerprintMode, content: string | Uint8Arra
   return { form, mode, sha256: sha256(content) }
 }
 
-/** Undefined when the bytes have no form in which spelling makes no difference. */
+/** Undefined if the bytes have no canonical form. */
 function understood(bytes: Uint8Array, type: MediaType, rules: Rules): Body | undefined {
   if (isJson(type)) {
     if (!isUtf8(type) || bytes.byteLength > rules.canonicalBytesMax) return undefined
@@ -209,7 +209,7 @@ function multipartFields(parts: readonly MultipartPart[]): Buffer {
 }
 
 interface ContentType {
-  /** Undefined when there is none, or none that all readers understand the same way. */
+  /** Undefined if the header is missing or ambiguous. */
   readonly known: MediaType | undefined
   fields(form: BodyForm): string[]
 }
@@ -223,7 +223,7 @@ function contentType(lines: readonly string[]): ContentType {
     fields: (form) => [
       known.essence,
       ...[...known.parameters]
-        // The boundary is spelling once the parts are known; before that it says how to read the bytes.
+        // The boundary counts only if the parts could not be parsed, because it then decides how the bytes are read.
         .filter(([name]) => !(name === 'charset' && isUtf8(known)) && !(name === 'boundary' && form === 'multipart'))
         .sort(([a], [b]) => (a < b ? -1 : 1))
         .flat(),
@@ -265,7 +265,7 @@ function linesOf(headers: RequestHeaders, wanted: readonly string[]): Map<string
   return lines
 }
 
-/** Asks for what they can do: the mere name of the class makes Node.js load all of fetch, with the first request. */
+/** Avoids `instanceof Headers`, which would make Node.js load all of fetch during the first request. */
 export function isFetchHeaders(headers: RequestHeaders): headers is Headers {
   return typeof headers === 'object' && typeof Reflect.get(headers, 'append') === 'function'
 }

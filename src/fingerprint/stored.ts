@@ -1,10 +1,10 @@
 /**
- * Stored fingerprints: what goes into the database, and how a payload is compared with it.
+ * Stored fingerprints: the form that goes into the database, and how a payload is compared with it.
  *
- * An unkeyed hash of a card number or an amount can be guessed by whoever reads the table (T4), so with
- * secrets the HMAC of the fingerprint is stored, together with the id of its key. Rotation: add the new key, make it
- * current, and keep the old one as long as records made with it live. A record whose key is gone is unreadable:
- * then nothing is known about its payload, and it is neither replayed nor run again.
+ * An unkeyed hash of a card number or an amount can be guessed by any reader of the table (T4), so with secrets the HMAC of
+ * the fingerprint is stored, together with the id of its key. Rotation: add the new key, make it current, and keep the old
+ * one as long as records made with it live. A record whose key is gone is unreadable: then nothing is known about its
+ * payload, and it is neither replayed nor run again.
  *
  * @module
  */
@@ -34,7 +34,7 @@ export interface StoredFingerprint {
 export type FingerprintMatch = 'same' | 'other' | 'unreadable'
 
 /**
- * Checks secrets where they are configured, so that a wrong ring stops the start and not the first request.
+ * Checks secrets early, so that a wrong ring stops the start and not the first request.
  *
  * @throws {TypeError} naming the option, never a secret.
  */
@@ -45,7 +45,7 @@ export function validateFingerprintSecrets(secrets: FingerprintSecrets): void {
 /**
  * The form that is stored with a record.
  *
- * @throws {TypeError} when `secrets` are malformed.
+ * @throws {TypeError} if `secrets` are malformed.
  */
 export function storedFingerprint(print: Fingerprint, secrets: FingerprintSecrets | undefined): StoredFingerprint {
   if (secrets === undefined) return { value: print.value, mode: print.mode, keyId: null }
@@ -57,7 +57,7 @@ export function storedFingerprint(print: Fingerprint, secrets: FingerprintSecret
  * Whether a payload is the one that a record was made with. Compares in constant time. Records stored without a key
  * stay comparable after secrets are introduced.
  *
- * @throws {TypeError} when `secrets` are malformed.
+ * @throws {TypeError} if `secrets` are malformed.
  */
 export function matchesStored(
   print: Fingerprint,
@@ -74,7 +74,7 @@ export function matchesStored(
 const FINGERPRINT_BYTES = 32
 const SECRET_BYTES_MIN = 16
 const KEY_ID = /^[A-Za-z0-9._-]{1,32}$/
-/** Keeps these HMACs apart from others that somebody makes with the same secret. */
+/** Keeps these HMACs apart from others that the application makes with the same secret. */
 const LABEL_STORED = 'effectively-once stored fingerprint 1\n'
 
 function keyed(print: Fingerprint, key: KeyObject): Uint8Array {

@@ -1,5 +1,5 @@
 /**
- * Exchange: what an adapter gives the guard to work with, and what it is told to do.
+ * Exchange: the interface between adapter and guard. The adapter passes an `Exchange` and gets a `GuardAnswer`.
  *
  * @module
  */
@@ -22,7 +22,7 @@ export interface HandlerContext<Tx> extends WorkContext<Tx> {
   readonly operationRef: string | undefined
 }
 
-/** The body of a request, from before anything parsed it where that is possible. */
+/** The body of a request: its bytes if they are still available, otherwise the parsed value. */
 export type RequestBody =
   | { readonly bytes: Uint8Array; readonly contentDecoded: boolean; readonly parsed?: undefined }
   | { readonly bytes?: undefined; readonly parsed: unknown }
@@ -38,16 +38,16 @@ export interface Exchange<Tx, Req> {
   /** Path and query as received. */
   readonly target: string
   readonly headers: RequestHeaders
-  /** Field lines of `Idempotency-Key`, not joined where the platform allows it. */
+  /** Field lines of `Idempotency-Key`, not joined if the platform allows it. */
   readonly keyLines: readonly string[]
-  /** Path of the matched route, when the framework can tell. */
+  /** Path pattern of the matched route, if the framework knows it. */
   readonly template: string | undefined
   body(bytesMax: number): ReadBody | Promise<ReadBody>
   /** As `body`, but the handler can read the whole body afterwards even if it is too large. */
   peekBody(bytesMax: number): Promise<ReadBody>
   /**
-   * Starts the handler, once, inside the transaction. Resolves when its answer is complete, with nothing of it sent.
-   * May never settle: the guard has a bound of its own. Rejects with the handler's own error where the adapter has it.
+   * Starts the handler, once, inside the transaction. Resolves when its answer is complete, with nothing of it sent. May
+   * never settle: the guard has a bound of its own. Rejects with the handler's own error if the adapter has it.
    *
    * @param passUnstorable - Whether a response that cannot be stored will be sent all the same.
    */
@@ -55,12 +55,12 @@ export interface Exchange<Tx, Req> {
 }
 
 /**
- * What the adapter does then.
- * - `unguarded`: run the handler as if nothing were there; call `ended`, if there is one, when it has answered.
+ * The adapter's next step.
+ * - `unguarded`: run the handler without a transaction; call `ended`, if there is one, after it has answered.
  * - `handler`: send the handler's own answer, which was held back; `recorded`: with the mark of that name.
  * - `instead`: send this; the handler did not run, or its answer must not go out. With `raised`, give that to the
  *   application's error handler instead, if the framework has one and can still reach it.
- * - `gone`: nobody is there to be answered, and nothing was started.
+ * - `gone`: send nothing; the caller hung up before the handler started.
  */
 export type GuardAnswer =
   | { readonly kind: 'unguarded'; readonly ended?: (status: number, headers: HeaderList) => void }

@@ -1,7 +1,7 @@
 /**
- * Status: the resource that `whenInProgress: 'accept'` points to. It tells what became of an operation to callers of the
- * operation's own scope, and to nobody else that there is a record. While an operation runs there is no record to compare
- * scopes with: whoever can make the reference, which takes its scope and its key, learns that it runs.
+ * Status: the resource that `whenInProgress: 'accept'` points to. Callers of the operation's own scope get its state, and
+ * other callers do not learn that there is a record. A running transaction has no record to compare scopes with, so any
+ * caller that has its reference learns that it runs.
  *
  * @module
  */
@@ -155,7 +155,7 @@ function notFound(ref: string, id: string | undefined): WholeResponse {
   return jsonResponse(404, { ...(id === undefined ? {} : { operation_ref: ref }), state: 'not-found' })
 }
 
-/** A leased operation without an outcome: running, or in front of reconcile or a person. */
+/** A leased operation without an outcome: running, or waiting for reconcile or a person. */
 function unfinishedAnswer(ref: string, { state, leaseLeftMs }: UnfinishedRecord): WholeResponse {
   if (state !== 'processing') return jsonResponse(200, { operation_ref: ref, state: 'unknown' })
   return jsonResponse(200, { operation_ref: ref, state: 'in-progress' }, [lookAgain(leaseLeftMs ?? 0)])
@@ -172,7 +172,7 @@ function belongsTo(scope: readonly string[], tenant: readonly unknown[]): boolea
   return tenant.every((part, at) => scope[at] === part)
 }
 
-/** What stands inside of a document is decoded by nobody else. */
+/** A client does not decompress a body inside a JSON document. */
 function decoded(response: WholeResponse): Promise<WholeResponse> {
   return readableFor({ 'accept-encoding': 'identity' }, response)
 }
@@ -187,7 +187,7 @@ function resultOf({ status, headers, body }: WholeResponse): StatusResult {
     try {
       if (!losesDigits(text)) return { ...named, body: JSON.parse(text) }
     } catch {
-      // Then it is told as bytes.
+      // Invalid JSON is returned as bytes.
     }
   }
   return { ...named, body_base64: Buffer.from(body).toString('base64') }

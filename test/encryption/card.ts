@@ -1,5 +1,5 @@
 /**
- * A payment in which a card number goes through everything that an operation can store, and what the database holds of it.
+ * A payment that puts a card number into everything that an operation can store, and a search for that number.
  */
 import type pg from 'pg'
 import type { CallContext, Op } from '../../src/index.ts'
@@ -27,7 +27,7 @@ export async function pay(
   return [memo, row, charged]
 }
 
-/** Tables of ours in which the card number stands, as text or as bytes. */
+/** The package's tables that contain the card number, as text or as bytes. */
 export async function leaks(db: pg.Pool): Promise<readonly string[]> {
   const { rows: tables } = await db.query<{ name: string }>(
     `select format('%I.%I', schemaname, tablename) as name from pg_tables where schemaname = 'effectively_once'`,

@@ -1,6 +1,6 @@
 /**
- * Keys rotate while old and new processes work side by side: a request meets either, and what one has written with a key that
- * the other does not have yet is left to those that have it.
+ * Keys rotate while old and new processes run side by side. A process that lacks the key of a record leaves it to the
+ * others.
  */
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
@@ -46,7 +46,7 @@ function processWith(secrets: EncryptionKeys, available = true) {
   return { once, state, send }
 }
 
-test('SC23: new processes use a key that old ones do not have: the order goes on and is replayed where the key is', async () => {
+test('SC23: new processes use a key that old ones do not have: the order is continued and replayed by a process with the key', async () => {
   const key = randomUUID()
   const [old, fresh] = [processWith(OLD), processWith(NEW)]
   expect(await processWith(NEW, false).send(key)).toEqual([503, 'TOO_BUSY'])
@@ -64,14 +64,17 @@ test('SC23: new processes use a key that old ones do not have: the order goes on
 test.each([
   ['the ring is extended', OLD, EXTENDED],
   ['the new key is used', EXTENDED, NEW],
-])('SC23: while %s, either process goes on with what the other began, and replays it', async (_, before, after) => {
-  for (const [first, second] of [[before, after] as const, [after, before] as const]) {
-    const key = randomUUID()
-    expect(await processWith(first, false).send(key)).toEqual([503, 'TOO_BUSY'])
-    expect(await processWith(second).send(key)).toEqual([201, null])
-    expect(await processWith(first).send(key)).toEqual([201, 'true'])
-  }
-})
+])(
+  'SC23: while %s, either process continues an operation that the other began, and replays it',
+  async (_, before, after) => {
+    for (const [first, second] of [[before, after] as const, [after, before] as const]) {
+      const key = randomUUID()
+      expect(await processWith(first, false).send(key)).toEqual([503, 'TOO_BUSY'])
+      expect(await processWith(second).send(key)).toEqual([201, null])
+      expect(await processWith(first).send(key)).toEqual([201, 'true'])
+    }
+  },
+)
 
 test('SC23: a worker without the key of a job leaves it to one that has it, and does not count a failure', async () => {
   const kindOf = (once: Once<pg.PoolClient>, encryption: EncryptionKeys) =>

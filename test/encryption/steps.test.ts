@@ -1,4 +1,4 @@
-/** With `encryption` nothing that an operation stores can be read in the database, whoever works on it and however it ends. */
+/** With `encryption` nothing that an operation stores can be read in the database, for every kind of owner and every ending. */
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
@@ -31,7 +31,7 @@ const paymentOf = (once: Once<pg.PoolClient>, call: Charge, keys: EncryptionKeys
 const jobOf = () => ({ scope: 'acme', key: randomUUID(), payload: { card: CARD } })
 const PAID = [{ card: CARD }, [{ card: CARD }], { receipt: CARD }]
 
-test('T4: an encrypted kind leaves no card number behind, and its outcome is replayed', async () => {
+test('T4: an encrypted kind stores no readable card number, and its outcome is replayed', async () => {
   const job = jobOf()
   const kind = paymentOf(setup.once(), () => ({ receipt: CARD }))
   expect(await kind.run(job)).toMatchObject({ value: PAID, replayed: false })
@@ -39,14 +39,14 @@ test('T4: an encrypted kind leaves no card number behind, and its outcome is rep
   expect(await kind.run(job)).toMatchObject({ value: PAID, replayed: true })
 })
 
-test('T4: without encryption the same payment can be read, so the search above finds what is there', async () => {
+test('T4: without encryption the same payment can be read, so the search above can fail', async () => {
   const once = setup.once()
   const kind = once.define('payment', { handler: (op, payload: { card: string }) => pay(op, payload.card, () => 1) })
   await kind.run(jobOf())
   expect(await leaks(setup.admin)).toEqual(['effectively_once.operation', 'effectively_once.step'])
 })
 
-test('T4, SC3: nothing can be read while a call is under way, and a successor goes on from the encrypted steps', async () => {
+test('T4, SC3: nothing can be read while a call is under way, and a successor continues from the encrypted steps', async () => {
   const job = jobOf()
   const provider = new Latch()
   const first = paymentOf(setup.once(), async () => {
@@ -58,13 +58,13 @@ test('T4, SC3: nothing can be read while a call is under way, and a successor go
   expect(await leaks(setup.admin)).toEqual([])
   await setup.advance(60_000)
   expect(await paymentOf(setup.once(), () => ({ receipt: CARD })).run(job)).toMatchObject({ value: PAID })
-  // The answer of the first call is told to the store by an owner that was replaced.
+  // An owner that was replaced stores the answer of the first call.
   provider.open()
   expect(await lost).toMatchObject({ code: 'LEASE_LOST' })
   expect(await leaks(setup.admin)).toEqual([])
 })
 
-test('T4: a worker runs an encrypted job, and a refusal leaves no card number behind', async () => {
+test('T4: a worker runs an encrypted job, and a refusal stores no readable card number', async () => {
   const once = setup.once()
   const refusal = Object.assign(new Error(`card ${CARD} was declined`), { status: 402 })
   const kind = paymentOf(once, () => Promise.reject(refusal))
@@ -79,7 +79,7 @@ test('T4: a worker runs an encrypted job, and a refusal leaves no card number be
   expect(await kind.run(job)).toMatchObject({ state: 'rejected', rejection: { effect: 'charge', status: 402 } })
 })
 
-test('T4: an encrypted route of mode run leaves no card number behind', async () => {
+test('T4: an encrypted route of mode run stores no readable card number', async () => {
   const once = setup.once()
   const options = { mode: 'run' as const, scope: () => 'acme', operation: 'POST /payments', encryption }
   const route = idempotency(once, options, async (request, { op }) => {
@@ -132,7 +132,7 @@ const resumed = (once: Once<pg.PoolClient>, keys: EncryptionKeys = encryption) =
       op.effect('charge', { request: { card }, delivery: 'at-most-once', call: () => 'called again' }),
   })
 
-test('T4: what a webhook proves is encrypted with the keys of its operation, and its request stays until then', async () => {
+test('T4: a result that a webhook proves is encrypted with the keys of its operation, and its request stays until then', async () => {
   const [job, once] = [jobOf(), setup.once()]
   const providerKey = await doubtful(job)
   const kind = resumed(once)

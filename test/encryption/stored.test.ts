@@ -30,7 +30,7 @@ beforeAll(async () => {
 afterAll(() => setup.close())
 beforeEach(() => setup.admin.query('truncate effectively_once.operation cascade'))
 
-/** `write`: the second job stops behind its steps. `read`: nothing that was done is done again. */
+/** `write`: the second job stops after its steps. `read`: nothing that was done is done again. */
 async function jobs(act: 'write' | 'read'): Promise<readonly unknown[]> {
   const run = <T>(value: T): T => {
     if (act === 'read') throw new Error('it was done again')
@@ -62,7 +62,7 @@ async function jobs(act: 'write' | 'read'): Promise<readonly unknown[]> {
 
 const OUTCOME = [402, true, [{ card: CARD }, [{ card: CARD }], { receipt: CARD }]]
 
-test('R41: what is written encrypted today has the form of the newest file', async () => {
+test('R41: newly encrypted data has the form of the newest file', async () => {
   expect(await jobs('write')).toEqual([OUTCOME, 'Error: stops'])
   const written = await rows()
   if (process.env['STORED_FIXTURES'] === 'write' && !existsSync(FILE)) writeFileSync(FILE, sqlOf(written))
@@ -71,7 +71,7 @@ test('R41: what is written encrypted today has the form of the newest file', asy
   expect(comparable(written)).toEqual(comparable(await rows()))
 })
 
-test('R41, I3: an encrypted outcome of format 1 is replayed, and an operation goes on behind its encrypted steps', async () => {
+test('R41, I3: an encrypted outcome of format 1 is replayed, and an operation continues after its encrypted steps', async () => {
   await setup.admin.query(readFileSync(FILE, 'utf8'))
   expect(await jobs('read')).toEqual([OUTCOME, OUTCOME])
 })
@@ -86,7 +86,7 @@ async function rows(): Promise<Rows> {
   return { operation: await read('operation'), step: await read('step') }
 }
 
-/** Without the nonce and what depends on it: format and key id are in front. */
+/** Only format and key id, because the later bytes depend on the nonce. */
 function comparable(all: Rows): unknown {
   return JSON.parse(JSON.stringify(all), (_, value: unknown) =>
     typeof value === 'string' && value.startsWith('encrypted:')

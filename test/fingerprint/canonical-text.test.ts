@@ -106,7 +106,7 @@ describe('depth', () => {
     expect(canonical(`${'{"a":'.repeat(127)}{}${'}'.repeat(127)}`).lossless).toBe(true)
   })
 
-  test('what follows a closed level does not count as deeper', () => {
+  test('a value after a closed level does not count as deeper', () => {
     const wide = `[${Array.from({ length: 1_000 }, () => '[[1]]').join(',')}]`
     expect(canonical(wide)).toEqual({ lossless: true, json: wide })
   })
@@ -201,7 +201,7 @@ describe('properties', () => {
     )
   })
 
-  test('broken text never throws, and is canonical only if JSON.parse agrees on what it says', () => {
+  test('broken text never throws, and is canonical only if JSON.parse agrees on its value', () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
       fc
@@ -240,7 +240,7 @@ describe('T6: hostile bodies take linear time', () => {
     expect(canonical(`{${many(200_000, (index) => `"k${index % 199_999}":0`)}}`)).toEqual(lossy('duplicate-key'))
   })
 
-  test('2,000 names with 2,000 equal characters in front are sorted', () => {
+  test('2,000 names with a common prefix of 2,000 characters are sorted', () => {
     const prefix = 'p'.repeat(2_000)
     expect(canonical(`{${many(2_000, (index) => `"${prefix}${9_999 - index}":0`)}}`).lossless).toBe(true)
   })

@@ -35,12 +35,12 @@ describe('RFC 8785 documents as values (R04)', () => {
   })
 })
 
-describe('what JSON leaves out or converts', () => {
+describe('values that JSON leaves out or converts', () => {
   test('members that are undefined are left out, null ones stay', () => {
     expect(canonicalJson({ b: undefined, a: null, c: { d: undefined } })).toBe('{"a":null,"c":{}}')
   })
 
-  test('Date, URL and anything with toJSON is what it says of itself', () => {
+  test('Date, URL and other objects with toJSON count as the result of that method', () => {
     const at = new Date(Date.UTC(2024, 0, 2, 3, 4, 5, 6))
     class Money {
       toJSON(key: string): unknown {
@@ -65,7 +65,7 @@ describe('what JSON leaves out or converts', () => {
     expect(canonicalJson(foreign)).toBe('{"a":{},"b":[1,{"a":"1970-01-01T00:00:00.000Z"}]}')
   })
 
-  test('for whatever is accepted, the text is that of the value after a trip through JSON', () => {
+  test('an accepted value has the same text after a trip through JSON', () => {
     fc.assert(
       fc.property(fc.anything({ withDate: true, withNullPrototype: true, stringUnit: 'binary' }), (value) => {
         let text: string
@@ -106,7 +106,7 @@ describe('what JSON leaves out or converts', () => {
   })
 })
 
-describe('what is refused, with the path and never the value', () => {
+describe('refusals name the path and never the value', () => {
   class Order {
     readonly secret = 'hunter2'
   }

@@ -101,19 +101,19 @@ describe('fingerprint of a body', () => {
     expect(fingerprint(value)).toEqual(print)
   })
 
-  test('no two of them are equal, except those that say the same', () => {
+  test('no two of them are equal, except those with the same content', () => {
     const prints = new Map<string, string>()
     for (const edge of edges) {
       const body = Buffer.from(edge.input_hex, 'hex')
       const canonical = canonicalText(body)
-      const said = canonical.lossless ? canonical.json : `raw ${edge.input_hex}`
+      const meaning = canonical.lossless ? canonical.json : `raw ${edge.input_hex}`
       const print = hex(fingerprintBytes(body))
-      expect(prints.get(print) ?? said).toBe(said)
-      prints.set(print, said)
+      expect(prints.get(print) ?? meaning).toBe(meaning)
+      prints.set(print, meaning)
     }
   })
 
-  test('for lossless JSON a parsed body equals the raw one, and says that it was parsed', () => {
+  test('for lossless JSON a parsed body equals the raw one, and has the mode parsed', () => {
     fc.assert(
       fc.property(json, choose, (value, pick) => {
         const text = respelled(value, pick)

@@ -28,7 +28,7 @@ function hexOf(request: FingerprintRequest, options?: RequestFingerprintOptions)
   return Buffer.from(requestFingerprint(request, options).value).toString('hex')
 }
 
-/** A POST with JSON, changed as said. */
+/** A POST with JSON and these changes. */
 function post(changes: Partial<FingerprintRequest> & { readonly text?: string } = {}): FingerprintRequest {
   const { text = '{"a":1}', ...rest } = changes
   const body = [rest.bodySha256, rest.parsed, rest.fields].every((kind) => kind === undefined)
@@ -102,7 +102,7 @@ describe('path and query', () => {
     const pairs = fc.array(pair, { maxLength: 3 })
     fc.assert(
       fc.property(pairs, pairs, (a, b) => {
-        const same = said(a) === said(b)
+        const same = meaning(a) === meaning(b)
         expect(
           hexOf(post({ target: `/o?${new URLSearchParams(a).toString()}` })) ===
             hexOf(post({ target: `/o?${new URLSearchParams(b).toString()}` })),
@@ -110,7 +110,7 @@ describe('path and query', () => {
       }),
       { numRuns: 1_000 },
     )
-    function said(list: readonly (readonly [string, string])[]): string {
+    function meaning(list: readonly (readonly [string, string])[]): string {
       return JSON.stringify(list.toSorted(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b))))
     }
   })
@@ -242,7 +242,7 @@ describe('JSON bodies', () => {
     expect(requestFingerprint(post(), { canonicalBytesMax: 6 }).mode).toBe('raw')
   })
 
-  test('a parsed body equals the bytes it came from, and says that it was parsed', () => {
+  test('a parsed body equals the bytes it came from, and has the mode parsed', () => {
     fc.assert(
       fc.property(json, (value) => {
         const text = JSON.stringify(value)
@@ -271,7 +271,7 @@ describe('JSON bodies', () => {
 })
 
 describe('chosen fields', () => {
-  test('stand for the body: what is not in them makes no difference', () => {
+  test('stand for the body: other fields make no difference', () => {
     const of = (body: { amount: number; sentAt: number }): string => hexOf(post({ fields: { amount: body.amount } }))
     expect(of({ amount: 5, sentAt: 1 })).toBe(of({ amount: 5, sentAt: 2 }))
     expect(of({ amount: 5, sentAt: 1 })).not.toBe(of({ amount: 6, sentAt: 1 }))
@@ -380,14 +380,14 @@ describe('multipart', () => {
     ['a folded header', multipart(`${part('1', 'A: 1;\r\n b=2\r\n')}--X--\r\n`)],
     ['a bare line feed in the head', multipart(`${part('1', 'A: 1\nB: 2\r\n')}--X--\r\n`)],
     ['line feeds only', multipart('--X\nA: 1\n\n1\n--X--\n')],
-    ['padding behind a delimiter', multipart(`--X \r\n\r\n1\r\n--X--\r\n`)],
+    ['padding after a delimiter', multipart(`--X \r\n\r\n1\r\n--X--\r\n`)],
     ['a longer delimiter inside', multipart(`${part('1\r\n--XY')}--X--\r\n`)],
     ['a head that never ends', multipart('--X\r\nA: 1\r\n--X--\r\n')],
   ])('%s is compared by its bytes', (_, request) => {
     expect(requestFingerprint(request).mode).toBe('raw')
   })
 
-  test('of two unreadable bodies with the same bytes, the boundary tells how a lenient reader takes them apart', () => {
+  test('the boundary counts for an unreadable body, because a lenient parser splits the bytes by it', () => {
     const text = 'preamble\r\n--X\r\n\r\n1\r\n--X--\r\n--Y\r\n\r\n2\r\n--Y--\r\n'
     expect(hexOf(multipart(text, 'X'))).not.toBe(hexOf(multipart(text, 'Y')))
   })

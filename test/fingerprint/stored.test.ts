@@ -25,7 +25,7 @@ describe('without secrets', () => {
     expect(matchesStored(otherPayload, stored, undefined)).toBe('other')
   })
 
-  test('a parsed body matches what was stored of the same body in canonical mode', () => {
+  test('a parsed body matches the stored fingerprint of the same body in canonical mode', () => {
     const stored = storedFingerprint(fingerprintParsed({ amount: 5, card: '4242' }), undefined)
     expect(stored.mode).toBe('parsed')
     expect(matchesStored(payload, stored, undefined)).toBe('same')
@@ -39,7 +39,7 @@ describe('without secrets', () => {
 })
 
 describe('with secrets', () => {
-  test('R03 T4: what is stored cannot be recomputed from the payload without the key', () => {
+  test('R03 T4: the stored fingerprint cannot be recomputed from the payload without the key', () => {
     const stored = storedFingerprint(payload, before)
     expect(stored.keyId).toBe('2023')
     expect(stored.value).toHaveLength(32)
@@ -95,7 +95,7 @@ describe('malformed secrets are a TypeError that names the option and shows no s
     ['current inherited', { current: 'toString', keys: { a: oldKey } }, 'secrets.current must be the id'],
     ['15 bytes', { current: 'a', keys: { a: Buffer.alloc(15) } }, 'secrets.keys.a needs at least 16 bytes, got 15'],
     [
-      '15 bytes beside the current key',
+      '15 bytes in a key that is not current',
       { current: 'a', keys: { a: oldKey, b: Buffer.alloc(15) } },
       'secrets.keys.b needs',
     ],

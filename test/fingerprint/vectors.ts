@@ -9,7 +9,7 @@ export function vectorBytes(path: string): Buffer {
   return readFileSync(new URL(path, folder))
 }
 
-/** JSON files hold arrays of cases; what a case looks like is said by the test that reads it. */
+/** JSON files hold arrays of cases. The test that reads a file declares their type. */
 export function vectorCases<Case>(path: string): Case[] {
   return JSON.parse(vectorBytes(path).toString('utf8')) as Case[]
 }

@@ -1,6 +1,6 @@
 /**
- * What the scenario table needs of a framework: a real server whose handlers are written in neutral words, and answered
- * in the way that is natural in that framework.
+ * A framework as the scenario table uses it: a real server that runs neutral handlers and answers in the framework's usual
+ * way.
  */
 
 import type { HandlerContext } from '../../src/http/exchange.ts'
@@ -8,7 +8,7 @@ import type { RouteOptions } from '../../src/http/options.ts'
 import type { StatusOptions } from '../../src/http/status.ts'
 import type { Once } from '../../src/index.ts'
 
-/** An answer in neutral words. */
+/** An answer in a form that every framework can send. */
 export interface Reply {
   readonly status: number
   readonly headers?: readonly (readonly [string, string])[]
@@ -20,7 +20,7 @@ export interface Reply {
   readonly as?: 'whole' | 'stream' | 'broken' | 'twice' | 'cut'
 }
 
-/** What a handler gets. */
+/** The argument of a handler. */
 export interface Call<Tx> {
   readonly once: HandlerContext<Tx>
   /** The body as the handler of this framework reads it. */
@@ -51,7 +51,7 @@ export interface Served {
 
 export interface Adapter {
   readonly name: string
-  /** What the framework cannot do by its nature; undefined = it can. */
+  /** Abilities that the framework lacks; undefined if it has the ability. */
   lacks?(need: string): string | undefined
   /** Serves routes, and the status resource below `/operations`. The tenant is the header `x-tenant`. */
   serve<Tx>(once: Once<Tx>, routes: readonly Route<Tx>[], status?: ScenarioStatus): Promise<Served>
@@ -68,7 +68,7 @@ export function optionsFor<Req>(
   const { fingerprint, reconstruct, authorizeReplay, formatRefusal, onError, ...rest } = options as ScenarioOptions
   return {
     ...rest,
-    // Without a tenant the request is refused: the type says string, the request may not.
+    // The header may be missing despite the type, and the request is refused then.
     scope: (request) => tenantOf(request) as string,
     ...(fingerprint && { fingerprint: (request: Req, body) => fingerprint(seen(request), body) }),
     ...(reconstruct && { reconstruct: (meta, request: Req) => reconstruct(meta, seen(request)) }),

@@ -1,4 +1,4 @@
-/** Bodies that somebody in front has read, or that come without the headers that tell of them. */
+/** Bodies that earlier middleware has read, or that no header announces. */
 import { randomUUID } from 'node:crypto'
 import http, { type IncomingMessage } from 'node:http'
 import http2 from 'node:http2'
@@ -25,7 +25,7 @@ const upload = (file: string) =>
   '--B\r\ncontent-disposition: form-data; name="note"\r\n\r\nsame\r\n' +
   `--B\r\ncontent-disposition: form-data; name="file"; filename="f.txt"\r\n\r\n${file}\r\n--B--\r\n`
 
-/** Reads what was sent, keeps it in a place of its own, and leaves something else as the parsed body. */
+/** Reads the body, keeps it elsewhere, and sets another value as the parsed body. */
 const reader =
   (parsed: unknown) =>
   async (request: Request & { text?: string }, _response: Response, next: NextFunction): Promise<void> => {
@@ -38,7 +38,7 @@ test.each<[string, string, unknown, (text: string) => string]>([
   ['a reader of uploads that keeps the file elsewhere', 'multipart/form-data; boundary=B', { note: 'same' }, upload],
   ['a parser that has left an empty object', 'text/csv', {}, (text) => `id,cents\n${text},42\n`],
   ['the same, for JSON of its own kind', 'application/vnd.api+json', {}, (text) => JSON.stringify([text.repeat(99)])],
-])('R03, I4: behind %s a request is refused: two of them would look the same', async (_, type, parsed, body) => {
+])('R03, I4: after %s a request is refused: two of them would look the same', async (_, type, parsed, body) => {
   const app = express()
   app.post('/orders', reader(parsed), onExpress(once, common), (request: Request & { text?: string }, response) => {
     response.json({ text: request.text })
@@ -59,7 +59,7 @@ test.each<[string, string, unknown, (text: string) => string]>([
   }
 })
 
-test('R03, I4: an upload is read in front of its reader, and another file is another request', async () => {
+test('R03, I4: an upload is read before its parser, and another file is another request', async () => {
   const app = express()
   app.post('/orders', onExpress(once, common), reader({}), (request: Request & { text?: string }, response) => {
     response.json({ size: request.text?.length })
@@ -77,7 +77,7 @@ test('R03, I4: an upload is read in front of its reader, and another file is ano
   }
 })
 
-test('R03, I4: a body that a hook of Fastify inflates is compared after that, also when its headers are gone', async () => {
+test('R03, I4: a body that a hook of Fastify inflates is compared after that, even if its headers are gone', async () => {
   const app = fastify({ forceCloseConnections: true })
   app.addHook('preParsing', async ({ headers }, _reply, payload) => {
     if (headers['content-encoding'] !== 'gzip') return payload

@@ -1,5 +1,5 @@
 /**
- * A client that hides nothing: header lines as they are, bytes as they come, connections under the test's hand.
+ * A client that sends raw header lines, returns raw bytes, and lets the test control its connections.
  */
 import http from 'node:http'
 import net from 'node:net'
@@ -25,7 +25,7 @@ export interface Sent {
 
 const TIMEOUT_MS = 20_000
 
-/** Sends one request. Content-Type is JSON unless said otherwise. */
+/** Sends one request. Content-Type is JSON by default. */
 export function send(port: number, sent: Sent): Promise<Answered> {
   return new Promise((resolve, reject) => {
     const request = http.request({

@@ -33,7 +33,7 @@ interface Row<World> {
   run(adapter: Adapter, world: World): Promise<void>
 }
 
-/** A case that a framework cannot have by its nature is not registered, and the reason is printed. */
+/** A case that needs an ability which the framework lacks is not registered, and the reason is printed. */
 export function register<World>(one: Row<World>, adapter: Adapter, world: () => World): void {
   const reason = one.needs === undefined ? undefined : adapter.lacks?.(one.needs)
   if (reason === undefined) test(one.name, () => one.run(adapter, world()))

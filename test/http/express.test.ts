@@ -1,4 +1,4 @@
-/** What only Express does: files, pipes, error handlers, layers inside and outside of the guard, routers. */
+/** Features of Express: files, pipes, error handlers, layers inside and outside of the guard, routers. */
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
@@ -64,10 +64,10 @@ describe.each([
       app.post('/orders', guarded(), (req, res) => {
         const { once } = req as unknown as { readonly once: HandlerContext<unknown> & Request['once'] }
         let heard = 0
-        req.once('told', () => {
+        req.once('ping', () => {
           heard += 1
         })
-        req.emit('told')
+        req.emit('ping')
         const { key, operationRef, signal, outbox } = once
         res.json({ heard, key, operationRef, aborted: signal.aborted, outbox: typeof outbox.add })
       })
@@ -132,7 +132,7 @@ describe.each([
     )
   })
 
-  test('T1, T16: a scope that gives no text is told to the operator, and the caller gets a problem', async () => {
+  test('T1, T16: a scope that returns no text is reported to the operator, and the caller gets a problem', async () => {
     for (const tenant of [42.5, true, {}, Symbol('acme'), new Set(['acme']), [7.5], 'a\nb']) {
       errors.length = 0
       await serving(
@@ -177,7 +177,7 @@ describe.each([
     ['flushed', (res) => res.status(201).flushHeaders()],
     ['begun', (res) => void res.status(201).write('{}')],
   ])(
-    'a status that is set after the head was %s changes nothing: neither what is sent nor what is stored',
+    'a status that is set after the head was %s changes neither the sent nor the stored response',
     async (_how, head) => {
       const answer = await replays((app) =>
         app.post('/orders', guarded(), (_req, res) => {
@@ -190,7 +190,7 @@ describe.each([
     },
   )
 
-  test('I4: a fingerprint that is no { fields } is refused: it would make every body the same', async () => {
+  test('I4: a fingerprint that is not { fields } is refused: it would make every body the same', async () => {
     const rejected = () => Promise.reject(new Error('would end the process'))
     const others = [Promise.resolve({ fields: 1 }), 'x', null, {}, { fields: undefined }].map((given) => () => given)
     for (const given of [rejected, ...others]) {
@@ -206,7 +206,7 @@ describe.each([
     }
   })
 
-  test('a route that is guarded twice is told to the operator, and nothing of it is stored', async () => {
+  test('a route that is guarded twice is reported to the operator, and nothing of it is stored', async () => {
     errors.length = 0
     await serving(
       (app) => app.post('/orders', guarded(), guarded(), (_req, res) => res.sendStatus(201)),
@@ -222,7 +222,7 @@ describe.each([
 
   test('an onError that throws does not change the answer', async () => {
     const onError = () => {
-      throw new Error('told to nobody')
+      throw new Error('onError failed')
     }
     const storeIf = () => {
       throw new Error('of the hook')
@@ -260,18 +260,21 @@ describe.each([
     ['commitOn', async () => true, 400],
     ['reference', async () => '/orders/7', 201],
     ['reference', () => 7, 201],
-  ])('a %s that answers with a promise or nonsense is told, and nothing is stored', async (name, hook, status) => {
-    errors.length = 0
-    await serving(
-      (app) => app.post('/orders', guarded({ [name]: hook }), (_req, res) => res.sendStatus(status)),
-      async (post) => {
-        for (const answer of [await post(), await post()]) expect(answer.status).toBe(500)
-        expect(errors.map(String)).toEqual(Array(2).fill(expect.stringContaining(`TypeError: ${name} `)))
-      },
-    )
-  })
+  ])(
+    'a %s that returns a promise or an invalid value is reported, and nothing is stored',
+    async (name, hook, status) => {
+      errors.length = 0
+      await serving(
+        (app) => app.post('/orders', guarded({ [name]: hook }), (_req, res) => res.sendStatus(status)),
+        async (post) => {
+          for (const answer of [await post(), await post()]) expect(answer.status).toBe(500)
+          expect(errors.map(String)).toEqual(Array(2).fill(expect.stringContaining(`TypeError: ${name} `)))
+        },
+      )
+    },
+  )
 
-  test('a scope that never comes is answered with 503, and nothing has run', async () => {
+  test('a scope that never resolves is answered with 503, and nothing has run', async () => {
     let ran = 0
     await serving(
       (app) =>
@@ -330,7 +333,7 @@ describe.each([
     )
   })
 
-  test('a layer inside that waits for the head of the answer is heard, once', async () => {
+  test('a layer inside that waits for the head of the answer is called once', async () => {
     let heads = 0
     const answer = await replays((app) => {
       const inner = (_req: Request, res: Response, next: NextFunction) => {
@@ -348,7 +351,7 @@ describe.each([
     expect(heads).toBeGreaterThan(0)
   })
 
-  test('the handler may use once of the request as the method of emitters that it is, too', async () => {
+  test('the handler can still call req.once as the method of an emitter', async () => {
     await replays((app) =>
       app.post('/orders', guarded(), (req, res) => {
         const { once: both } = req as unknown as { once: Request['once'] & { key: string } }
@@ -374,7 +377,7 @@ describe.each([
     )
   })
 
-  test('SC19, T5: a caller that hangs up before a parser behind the guard has read is not taken for one without a body', async () => {
+  test('SC19, T5: a caller that hangs up before a parser after the guard has read is not taken for one without a body', async () => {
     let reached = () => {}
     let goOn = () => {}
     const started = new Promise<void>((resolve) => {
@@ -417,7 +420,7 @@ describe.each([
     }
   })
 
-  test('B03: a parser in front that has lost digits of a number is found out', async () => {
+  test('B03: an earlier parser that has lost digits of a number is detected', async () => {
     await serving(
       (app) => {
         app.use(create.json())

@@ -72,7 +72,7 @@ const insert: Handler = async (tx, key) => {
   return [201, rows[0]]
 }
 
-test('R09: nothing leaves before the commit: when it is refused, the caller does not see the answer, and nothing is stored', async () => {
+test('R09: nothing leaves before the commit: if it is refused, the caller does not see the answer, and nothing is stored', async () => {
   await serving(
     async (tx, key) => {
       await insert(tx, key)
@@ -111,7 +111,7 @@ test('R09: the answer stays in the process until the COMMIT was answered', async
   held.disarm()
 })
 
-test('SC18: the answer to COMMIT is lost: the caller gets its answer all the same, once', async () => {
+test('SC18: the answer to COMMIT is lost: the caller still gets its answer, once', async () => {
   await serving(insert, async (post) => {
     const fault = proxy.swallow('commit')
     void fault.met.then(() => proxy.pass())
@@ -138,7 +138,7 @@ test('SC18: the connection is cut before COMMIT arrives: 503, and the retry runs
   })
 })
 
-test('SC18: without a store the handler does not run, and the caller is told when to come again', async () => {
+test('SC18: without a store the handler does not run, and the caller gets Retry-After', async () => {
   let started = 0
   await serving(
     async (tx, key) => {
@@ -195,7 +195,7 @@ const swallowing =
   async (tx, key) =>
     await losing(tx, key).catch(() => [status, { detail: 'never' }] as const)
 
-const telling: Handler = async (tx, key) => {
+const withCallback: Handler = async (tx, key) => {
   await insert(tx, key)
   await guard.admin.query('update stock set n = n + 1 where id = 1')
   return await new Promise((resolve) => {
@@ -210,7 +210,7 @@ test.each([
   ['swallowed and answered with 201', swallowing(201)],
   ['swallowed and answered with 400', swallowing(400)],
   ['swallowed and answered with 500', swallowing(500)],
-  ['told to a callback and answered with 500', telling],
+  ['passed to a callback and answered with 500', withCallback],
 ])(
   'R13, T5: a serialization failure in the handler, %s, is 503 with Retry-After, leaves nothing, and the retry runs',
   async (way, first) => {
@@ -285,7 +285,7 @@ test('R13: a deadlock that the handler loses is 503 with Retry-After, and the re
   await other.end()
 })
 
-test('a serialization failure that a savepoint has undone is the own affair of the handler', async () => {
+test('a serialization failure that a savepoint has undone does not fail the request', async () => {
   await serving(
     async (tx) => {
       await tx.query('savepoint before')

@@ -1,4 +1,4 @@
-/** What only Fastify does: hooks that work on every answer. */
+/** Features of Fastify: hooks that work on every answer. */
 import { randomUUID } from 'node:crypto'
 import type { AddressInfo } from 'node:net'
 import { PassThrough, type Readable } from 'node:stream'
@@ -10,16 +10,16 @@ import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { send } from './client.ts'
 
-test('I3: what onSend hooks make of an answer is stored, and they do not work on it a second time', async () => {
+test('I3: the result of onSend hooks is stored, and they do not work on it a second time', async () => {
   const once = createOnce({ store: memory() })
   const app = fastify({ forceCloseConnections: true })
-  const told: number[] = []
+  const statuses: number[] = []
   app.addHook('onRequest', async (_request, reply) => {
     reply.header('access-control-allow-origin', '*')
   })
   app.addHook('onSend', async (_request, _reply, payload) => JSON.stringify({ wrapped: String(payload) }))
   app.addHook('onResponse', async (_request, reply) => {
-    told.push(reply.statusCode)
+    statuses.push(reply.statusCode)
   })
   const guarded = { ...idempotency(once, { scope: () => 'acme' }) }
   app.post('/orders', guarded, async (_request, reply) => reply.code(201).send({ id: 7 }))
@@ -50,10 +50,10 @@ test('I3: what onSend hooks make of an answer is stored, and they do not work on
   } finally {
     await app.close()
   }
-  expect(told).toEqual([201, 201, 422, 201, 201])
+  expect(statuses).toEqual([201, 201, 422, 201, 201])
 })
 
-test('T7: another body under the same key is refused, whoever reads the body and when', async () => {
+test('T7: another body under the same key is refused, with every kind of parser and after a slow hook', async () => {
   const once = createOnce({ store: memory() })
   const app = fastify({ forceCloseConnections: true })
   app.addContentTypeParser('text/untouched', (_request, _payload, done) => done(null))

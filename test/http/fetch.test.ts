@@ -1,4 +1,4 @@
-/** What hosts of fetch handlers do: requests with members of their own, responses of another copy of fetch. */
+/** Hosts of fetch handlers: requests with members of their own, responses of another copy of fetch. */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { type FetchHandler, idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
@@ -31,7 +31,7 @@ class HostRequest extends Request {
   }
 }
 
-test('a handler finds on its request what the host has put there, and can read the body', async () => {
+test('a handler finds on its request the members that the host has added, and can read the body', async () => {
   const post = guarded(async (request) => {
     const host = request as HostRequest
     return Response.json([host.nextUrl.search, host.params.id, host.cookie('theme'), await request.json()])
@@ -41,7 +41,7 @@ test('a handler finds on its request what the host has put there, and can read t
   expect(await (await post(request)).json()).toEqual(['?dry=1', '7', 'dark', { id: 7 }])
 })
 
-test('a response that nobody can send is refused before the commit', async () => {
+test('a response that cannot be sent is refused before the commit', async () => {
   let calls = 0
   const post = guarded(() => {
     calls += 1
@@ -52,7 +52,7 @@ test('a response that nobody can send is refused before the commit', async () =>
   expect([retry.status, retry.headers.get('idempotent-replayed')]).toEqual([201, null])
 })
 
-test('a response of another copy of fetch is one, and nothing else is', async () => {
+test('a response of another copy of fetch is accepted, and other values are refused', async () => {
   const foreign = {
     status: 201,
     statusText: 'Created',

@@ -60,7 +60,7 @@ async function onExpress(options: object, handlers: (guard: RequestHandler) => R
 
 describe.each(ADAPTERS)('$name', (adapter) => {
   test.each([{ required: false }, { doubleSubmitMs: 60_000 }, { observe: true }])(
-    'with %o a request without a key passes whole, whatever the size of its body and its response',
+    'with %o a request without a key passes whole, even with a large body and a large response',
     async (options) => {
       const { post } = await shop(adapter, { ...options, bodyBytesMax: 1_000, responseBytesMax: 1_000 })
       expect((await post({ body: LARGE })).json()).toEqual({ run: 1, body: LARGE })
@@ -78,7 +78,7 @@ describe.each(ADAPTERS)('$name', (adapter) => {
     expect((await post({ key: 'k' })).json()['run']).toBe(4)
   })
 
-  test('an observing route runs every request untouched, and counts what it would have done', async () => {
+  test('an observing route runs every request untouched, and counts the refusals and replays that a guard would make', async () => {
     const { post, counts } = await shop(adapter, { observe: true, bodyBytesMax: 1_000 })
     const requests = [
       { key: 'k' },

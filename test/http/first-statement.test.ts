@@ -1,6 +1,6 @@
 /**
  * Routes with `gate: 'first-statement'`: the handler of a repeat starts, and must leave nothing and decide nothing. Two
- * servers on pools of their own stand for two processes, so that no memory of one tells the other.
+ * servers on pools of their own stand for two processes, so that they share no memory.
  */
 import http from 'node:http'
 import type pg from 'pg'
@@ -13,14 +13,14 @@ import { type Answered, send } from './client.ts'
 type Handler = (
   context: HandlerContext<pg.PoolClient>,
   served: string,
-) => Promise<readonly [status: number, said: unknown]>
+) => Promise<readonly [status: number, content: unknown]>
 
 let guard: Guard
 let posts: readonly ((key: string, body?: string) => Promise<Answered>)[]
 let closing: (() => Promise<void>)[] = []
 let handler: Handler
-/** What became of handlers, in order. */
-let told: string[] = []
+/** How the handlers ended, in order. */
+let steps: string[] = []
 
 beforeAll(async () => {
   guard = await openGuard()
@@ -29,15 +29,15 @@ afterAll(() => guard.close())
 
 // New ones for each test: a server that has met a replay looks for the record first for a while.
 beforeEach(async () => {
-  told = []
+  steps = []
   const servers = await Promise.all(
     ['one', 'two'].map(async (name) => {
       const listener = idempotency(
         guard.once({ max: 4 }),
         { scope: () => 'acme', operation: 'POST /orders', gate: 'first-statement', onError: () => {} },
         async (_request, response, context) => {
-          const [status, said] = await handler(context, name)
-          response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(said))
+          const [status, content] = await handler(context, name)
+          response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(content))
         },
       )
       return await listen(http.createServer(listener))
@@ -61,13 +61,13 @@ const on = (server: 0 | 1): ((key: string, body?: string) => Promise<Answered>) 
 }
 
 const inserting: Handler = async ({ tx, key = '' }, served) => {
-  told.push(`${served} starts`)
+  steps.push(`${served} starts`)
   try {
     const { rows } = await insertOrder(tx, key)
-    told.push(`${served} inserts`)
+    steps.push(`${served} inserts`)
     return [201, rows[0]]
   } catch (error) {
-    told.push(`${served} fails`)
+    steps.push(`${served} fails`)
     throw error
   }
 }
@@ -78,22 +78,22 @@ test('I4, I3: the handler of a repeat fails at its first statement, and the firs
   const again = await on(1)('replayed')
   expect(again.headers['idempotent-replayed']).toBe('true')
   expect(again.text).toBe(first.text)
-  expect(told).toEqual(['one starts', 'one inserts', 'two starts', 'two fails'])
+  expect(steps).toEqual(['one starts', 'one inserts', 'two starts', 'two fails'])
   expect(await guard.count('replayed')).toBe(1)
 })
 
-test('I4: a handler that swallows the failure and answers all the same does not get its answer sent', async () => {
+test('I4: a handler that swallows the failure and still answers does not get its answer sent', async () => {
   handler = async ({ tx, key = '' }, served) => {
     await insertOrder(tx, key).catch(() => {})
     // Later statements find a dead handle.
-    await insertOrder(tx, `${key} again`).catch(() => told.push(`${served} is dead`))
+    await insertOrder(tx, `${key} again`).catch(() => steps.push(`${served} is dead`))
     return [201, { served }]
   }
   await on(0)('swallowed')
   const again = await on(1)('swallowed')
   expect(again.json()).toEqual({ served: 'one' })
   expect(again.headers['idempotent-replayed']).toBe('true')
-  expect(told).toEqual(['two is dead'])
+  expect(steps).toEqual(['two is dead'])
   expect(await guard.count('swallowed')).toBe(1)
   expect(await guard.count('swallowed again')).toBe(1)
 })
@@ -132,7 +132,7 @@ test.each([201, 401, 409, 500])(
   },
 )
 
-test('R13: an answer without any statement is sent when nobody has the key, and its key is free or taken as ever', async () => {
+test('R13: an answer without any statement is sent if the key is free, and its status decides whether the key is taken', async () => {
   handler = async (_context, served) => [served === 'one' ? 401 : 201, { served }]
   expect((await on(0)('nobody')).status).toBe(401)
   expect((await on(1)('nobody')).json()).toEqual({ served: 'two' })

@@ -115,16 +115,16 @@ test('T6, T10, T16, SC16: hostile headers and bodies get typed answers only', { 
     const answer = await guard.handle(exchange).catch((error: unknown) => {
       throw new Error(`seed ${SEED}, request ${at}: ${JSON.stringify(keyLines)}`, { cause: error })
     })
-    const what =
+    const kind =
       answer.kind === 'instead'
         ? answer.response.status === 201
           ? 'replay'
           : String((JSON.parse(Buffer.from(answer.response.body).toString()) as { code?: string }).code)
         : answer.kind
-    seen.set(what, (seen.get(what) ?? 0) + 1)
+    seen.set(kind, (seen.get(kind) ?? 0) + 1)
   }
   const typed = ['IDEMPOTENCY_KEY_INVALID', 'IDEMPOTENCY_KEY_REUSED', 'handler', 'replay']
-  expect([...seen.keys()].filter((what) => !typed.includes(what))).toEqual([])
+  expect([...seen.keys()].filter((kind) => !typed.includes(kind))).toEqual([])
   expect(seen.size).toBeGreaterThan(2)
   expect(({} as Record<string, unknown>)['x']).toBeUndefined()
 })

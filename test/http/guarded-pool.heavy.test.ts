@@ -26,7 +26,7 @@ afterAll(async () => {
 })
 
 test.each(ADAPTERS)(
-  '$name: requests at once keep what they write apart, and an error answer leaves nothing',
+  '$name: concurrent requests keep their writes apart, and an error answer leaves nothing',
   async (adapter) => {
     const written = async () =>
       (await pool.query('select body from written where name = $1 order by body', [adapter.name])).rows.map(

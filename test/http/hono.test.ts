@@ -1,4 +1,4 @@
-/** What a guarded handler on Hono may do with its request after the guard has read the body. */
+/** A guarded handler on Hono can use its request as usual after the guard has read the body. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/hono/index.ts'
@@ -15,8 +15,8 @@ afterAll(() => opened.close())
 
 const TEXT = '{"a":"ü"}'
 
-/** What a handler says about its request, behind the guard and a layer of the application. */
-async function told(
+/** Returns the result of a handler that runs after the guard and one middleware of the application. */
+async function result(
   handler: (context: HonoCtx) => unknown,
   request: { readonly body?: string | FormData; readonly type?: string } = {},
   layer: (context: HonoCtx) => void = () => {},
@@ -30,7 +30,7 @@ async function told(
       layer(context)
       await next()
     },
-    async (context) => context.json({ told: await handler(context) }),
+    async (context) => context.json({ result: await handler(context) }),
   )
   const { body = TEXT, type } = request
   const headers = {
@@ -40,7 +40,7 @@ async function told(
   }
   const answer = await app.request('http://localhost/orders/7?q=1', { method: 'POST', body, headers })
   expect(answer.status).toBe(200)
-  return ((await answer.json()) as { told: unknown }).told
+  return ((await answer.json()) as { result: unknown }).result
 }
 
 describe('the request of a guarded handler on Hono', () => {
@@ -75,22 +75,22 @@ describe('the request of a guarded handler on Hono', () => {
     ],
     ['the caller that hangs up is not seen', ({ req }) => req.raw.signal.aborted, false],
   ])('%s', async (_name, handler, expected) => {
-    expect(await told(handler)).toEqual(expected)
+    expect(await result(handler)).toEqual(expected)
   })
 
   test('a form is parsed', async () => {
     const form = new FormData()
     form.set('name', 'value')
-    expect(await told(({ req }) => req.parseBody(), { body: form })).toEqual({ name: 'value' })
+    expect(await result(({ req }) => req.parseBody(), { body: form })).toEqual({ name: 'value' })
     const type = 'application/x-www-form-urlencoded'
-    expect(await told(({ req }) => req.parseBody(), { body: 'name=value', type })).toEqual({ name: 'value' })
+    expect(await result(({ req }) => req.parseBody(), { body: 'name=value', type })).toEqual({ name: 'value' })
   })
 
-  test('a layer behind the guard may replace the request', async () => {
+  test('middleware after the guard may replace the request', async () => {
     const replace = ({ req }: HonoCtx) => {
       req.raw = new Request('http://localhost/other', { method: 'PUT', body: '{"b":1}', headers: { 'x-more': 'no' } })
     }
-    const seen = await told(
+    const seen = await result(
       async ({ req }) => [await req.json(), req.header('x-more'), req.method, req.url],
       {},
       replace,
@@ -98,11 +98,11 @@ describe('the request of a guarded handler on Hono', () => {
     expect(seen).toEqual([{ b: 1 }, 'no', 'PUT', 'http://localhost/other'])
   })
 
-  test('a layer behind the guard may lay in a body', async () => {
-    const layIn = ({ req }: HonoCtx) => {
+  test('middleware after the guard may replace the body', async () => {
+    const replaceBody = ({ req }: HonoCtx) => {
       req.bodyCache.text = Promise.resolve('{"c":2}')
     }
-    expect(await told(({ req }) => req.json(), {}, layIn)).toEqual({ c: 2 })
+    expect(await result(({ req }) => req.json(), {}, replaceBody)).toEqual({ c: 2 })
   })
 })
 

@@ -48,7 +48,7 @@ test.each(parsing)('structured field %s', (_, { raw = [], must_fail: mustFail, e
 })
 
 test.each(load<FieldVector>('structured-fields/serialise-string-generated.json').map((v) => [v.name, v] as const))(
-  'what must not be serialised is not accepted either: %s',
+  'a string that must not be serialised is not accepted either: %s',
   (_, { expected }) => {
     expect(parseKey([`"${String(expected?.[0])}"`], true).error).toBeDefined()
     expect(parseKey([String(expected?.[0])], false).error).toBeDefined()

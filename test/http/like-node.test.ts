@@ -1,4 +1,4 @@
-/** What a handler does to its response has the same effect, guarded or not: node itself says which one. */
+/** A handler's calls on its response have the same effect, guarded or not. A bare response of Node.js is the reference. */
 import { randomUUID } from 'node:crypto'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
@@ -8,12 +8,12 @@ import { createOnce } from '../../src/index.ts'
 import { memory } from '../../src/tools/testing/index.ts'
 import { listen } from './adapters/node.ts'
 
-/** Codes of what was thrown, by act; `ok` where nothing was. */
-type Told = Record<string, string>
+/** For each call, the code of its error or `ok`. */
+type Codes = Record<string, string>
 type Script = (response: ServerResponse, act: (name: string, does: () => unknown) => void) => void
 
 interface Seen {
-  readonly told: Told
+  readonly codes: Codes
   readonly status: number | undefined
   readonly message: string | undefined
   readonly headers: readonly string[]
@@ -21,16 +21,16 @@ interface Seen {
   readonly body: string
 }
 
-/** Runs a script on a response and tells what its handler and its caller have seen. */
+/** Runs a script on a response, and returns the observations of its handler and its caller. */
 async function seen(script: Script, guard: (handler: http.RequestListener) => http.RequestListener): Promise<Seen> {
-  const told: Told = {}
+  const codes: Codes = {}
   const handler = (_request: IncomingMessage, response: ServerResponse) =>
     script(response, (name, does) => {
       try {
         does()
-        told[name] = 'ok'
+        codes[name] = 'ok'
       } catch (error) {
-        told[name] = (error as NodeJS.ErrnoException).code ?? String(error)
+        codes[name] = (error as NodeJS.ErrnoException).code ?? String(error)
       }
     })
   const served = await listen(http.createServer(guard(handler)))
@@ -45,12 +45,12 @@ async function seen(script: Script, guard: (handler: http.RequestListener) => ht
         response.on('end', () => {
           const { statusCode: status, statusMessage: message, rawHeaders, trailers } = response
           const lines = rawHeaders.flatMap((name, at) => (at % 2 === 0 ? [`${name}: ${rawHeaders[at + 1]}`] : []))
-          // How the body is framed is the server's affair, and the guard's mark is its own.
+          // Leaves out the headers that frame the body, and the guard's mark.
           const own = lines.filter(
             (line) =>
               !/^(date|connection|keep-alive|content-length|transfer-encoding|idempotency-recorded):/i.test(line),
           )
-          resolve({ told, status, message, headers: own.toSorted(), trailers, body })
+          resolve({ codes, status, message, headers: own.toSorted(), trailers, body })
         })
       })
       request.on('error', reject)
@@ -157,7 +157,7 @@ test.each<[string, Script]>([
     },
   ],
   [
-    'what it tells about itself',
+    'its state members',
     (response, act) => {
       const state = () => {
         throw Object.assign(new Error(), { code: `${response.headersSent} ${response.writableEnded}` })
@@ -169,6 +169,6 @@ test.each<[string, Script]>([
       act('at the end', state)
     },
   ],
-])('a guarded response takes and refuses what a bare one does: %s', async (_what, script) => {
+])('a guarded response accepts and refuses the same calls as a bare one: %s', async (_name, script) => {
   expect(await seen(script, guarded)).toEqual(await seen(script, (handler) => handler))
 })

@@ -1,4 +1,4 @@
-/** What the scenario table cannot say about NestJS: handlers that are marked one by one. */
+/** Features of NestJS: handlers that are marked one by one. */
 import 'reflect-metadata'
 import { Controller, type INestApplication, Module, Post, Req } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -51,7 +51,7 @@ describe.each([
     const add = (owner: { prototype: object }, name: string, decorators: readonly MethodDecorator[]) => {
       const descriptor: PropertyDescriptor = create(name)
       Req()(owner.prototype, name, 0)
-      // As the compiler does: the last one first, each on what the one before has left.
+      // As the compiler does: the last one first, each on the result of the one before.
       for (const decorator of decorators.toReversed()) decorator(owner.prototype, name, descriptor)
       Object.defineProperty(owner.prototype, name, descriptor)
     }
@@ -82,7 +82,7 @@ describe.each([
     return { post, close: () => app.close() }
   }
 
-  test('a marked handler runs once, whatever decorator wraps it and wherever it was declared; others run each time', async () => {
+  test('a marked handler runs once, even if it is wrapped or inherited; others run each time', async () => {
     const { post, close } = await serve()
     try {
       for (const path of ['plain', 'wrapped', 'wrapping', 'inherited']) {

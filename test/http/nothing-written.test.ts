@@ -1,4 +1,4 @@
-/** A route that writes past its transaction is reported. */
+/** A route that writes outside its transaction is reported. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, inject, onTestFinished, test } from 'vitest'
@@ -24,7 +24,7 @@ afterAll(async () => {
   await database.drop()
 })
 
-/** What is reported when a route is called three times. */
+/** Calls a route three times, and returns the reports. */
 async function reported(
   handler: (call: Call<pg.PoolClient>) => Promise<unknown>,
   options: ScenarioOptions = {},
@@ -54,7 +54,7 @@ test('a route that answers 2xx and sends nothing in its transaction is reported 
   ])
 })
 
-test('a route is not reported that uses tx, the outbox or a guarded pool, says that it writes nothing, or refuses', async () => {
+test('a route is not reported if it uses tx, the outbox or a guarded pool, declares that it writes nothing, or refuses', async () => {
   expect(await reported(({ once }) => once.tx.query(insert))).toEqual([])
   expect(await reported(({ once }) => once.outbox.add({ topic: 'order.created.v1', payload: null }))).toEqual([])
   expect(await reported(() => guarded.query(insert))).toEqual([])
@@ -93,15 +93,15 @@ function newPool(connectionString = database.url): pg.Pool {
 }
 
 /** The reports for a route on `pool` that writes through tx and also calls `use`. */
-const beside = (pool: pg.Pool, use: () => Promise<unknown>) =>
+const reportsWith = (pool: pg.Pool, use: () => Promise<unknown>) =>
   reported(({ once }) => once.tx.query(insert).then(use), {}, 201, pool)
 
-test('a route that uses the plain pool of the store beside tx is reported once, with the line to change', async () => {
+test('a route that uses the plain pool of the store as well as tx is reported once, with the line to change', async () => {
   const pool = newPool()
   const report = [expect.stringMatching(/^pool-beside-transaction: POST \/orders used the plain pool .* guardedPool\(/)]
-  expect(await beside(pool, () => pool.query(insert))).toEqual(report)
-  expect(await beside(pool, async () => (await pool.connect()).release())).toEqual(report)
-  expect(await beside(guardedPool(pool), () => pool.query(insert))).toEqual(report)
+  expect(await reportsWith(pool, () => pool.query(insert))).toEqual(report)
+  expect(await reportsWith(pool, async () => (await pool.connect()).release())).toEqual(report)
+  expect(await reportsWith(guardedPool(pool), () => pool.query(insert))).toEqual(report)
   expect(await reported(() => pool.query(insert), {}, 201, pool)).toEqual(report)
 })
 
@@ -109,10 +109,12 @@ test('a second pool of the same database is reported, with or without a store of
   const inner = newPool()
   const second = guardedPool(inner)
   const report = [expect.stringMatching(/^pool-beside-transaction: POST \/orders used a second pool/)]
-  expect(await beside(guarded, () => expect(async () => await second.query(insert)).rejects.toThrow())).toEqual(report)
+  expect(await reportsWith(guarded, () => expect(async () => await second.query(insert)).rejects.toThrow())).toEqual(
+    report,
+  )
   postgres(second)
-  expect(await beside(guarded, () => second.query(insert))).toEqual(report)
-  expect(await beside(guarded, () => inner.query(insert))).toEqual(report)
+  expect(await reportsWith(guarded, () => second.query(insert))).toEqual(report)
+  expect(await reportsWith(guarded, () => inner.query(insert))).toEqual(report)
 })
 
 test('outside(), queries of this package and the pool of another database are not reported', async () => {
@@ -127,5 +129,5 @@ test('outside(), queries of this package and the pool of another database are no
     await mail.start({ scope: 'shop', key: randomUUID(), payload: null })
     await other.query('select 1')
   }
-  expect(await beside(pool, harmless)).toEqual([])
+  expect(await reportsWith(pool, harmless)).toEqual([])
 })

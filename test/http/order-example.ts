@@ -1,4 +1,4 @@
-/** What every example of a framework does: an order, its retry, and the same key with another order. */
+/** The test of every framework's example: an order, its retry, and the same key with another order. */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

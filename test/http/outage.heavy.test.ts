@@ -59,7 +59,7 @@ async function openOutage({ onTestFinished }: TestContext) {
   return { guard, proxy, once, open, away, endLeases, serving }
 }
 
-/** An answer that nobody could give a second time. */
+/** An answer that a second run could not produce. */
 const unique = (): Reply => ({
   status: 201,
   headers: [['content-type', 'application/json']],
@@ -112,7 +112,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
     await serving(adapter, {}, handler, async (post, key) => {
       const pending = post()
       await eventually('the handler has worked', () => started === 1)
-      // Whether the commit took place is asked until the store can tell.
+      // The guard asks whether the commit took place until the store answers.
       await proxy.pass()
       const refused = await pending
       expect(refused.status).toBe(503)
@@ -123,7 +123,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
     })
   })
 
-  test('SC18 (atomic): the store goes while the handler asks it: 503, whatever the handler answers, and the retry runs', async (context) => {
+  test('SC18 (atomic): the store fails during a query of the handler: 503 replaces its answer, and the retry runs', async (context) => {
     const { guard, proxy, away, serving } = await openOutage(context)
     let started = 0
     const handler = async ({ once: { tx, key = '' } }: Call<pg.PoolClient>) => {
@@ -173,7 +173,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
   )
 })
 
-test('T6: what waits to be stored is bounded; above that the caller gets 503, and a repeat goes on', async (context) => {
+test('T6: answers that wait to be stored are bounded; above that the caller gets 503, and a repeat continues', async (context) => {
   const { proxy, away, endLeases, serving } = await openOutage(context)
   const [latch, keys] = [new Latch(), [randomUUID(), randomUUID(), randomUUID()]]
   let started = 0
@@ -196,7 +196,7 @@ test('T6: what waits to be stored is bounded; above that the caller gets 503, an
   })
 })
 
-test('a process that stops does not wait for a store that is gone, and a repeat goes on behind the steps', async (context) => {
+test('a process that stops does not wait for a store that is gone, and a repeat continues after the steps', async (context) => {
   const { guard, proxy, once, open, away, endLeases, serving } = await openOutage(context)
   let started = 0
   const handler = async ({ once: { op, key = '' } }: Call<pg.PoolClient>) => {
@@ -222,7 +222,7 @@ test('a process that stops does not wait for a store that is gone, and a repeat 
   await serving(nodeAdapter, { mode: 'run' }, handler, stopped, stopping)
 })
 
-test('I1, I5: whoever has taken the operation over while the store was gone for its owner has the say', async (context) => {
+test('I1, I5: if an operation is taken over while its owner has no store, the result of the new owner counts', async (context) => {
   const { guard, proxy, away, endLeases, serving } = await openOutage(context)
   const handler = async () => unique()
   const losing = async () => {
@@ -231,11 +231,11 @@ test('I1, I5: whoever has taken the operation over while the store was gone for 
   }
   const other = await nodeAdapter.serve(guard.once(), [{ path: '/orders', options: { mode: 'run' }, handler }])
   await serving(nodeAdapter, { mode: 'run' }, losing, async (post, key) => {
-    const told = await post()
+    const sent = await post()
     await endLeases()
     const stored = await send(other.port, { path: '/orders', key, body: '{}' })
-    expect([told.status, stored.status]).toEqual([201, 201])
-    expect(stored.text).not.toBe(told.text)
+    expect([sent.status, stored.status]).toEqual([201, 201])
+    expect(stored.text).not.toBe(sent.text)
     await proxy.pass()
     const again = await untilReplayed(post)
     expect(again.headers['idempotent-replayed']).toBe('true')

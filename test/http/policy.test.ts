@@ -1,4 +1,4 @@
-/** Options: what is wrong stops the start, and says which option it is. */
+/** A wrong option stops the start with an error that names it. */
 import { once as eventOf } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -78,11 +78,11 @@ test.each([
   expect(warnings[0]).not.toContain('4111')
 })
 
-test('only what createOnce made is taken', () => {
+test('only an object from createOnce is accepted', () => {
   expect(() => idempotency({} as never, right, () => {})).toThrow('createOnce')
 })
 
-test('R13, T5: every status has its fate', () => {
+test('R13, T5: every status commits, rejects or releases', () => {
   const fates = (status: number) => fateOf(status, {})
   for (const status of [200, 201, 202, 204, 301, 303, 304]) expect(fates(status)).toBe('commit')
   for (const status of [400, 402, 404, 405, 409, 410, 412, 413, 418, 422, 451]) expect(fates(status)).toBe('reject')

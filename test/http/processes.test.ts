@@ -87,7 +87,7 @@ test('R09, B01: a server that dies before the commit has done nothing: the retry
   expect(await guard.count('before')).toBe(1)
 })
 
-test('B17: a route that is not safe to run again, killed behind its outside call: the outside is asked, never called again, and a person settles it', async () => {
+test('B17: a route that is not safe to run again, killed after its outside call: the outside is asked, never called again, and a person settles it', async () => {
   const [dying, other] = await Promise.all([start({ KILL_AT: 'after-call' }), start({ ASK: '1' })])
   const transfer = (port: number) => send(port, { path: '/transfers', key: 'withdrawal', body: BODY })
   await expect(transfer(dying.port)).rejects.toThrow()

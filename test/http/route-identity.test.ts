@@ -54,7 +54,7 @@ describe.each([
   }
   const router = () => create.Router()
 
-  test('routers within routers give the whole pattern, whatever the values are', async () => {
+  test('routers within routers give the whole pattern for any values of the parameters', async () => {
     const paths = ['/api/shops/7/orders/1/pay', '/API/shops/shops/orders/orders/pay', '/api/shops/a%20b/orders/1/pay/']
     const routes = await routesAfter(paths, (app, handlers) => {
       const orders = router().post('/:id/pay', handlers)

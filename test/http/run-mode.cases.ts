@@ -1,9 +1,10 @@
 /**
  * Routes of mode `run`, as one table: every case runs on every adapter, over real sockets, on memory and on PostgreSQL.
- * What does not depend on the mode stands in ./scenarios.cases.ts.
+ * Cases that do not depend on the mode are in ./scenarios.cases.ts.
  */
-import { busyScenarios } from './run-mode/beside-an-owner.cases.ts'
+
 import { endingScenarios } from './run-mode/endings.cases.ts'
+import { busyScenarios } from './run-mode/in-progress.cases.ts'
 import { requestScenarios } from './run-mode/requests.cases.ts'
 import { unknownScenarios } from './run-mode/unknown.cases.ts'
 import type { ScenarioTable } from './scenario-table.ts'

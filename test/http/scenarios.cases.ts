@@ -4,9 +4,9 @@
  */
 import type { ScenarioTable } from './scenario-table.ts'
 import { answerScenarios } from './scenarios/answers.cases.ts'
-import { busyScenarios } from './scenarios/beside-an-owner.cases.ts'
 import { connectionScenarios } from './scenarios/connections.cases.ts'
 import { fateScenarios } from './scenarios/fates.cases.ts'
+import { busyScenarios } from './scenarios/in-progress.cases.ts'
 import { keyScenarios } from './scenarios/keys.cases.ts'
 import { retentionScenarios } from './scenarios/retention.cases.ts'
 

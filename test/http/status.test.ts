@@ -25,7 +25,7 @@ afterAll(async () => {
 
 const newOnce = () => createOnce({ store: postgres(pool) })
 const references = (once: Once<pg.PoolClient>) => References.read(engineOf('test', once))
-/** As releases with schema 0011 named an operation: by its id, which anybody can make from scope and key. */
+/** As releases with schema 0011 named an operation: by its id, which can be computed from scope and key. */
 const formerRef = (id: string) => `op_${Buffer.from(id.replaceAll('-', ''), 'hex').toString('base64url')}`
 
 describe('references', () => {
@@ -56,7 +56,7 @@ describe('references', () => {
     expect(await refs.idOf(formerRef(id))).toBe(id)
   })
 
-  test('other text is no reference', async () => {
+  test('other text is not a reference', async () => {
     const refs = await references(newOnce())
     const ref = refs.of(randomUUID())
     for (const text of ['', 'op_', 'op_x', `${ref}x`, `../${ref}`, ref.slice(3)]) {
@@ -119,7 +119,7 @@ describe('the status resource', () => {
     server.close()
   })
 
-  test('tells a process that has not seen the route yet only that it is completed', async () => {
+  test('returns only the state in a process that has not seen the route yet', async () => {
     const [first, second] = [await serve({ authorize: true }), await serve({ authorize: true })]
     const answer = await first.send('/payouts', 'owner', randomUUID())
     const { ref } = (await answer.json()) as { readonly ref: string }
@@ -131,7 +131,7 @@ describe('the status resource', () => {
     second.close()
   })
 
-  test('keeps the answer to itself in a process that does not serve the route', async () => {
+  test('withholds the answer in a process that does not serve the route', async () => {
     const first = await serve({ authorize: true })
     const answer = await first.send('/payouts', 'owner', randomUUID())
     const { ref } = (await answer.json()) as { readonly ref: string }

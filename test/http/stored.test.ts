@@ -1,4 +1,4 @@
-/** Stored answers: what was put in comes out, and what was touched, moved or cut does not. */
+/** Stored answers are read back unchanged, and are unreadable if they were changed, moved or truncated. */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { keyRing } from '../../src/encryption/key-ring.ts'
@@ -56,7 +56,7 @@ test('T2: no bit of an encrypted answer can be changed, and none of it can be cu
   }
 })
 
-test('T2: neither text nor headers of an encrypted answer stand in its bytes', () => {
+test('T2: neither text nor headers of an encrypted answer appear in its bytes', () => {
   const response = { status: 201, headers: [['location', '/orders/7']] as const, body: Buffer.from('secret') }
   const text = Buffer.from(encodeResponse(response, randomUUID(), ring)).toString('latin1')
   expect(text).not.toMatch(/secret|orders/)
@@ -71,7 +71,7 @@ test('SC23: a rotated key opens old answers; a removed one opens nothing', () =>
   expect(decodeResponse(bytes, id, undefined)).toBeUndefined()
 })
 
-test('SC23: a missing key is told from bytes that nobody can read', () => {
+test('SC23: a missing key is distinguished from damaged bytes', () => {
   const response = { status: 200, headers: [], body: Buffer.from('x') }
   const [encrypted, plain] = [encodeResponse(response, 'id', ring), encodeResponse(response, 'id', undefined)]
   const other = keyRing({ current: 'b', keys: { b: key(2) } })
@@ -96,7 +96,7 @@ test('R41: bytes of a format that this release does not know are not guessed at'
 })
 
 test('R41: an answer stored by the first release is read', () => {
-  // Format 1, plain, as it lies in databases: version, form, length of the head, head, body.
+  // Format 1, plain, as it is stored in databases: version, form, length of the head, head, body.
   const head = '{"status":201,"headers":[["content-type","text/plain"]]}'
   const bytes = Buffer.concat([Buffer.of(1, 0, 0, 0, 0, head.length), Buffer.from(head), Buffer.from('kept')])
   const decoded = decodeResponse(bytes, randomUUID(), undefined)

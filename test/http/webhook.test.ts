@@ -61,7 +61,7 @@ async function untilTaken(to: Receiver, id: string): Promise<number[]> {
   return statuses
 }
 
-test('B91, I1: an event that reaches three processes five times at once is applied once, also when one of them starts anew', async () => {
+test('B91, I1: an event that reaches three processes five times at once is applied once, even if one of them restarts', async () => {
   const receivers = await Promise.all([receiver(), receiver(), receiver()])
   const id = randomUUID()
   const deliverAll = (to: readonly [Receiver, Receiver, Receiver]) =>
@@ -96,7 +96,7 @@ test('B94, I2: an event whose first delivery failed or died after the claim is a
   }
 })
 
-test('B96: a slow event is answered when it is stored; its receiver may die then, and redeliveries run it no second time', async () => {
+test('B96: a slow event is answered when it is stored; its receiver may die then, and redeliveries do not run it again', async () => {
   const [first, other] = await Promise.all([receiver(), receiver()])
   const id = randomUUID()
   expect((await first.deliver('/later', id)).status).toBe(202)

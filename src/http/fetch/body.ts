@@ -70,7 +70,7 @@ export function withBody(raw: Request, bytes: Uint8Array): Request {
   return withMembers(made, raw)
 }
 
-/** What the host has put on its requests besides (`nextUrl`, `cookies`, `params`), read from the one that it made. */
+/** Forwards the members that the host adds to its requests, such as `nextUrl`, `cookies` and `params`. */
 function withMembers(made: Request, raw: Request): Request {
   for (let owner: object | null = raw; owner !== null; owner = Object.getPrototypeOf(owner) as object | null) {
     if (owner === Request.prototype) break
@@ -87,8 +87,7 @@ function withMembers(made: Request, raw: Request): Request {
 }
 
 /**
- * Cancels in a later turn. A web stream over a node stream throws where nobody can catch it when it is cancelled between
- * being asked for more and getting it.
+ * Cancels in a later turn. A web stream over a Node.js stream throws an uncatchable error if it is cancelled during a read.
  */
 export function cancelLater(stream: Pick<ReadableStreamDefaultReader, 'cancel'> | null): void {
   setImmediate(() => {

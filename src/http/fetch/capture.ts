@@ -57,8 +57,8 @@ async function captureStream(response: Response, bytesMax: number, pass: boolean
   let size = 0
   const again = (body: ConstructorParameters<typeof Response>[0]) => () => {
     const made = new Response(body, { status, statusText: response.statusText, headers: [...response.headers] })
-    // Handlers say that they send chunks (Hono's streamText). The host knows better how it sends what was read, and both
-    // that and a length make an answer that no client takes.
+    // Hono's streamText sets this header. The host adds a length to a buffered body, and clients refuse a response with
+    // both.
     made.headers.delete('transfer-encoding')
     return made
   }
@@ -77,14 +77,14 @@ async function captureStream(response: Response, bytesMax: number, pass: boolean
   return { produced: whole(status, headers, body), response: again(body), drop: () => {} }
 }
 
-/** Refuses before the commit what nobody can send. */
+/** Refuses an invalid response before the commit. */
 function checkResponse(response: Response): void {
   if (!isResponse(response)) throw new TypeError('a guarded handler must return a Response')
   // `Response.error()` has 0.
   if (response.status < 200) throw new RangeError(`an answer cannot have the status ${response.status}`)
 }
 
-/** Also one of another copy of fetch, such as undici from npm. */
+/** Also accepts a response of another copy of fetch, such as undici from npm. */
 function isResponse(response: unknown): response is Response {
   if (response instanceof Response) return true
   if (typeof response !== 'object' || response === null) return false
@@ -96,7 +96,7 @@ function whole(status: number, headers: HeaderList, body: Uint8Array): Produced 
   return { kind: 'whole', response: { status, headers, body } }
 }
 
-/** What was read, then the rest as it is asked for. */
+/** A stream of the chunks that were read, followed by the rest. */
 function continued(
   chunks: Uint8Array[],
   reader: ReadableStreamDefaultReader<Uint8Array<ArrayBuffer>>,

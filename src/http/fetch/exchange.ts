@@ -13,25 +13,25 @@ import { consumeBody, readClonedBody, withBody } from './body.ts'
 import { type Captured, captureResponse } from './capture.ts'
 
 export interface FetchExchange<Req> {
-  /** What hooks get. */
+  /** The framework's request, for hooks. */
   readonly request: Req
   readonly raw: Request
   readonly template: string | undefined
-  /** Where the framework has read the body already. */
+  /** Returns the body if the framework has read it already. */
   readonly readAlready?: (() => Promise<RequestBody>) | undefined
   /** Runs the handler as if nothing were there; undefined if it made no response. */
   readonly unguarded: () => Promise<Response | undefined>
-  /** Throws a refusal to the application's error handler, where the framework has one. */
+  /** Throws a refusal to the application's error handler, if the framework has one. */
   readonly raise?: ((raised: Raised, problem: WholeResponse) => never) | undefined
 }
 
 /** The request for a handler. */
 export interface HandlerRequest {
-  /** The body's bytes, where the guard has read them. */
+  /** The body's bytes, if the guard has read them. */
   readonly bytes: Uint8Array | undefined
   /**
-   * A request that can be read from the beginning, and does not abort when the caller hangs up. Made when it is asked
-   * for: it costs as much as a look-up, and a replay needs none.
+   * A request that can be read from the beginning, and does not abort if the caller hangs up. Made on demand: it costs as
+   * much as a look-up, and a replay needs none.
    */
   readonly request: () => Request
 }
@@ -122,7 +122,7 @@ function marked(response: Response): Response {
     response.headers.set(RECORDED, 'true')
     return response
   } catch {
-    // Headers of `Response.redirect()` and of what fetch has given cannot be changed.
+    // Responses from `Response.redirect()` and from `fetch` have immutable headers.
     const { status, statusText, body } = response
     return new Response(body, { status, statusText, headers: [...response.headers, [RECORDED, 'true']] })
   }
@@ -132,6 +132,6 @@ function marked(response: Response): Response {
 export function responseOf({ status, headers, body }: WholeResponse): Response {
   const made = new Headers()
   for (const [name, value] of headers) made.append(name, value)
-  // Statuses without a body take none, not even an empty one.
+  // `Response` refuses even an empty body with a status such as 204.
   return new Response(body.byteLength === 0 ? null : (body as Uint8Array<ArrayBuffer>), { status, headers: made })
 }

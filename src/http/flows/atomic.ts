@@ -1,9 +1,8 @@
 /**
  * Atomic flow: the handler of a route runs in one transaction, which also stores its answer.
  *
- * The handler starts only when the operation is claimed: a chain of middleware that has started cannot be taken back.
- * So the gate is asked before the handler runs, and where replays are about, the record is looked up before that,
- * grouped with others of its moment.
+ * `settle` opens the transaction, claims the key, calls the work of this file and commits. The handler starts only after
+ * the claim, because a chain of middleware cannot be taken back. If replays are likely, a cheaper look-up comes first.
  *
  * @module
  */
@@ -76,8 +75,8 @@ export class AtomicFlow<Tx, Req> {
   }
 
   /**
-   * Whether looking first is worth it: replays come in groups, after a time-out of many callers. While there are none, the
-   * gate alone decides, and a first request is spared the look-up.
+   * Replays come in groups, after a time-out of many callers. Between such groups the gate alone decides, which saves each
+   * first request a look-up.
    */
   #looksFirst({ id }: Attempt): boolean {
     return this.#lookFirst > 0 || this.#engine.inFlight.get(id) !== undefined
@@ -89,7 +88,7 @@ export class AtomicFlow<Tx, Req> {
     return record
   }
 
-  /** An attempt of this process that works on the same request: no connection is needed to know that it is busy. */
+  /** If this process already works on the same request, no connection is needed to know that it is busy. */
   #refuseKnownBusy({ id, fingerprint }: Attempt): void {
     if (this.#policy.whenInProgress === 'wait') return
     const running = this.#engine.inFlight.get(id)

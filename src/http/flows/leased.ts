@@ -75,34 +75,33 @@ export class LeasedFlow<Tx, Req> {
     }
   }
 
-  /** The operation is open: the handler's own 5xx goes out, or what keeps the operation open. */
+  /** The operation stays open. The caller gets the handler's own 5xx, or a problem that names the cause. */
   #notFinished(ref: string, error: unknown, produced: Produced | undefined, repeated: boolean): GuardAnswer {
     const own = produced?.kind === 'whole' ? produced.response : undefined
     if (error instanceof NotFinal)
       return own === undefined || own.status < 500 ? { kind: 'handler', recorded: false } : retryLater(own)
     // Frameworks answer an uncaught error with 500; a higher status is the handler's own choice.
-    const worded = own !== undefined && own.status > 500
+    const isOwnChoice = own !== undefined && own.status > 500
     if (!isOnceError(error)) {
       if (produced === undefined) throw error
-      // A call to another service is not finished, whatever the handler has made of that.
-      if (worded) return retryLater(own)
+      // A call to another service is not finished, even if the handler has caught that error.
+      if (isOwnChoice) return retryLater(own)
       throw noAnswerYet(error)
     }
     if (this.#policy.whenInProgress === 'accept' && error.code === 'OPERATION_IN_PROGRESS') {
       return instead(acceptedResponse(this.#policy.statusPath, ref, error))
     }
-    // An unknown outcome is not worth a retry: there the handler's own answer goes out as it is, once. A repeat
-    // is told what is known, also where the handler had to be entered to ask the provider again.
-    // The response of an owner that lost its lease is not the operation's answer.
+    // For an unknown outcome the handler's own response is sent once. A repeat gets the problem, even if the handler ran
+    // again to ask the provider. The response of an owner that lost its lease is never sent.
     const first = error.code !== 'LEASE_LOST' && (!repeated || error.code !== 'OUTCOME_UNKNOWN')
-    if (first && worded) return { kind: 'handler', recorded: false }
+    if (first && isOwnChoice) return { kind: 'handler', recorded: false }
     if (error.code !== 'OUTCOME_UNKNOWN' && error.code !== 'OPERATION_PARKED') throw error
     const members = { operation_ref: ref }
     return instead(problemOf(error, this.#policy.problems, { members }))
   }
 }
 
-/** The handler's answer says that it may be tried again; never seen outside. */
+/** Thrown if the handler's status allows a retry. It does not leave this file. */
 class NotFinal extends Error {
   constructor() {
     super('the answer of the handler is not final')
@@ -114,7 +113,7 @@ function noAnswerYet(cause: unknown): OnceError {
   return new OnceError('TOO_BUSY', 'A call to another service has no answer yet', { cause })
 }
 
-/** The handler's own failure: the same request goes on behind its last finished step. */
+/** Adds Retry-After to the handler's own failure. The retry continues after the last finished step. */
 function retryLater(own: WholeResponse): GuardAnswer {
   if (headerOf(own.headers, 'retry-after') !== undefined) return { kind: 'handler', recorded: false }
   const shared = sharedHeaders(own.headers)

@@ -1,5 +1,5 @@
 /**
- * Observer: counts and reports what the guard would have done with a request, and lets every request through.
+ * Observer: lets every request through, and counts and reports those that the guard would have refused or replayed.
  *
  * It remembers requests in memory, so that it needs no tables and cannot slow down or fail with the database. The price: it does
  * not see a repeat that reaches another process.
@@ -85,7 +85,7 @@ export class Observer<Req> {
     return typeof intent === 'object' ? this.#compare(policy, exchange, counts, intent) : this.#unrecorded(counts)
   }
 
-  /** A request that would leave no record has the time limit all the same. */
+  /** The time limit also applies to a request that would leave no record. */
   #unrecorded(counts: RouteCounts): GuardAnswer {
     const untilMs = performance.now() + this.#policy.transaction.timeoutMs
     const ended = (_status: number, headers: HeaderList): void => {

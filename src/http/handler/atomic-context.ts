@@ -1,7 +1,7 @@
 /**
- * Atomic context: what the handler of a route without steps is given.
+ * Atomic context: the context of a handler that runs in one transaction.
  *
- * A class, and its accessors on the prototype, for the reason told in ../../domain/transaction/context.ts.
+ * A class, and its accessors on the prototype, for the reason given in ../../domain/transaction/context.ts.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export class AtomicContext<Tx> implements HandlerContext<Tx> {
   /** Whether the handler has asked for the outbox, whose messages are written at the commit. */
   usesOutbox = false
 
-  /** @param id - Of the record; undefined where there will be none. */
+  /** @param id - Of the record; undefined if the request leaves no record. */
   constructor(context: WorkContext<Tx>, key?: string, id?: string, references?: References) {
     this.tx = context.tx
     this.now = () => context.now()
@@ -40,7 +40,7 @@ export class AtomicContext<Tx> implements HandlerContext<Tx> {
     return this.#id === undefined ? undefined : this.#references?.of(this.#id)
   }
 
-  /** Made when it is asked for. */
+  /** Made on demand. */
   get signal(): AbortSignal {
     return this.#context.signal
   }

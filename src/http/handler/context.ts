@@ -1,5 +1,5 @@
 /**
- * Context: how a handler that gets only the framework's request finds what belongs to its operation.
+ * Context: attaches the handler's context to the framework's request, where `onceOf` finds it.
  *
  * @module
  */
@@ -11,8 +11,8 @@ import type { HandlerContext } from '../exchange.ts'
 const CONTEXT = Symbol.for('effectively-once context')
 
 /**
- * Lays the context on the request as `once`, and remembers it. Requests of node are emitters and have a method of that
- * name, which body parsers call; there `once` stays callable.
+ * Also sets the member `once`. A request of Node.js has a method of that name, which body parsers call, so there it stays
+ * callable.
  */
 export function lendContext<Tx>(request: object, context: HandlerContext<Tx>): void {
   Object.defineProperty(request, CONTEXT, { configurable: true, enumerable: false, value: context, writable: true })

@@ -1,8 +1,8 @@
 /**
  * Body: the bytes of a request, read before anything parses them, and put back so that parsers find them as they came.
  *
- * Where something has parsed them already, what it kept is taken: `rawBody` (bytes), a Buffer or string in `body`, else
- * the parsed value, which is compared by its canonical form.
+ * If a parser ran first, its result is used: `rawBody` (bytes), a Buffer or string in `body`, or else the parsed value,
+ * which is compared by its canonical form.
  *
  * @module
  */
@@ -18,20 +18,20 @@ import { SetupError } from '../routes/setup-error.ts'
 import { hasArrived } from './internals.ts'
 import { canCopyArrivingBody, copyArrivingBody, keepUntilRead, showSocketAsReadable } from './request-overlay.ts'
 
-/** What body parsers leave on a request. */
+/** The members that body parsers set on a request. */
 export interface ParsedRequest {
   readonly body?: unknown
   readonly rawBody?: unknown
 }
 
-/** Where the bytes lie that were read and put back. */
+/** The member of a request that holds its body after the guard has read it. */
 const BODY = Symbol.for(`${RELEASE} body`)
 
 interface Read extends IncomingMessage {
   [BODY]?: RequestBody
 }
 
-/** The body, when it was read for a guard before. */
+/** The body, if it was read for a guard before. */
 export function knownBody(request: IncomingMessage): RequestBody | undefined {
   return (request as Read)[BODY]
 }
@@ -39,7 +39,7 @@ export function knownBody(request: IncomingMessage): RequestBody | undefined {
 /**
  * The body. `gone`: the caller hung up before its end. Bounded by `bytesMax`; the time is bounded by the server.
  *
- * @throws {SetupError} when something has read the body and kept nothing of it.
+ * @throws {SetupError} Earlier middleware has read the body and not kept it.
  */
 export async function readBody(
   request: IncomingMessage,
@@ -86,7 +86,7 @@ function remember(request: Read, bytes: Uint8Array): RequestBody {
   return request[BODY]
 }
 
-/** As `readBody`, for a request that reaches its handler whatever its body is. */
+/** As `readBody`, for a request that reaches its handler even if its body is too large. */
 export async function peekBody(
   request: IncomingMessage,
   response: ServerResponse,
@@ -105,8 +105,8 @@ export async function peekBody(
 }
 
 /**
- * The body, where a layer in front has put a stream of its own in the place of the request, for instance one that
- * inflates: read, remembered for `readBody`, and given back as a stream to go on with.
+ * Reads a stream with which an earlier hook has replaced the request, for instance to inflate it. Remembers the bytes for
+ * `readBody`, and returns them as a new stream.
  */
 export async function readReplacedBody(
   request: IncomingMessage,
@@ -126,7 +126,7 @@ export async function readReplacedBody(
   return Readable.from(bytes.byteLength === 0 ? [] : [bytes])
 }
 
-/** In HTTP/1 the head says whether there is a body, as it came: layers in front change `headers`. In HTTP/2 it need not. */
+/** Only HTTP/1 has to announce a body. The raw headers count too, because middleware may change `headers`. */
 function hasNoBody({ headers, rawHeaders, httpVersionMajor }: IncomingMessage): boolean {
   if (httpVersionMajor > 1 || headers['transfer-encoding'] !== undefined) return false
   const length = headers['content-length']
@@ -150,12 +150,12 @@ function keptBody(
   throw new SetupError('the body of the request was read before and not all of it was kept; put idempotency first')
 }
 
-/** Longest body that may parse to `{}`, bytes; a few more when it came compressed. */
+/** Longest body that may parse to `{}`, in bytes, with room for compression. */
 const EMPTY_BYTES_MAX = 64
 
 /**
- * Whether what was parsed is all that was sent. What reads uploads leaves the files elsewhere, and parsers lay an empty
- * object where they have parsed nothing: compared by that, one upload would be answered with the answer to another.
+ * Whether the parsed value stands for the whole body. Upload parsers keep the files elsewhere, and other parsers set `{}`
+ * if they skip a body. Compared by such a value, one upload would get the response to another.
  */
 function isWhole(body: unknown, headers: IncomingHttpHeaders): boolean {
   const type = parseMediaType(headers['content-type'] ?? '')
@@ -172,8 +172,7 @@ function bytesOf(value: unknown): Uint8Array | undefined {
 }
 
 /**
- * Reads to the end in paused mode and puts all of it back in the turn in which the end is known, before the stream tells
- * anybody about its end.
+ * Reads to the end in paused mode, and puts all bytes back before the stream can emit `end`.
  */
 function readAndPutBack(request: IncomingMessage, bytesMax: number): Promise<Buffer | 'too-large' | 'gone'> {
   return new Promise((resolve) => {
@@ -184,13 +183,13 @@ function readAndPutBack(request: IncomingMessage, bytesMax: number): Promise<Buf
       request.off('end', end)
       request.off('close', gone)
       request.off('error', gone)
-      // Somebody has to listen: a caller that hangs up later is an `error` too.
+      // A later hang-up emits `error` too, which needs a listener.
       request.on('error', ignore)
       resolve(result)
     }
     const read = () => {
       for (let chunk = next(request); chunk !== null; chunk = next(request)) {
-        // Somebody may have asked for text.
+        // Middleware may have called `setEncoding`.
         const bytes = typeof chunk === 'string' ? Buffer.from(chunk, request.readableEncoding ?? 'utf8') : chunk
         size += bytes.byteLength
         addPiece(chunks, bytes)

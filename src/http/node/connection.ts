@@ -1,13 +1,12 @@
 /**
- * Connection: what closes it while an answer on it is held. Laid over each connection once, in HTTP/2 over the stream of each
- * answer, and not taken off again.
+ * Connection: intercepts the closing of a connection while a response on it is held. The methods are replaced once for each
+ * socket, or for each stream in HTTP/2, and are never restored.
  *
- * Node closes the connection of a caller that has gone, and tells the response a little later. In between a framework
- * that looks at the connection gives its answer up, or ends it without a body, and that would be stored. So who holds
- * the answer is told first.
+ * If the caller hangs up, Node.js closes the socket first and notifies the response later. In between, a framework that
+ * looks at the socket may end the response without a body, and that would be stored. So the holder is notified at once.
  *
- * Express cuts the connection when a handler fails after its answer, for which it is too late to say so. On a bare
- * response the answer has left by then; a held one has yet to, so the cut follows it.
+ * Express destroys the socket if a handler fails after it has answered. An unguarded response was sent by then. A held one
+ * was not, so the socket is destroyed after it.
  *
  * @module
  */
@@ -19,18 +18,18 @@ import { RELEASE } from '../../shared/process-wide.ts'
 import { currentResponseOf, ownsSocket } from './internals.ts'
 import { holderOf } from './overlay.ts'
 
-/** What a connection does when it is cut. Undefined: as always. */
+/** `later`: `destroy` is deferred. `wanted`: it was called meanwhile. Undefined: it works as usual. */
 const CUT = Symbol.for(`${RELEASE} cut`)
 type Connection = Socket & { [CUT]?: 'later' | 'wanted' | undefined }
 
-/** From now on whoever holds a response on this connection is told before it closes. */
+/** Notifies the holder of a response on this connection as soon as the connection closes. */
 export function watchConnection(response: ServerResponse): void {
   const connection = connectionOf(response)
   if (connection === undefined) watchStream(response)
   else if (!(CUT in connection)) watchSocket(connection)
 }
 
-/** In HTTP/2 each answer has a stream of its own, and that is what a handler closes. */
+/** In HTTP/2 a handler closes the stream of its response instead of the socket. */
 function watchStream(response: ServerResponse): void {
   const { stream } = response as unknown as Partial<Http2ServerResponse>
   // Hosts that call a handler without a server have neither.
@@ -47,7 +46,7 @@ function watchStream(response: ServerResponse): void {
   }
 }
 
-/** The answer is complete, and waits. A cut that tells an error, as node's own do, is not put off. */
+/** Called when the response is complete. A `destroy` with an error, as Node.js calls it, is not deferred. */
 export function deferSocketDestroy(response: ServerResponse): void {
   const connection = connectionOf(response)
   if (connection !== undefined) connection[CUT] = 'later'
@@ -86,7 +85,7 @@ function notifyHolder(response: ServerResponse | undefined, error?: Error): void
   if (holder?.isHolding === true) holder.connectionCloses(error)
 }
 
-/** HTTP/2 shares a connection between answers: there it is none of theirs. */
+/** HTTP/2 multiplexes responses over one connection, so no response owns it. */
 function connectionOf(response: ServerResponse): Connection | undefined {
   const socket = ownsSocket(response) ? response.req?.socket : undefined
   return typeof socket?.destroy === 'function' && typeof socket.end === 'function' ? socket : undefined

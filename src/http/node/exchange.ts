@@ -1,5 +1,5 @@
 /**
- * Exchange on node: what the adapters of frameworks on node's own server have in common.
+ * Exchange on Node.js: shows a request to the guard, runs the handler on a held response, and sends the guard's answer.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import { HeldResponse } from './held-response.ts'
 import { bindEvents } from './request-overlay.ts'
 import { headerList, sendWhole, writeHeaders } from './whole.ts'
 
-/** One request on node's server, with what the framework adds. */
+/** One request on the server of Node.js, with the framework's additions. */
 export interface NodeExchange<Req> {
   /** The framework's request, for hooks. */
   readonly request: Req
@@ -24,12 +24,12 @@ export interface NodeExchange<Req> {
   /** Path and query as received; frameworks rewrite `url`. */
   readonly target: string
   readonly template: string | undefined
-  /** Where the framework keeps a parsed body. */
+  /** The object on which the framework keeps a parsed body. */
   readonly parsed: ParsedRequest
 }
 
-/** What an adapter does at the turns of one request. */
-export interface NodeTurns<Tx> {
+/** The adapter's callbacks for one request. */
+export interface NodeAdapter<Tx> {
   /** Starts the handler on the held response; does not throw. */
   start(context: HandlerContext<Tx>, held: HeldResponse): void
   /** Runs the handler as if nothing were there. */
@@ -38,7 +38,7 @@ export interface NodeTurns<Tx> {
   failed(error: unknown): void
   /** true: `failed` leads to no error handler of the application, so it gets no refusals. */
   readonly lacksErrorHandler?: true
-  /** Sends an answer where the handler did not run. Default: on the response itself. */
+  /** Sends an answer if the handler did not run. Default: on the response itself. */
   send?(answer: WholeResponse): void
 }
 
@@ -48,7 +48,7 @@ const KEY_HEADER = 'idempotency-key'
 const ANSWERED_ALREADY: Produced = { kind: 'whole', response: { status: 408, headers: [], body: NO_BODY } }
 
 /** Guards one request. */
-export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange<Req>, turns: NodeTurns<Tx>): void {
+export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange<Req>, adapter: NodeAdapter<Tx>): void {
   const { raw, response } = exchange
   const { responseBytesMax: bytesMax, problems, onError } = guard.policy
   let held: HeldResponse | undefined
@@ -65,7 +65,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
       if (response.writableEnded) return Promise.resolve(ANSWERED_ALREADY)
       if (!raw.readableEnded) bindEvents(raw)
       held = new HeldResponse(response, { bytesMax, passUnstorable })
-      turns.start(context, held)
+      adapter.start(context, held)
       return held.produced
     },
   }
@@ -73,18 +73,18 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
     if (answer.kind === 'unguarded') {
       const { ended } = answer
       if (ended !== undefined) whenAnswered(response, () => ended(response.statusCode, headerList(response)))
-      turns.unguarded()
+      adapter.unguarded()
       return
     }
     try {
       if (answer.kind === 'handler') held?.release(answer.recorded ? RECORDED : undefined)
-      else if (answer.kind === 'instead') sendInstead(answer, response, held, turns)
+      else if (answer.kind === 'instead') sendInstead(answer, response, held, adapter)
     } catch (error) {
-      turns.failed(error)
+      adapter.failed(error)
     }
   }
   guard.handle(facts).then(answered, (error: unknown) => {
-    if (held === undefined) return turns.failed(error)
+    if (held === undefined) return adapter.failed(error)
     // The handler has started, so the framework cannot take the error any more.
     onError(error, exchange.request)
     answered(
@@ -98,12 +98,12 @@ function sendInstead<Tx>(
   answer: Instead,
   response: ServerResponse,
   held: HeldResponse | undefined,
-  turns: NodeTurns<Tx>,
+  adapter: NodeAdapter<Tx>,
 ): void {
   if (held !== undefined) held.replace(answer.response)
-  else if (answer.raised !== undefined && turns.lacksErrorHandler !== true) throw raisedOn(response, answer.raised)
-  else if (turns.send === undefined) sendWhole(response, answer.response)
-  else turns.send(answer.response)
+  else if (answer.raised !== undefined && adapter.lacksErrorHandler !== true) throw raisedOn(response, answer.raised)
+  else if (adapter.send === undefined) sendWhole(response, answer.response)
+  else adapter.send(answer.response)
 }
 
 /** If the caller hangs up, `close` comes while the handler still runs, and `finish` never. `prefinish` follows its `end()`. */

@@ -1,5 +1,5 @@
 /**
- * Fastify's reply, as the adapters of Fastify and of NestJS on it answer where the handler did not run.
+ * Fastify's reply: sends replays and refusals for the adapters of Fastify and of NestJS on Fastify.
  *
  * @module
  */
@@ -31,8 +31,8 @@ export function sendReply(reply: FastifyReply, { status, headers, body }: WholeR
 }
 
 /**
- * Past the hooks `onSend`: they have worked on the stored answer already, and would do it a second time. Headers that are
- * laid on the reply (CORS) stay.
+ * Skips the `onSend` hooks, because they have processed the stored response already. Headers that are set on the reply
+ * (CORS) stay.
  */
 export function sendReplay(reply: FastifyReply, answer: WholeResponse): void {
   const laid = Object.entries(reply.getHeaders()) as [string, number | string | string[] | undefined][]

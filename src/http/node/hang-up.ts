@@ -10,7 +10,7 @@ import { ownsSocket, setClosed, setSocket } from './internals.ts'
 
 export class HangUp {
   readonly #response: ServerResponse
-  /** Node has told that the connection is closed. */
+  /** Node.js has emitted `close`. */
   #isClosed = false
   #socket: ServerResponse['socket'] = null
   /** The server has closed an idle connection: a held answer looks idle. */
@@ -20,34 +20,34 @@ export class HangUp {
     this.#response = response
   }
 
-  /** Neither the caller nor a time-out has closed the connection, so what answers has. */
+  /** The handler or its framework has closed the connection, not the caller or a time-out. */
   get isOurs(): boolean {
     const socket = ownsSocket(this.#response) ? (this.#response.socket ?? this.#socket) : null
     return socket !== null && !socket.readableEnded && (socket.errored ?? null) === null && !this.timedOut
   }
 
-  /** The connection is about to close: from now on the response looks as if it had none yet, and can be written. */
+  /** Called when the connection closes. The response then looks as if it had no socket yet, and stays writable. */
   hideConnection(): void {
     if (!ownsSocket(this.#response) || this.#response.socket === null) return
     this.#socket = this.#response.socket
     setSocket(this.#response, null)
   }
 
-  /** Undoes what node does before it tells of a closed connection. */
+  /** Undoes the changes that Node.js makes before it emits `close`. */
   hide(): void {
     this.#isClosed = true
-    // A response of HTTP/2 shows no sign of it but the event, and drops by itself what is sent later.
+    // A response of HTTP/2 only emits the event, and ignores later writes by itself.
     if (!ownsSocket(this.#response)) return
     setClosed(this.#response, false)
     this.hideConnection()
   }
 
-  /** The answer is about to be sent: node has to see where it goes. */
+  /** Node.js needs the socket to send the response. */
   giveSocketBack(): void {
     if (this.#socket !== null && this.#response.socket === null) setSocket(this.#response, this.#socket)
   }
 
-  /** From now on the response shows it. Returns whether `close` has to be told. */
+  /** Stops hiding the hang-up. Returns whether `close` has to be emitted. */
   show(): boolean {
     if (this.#isClosed && ownsSocket(this.#response)) setClosed(this.#response, true)
     return this.#isClosed

@@ -1,12 +1,12 @@
 /**
  * Held response: a `ServerResponse` on which a handler answers as always, while nothing of it leaves the process.
  *
- * Frameworks hand out the real object and answer in many ways (`end`, `pipe`, `sendFile`, error handlers), and all of
- * them end in the few methods that ./overlay.ts lays over it. So one file serves them all. To the handler the response
- * looks as if what it has written had been sent, and refuses what node would refuse then.
+ * Frameworks answer in many ways (`end`, `pipe`, `sendFile`, error handlers), and all of them reach the few methods that
+ * are redirected to this class. `end` resolves `produced`, the guard commits, and `release` sends. To the handler the
+ * response looks as if it had been sent, and it throws the same errors as Node.js.
  *
- * One thing is different. The first complete answer counts, and whatever comes after its end is dropped without an error:
- * an error would make a framework cut the connection, on which the answer has yet to leave.
+ * One thing is different: writes after the end are dropped without an error. An error would make the framework destroy the
+ * connection on which the response has yet to be sent.
  *
  * A caller that hangs up does not end the work: as long as the answer is held, the response shows no sign of it.
  *
@@ -34,30 +34,30 @@ import {
 /**
  * - `holding`: the handler is answering.
  * - `ended`: its answer is complete and waits for the commit.
- * - `open`: released; what the handler does goes out.
- * - `dropped`: something else is sent; what the handler does is dropped.
+ * - `open`: released; the handler's writes go to the socket.
+ * - `dropped`: replaced; the handler's writes are dropped.
  */
 type Phase = 'holding' | 'ended' | 'open' | 'dropped'
 
 export interface HoldOptions {
   /** Largest body that is held, bytes. */
   readonly bytesMax: number
-  /** Whether an answer that cannot be kept may go out all the same. */
+  /** Whether a response that cannot be stored may still be sent. */
   readonly passUnstorable: boolean
 }
 
 export class HeldResponse implements Holder {
   /**
-   * The handler's answer once it is complete, or known to be one that cannot be kept. Rejects when the handler, or the
-   * framework for it, has cut it off: then there will be none.
+   * Resolves when the handler's response is complete, or turns out not to be storable. Rejects if the handler or the
+   * framework destroys it before that.
    */
   readonly produced: Promise<Produced>
   readonly #response: ServerResponse
   readonly #options: HoldOptions
   readonly #native: NativeMethods
-  /** What lay on the response before the handler started: headers of outer layers. */
+  /** Headers that outer middleware set before the handler started. */
   readonly #outer: readonly HeaderEntry[]
-  /** What the handler runs in. */
+  /** The work in which the handler runs. */
   readonly #work: object | undefined = currentWork()
   #resolve: (produced: Produced) => void = () => {}
   #reject: (error: Error) => void = () => {}
@@ -66,12 +66,12 @@ export class HeldResponse implements Holder {
   #size = 0
   #trailers: Trailers[] = []
   #needDrain = false
-  /** As in node: what is set on the response after its head is not the answer's. */
+  /** As in Node.js, a status that is set after the head has no effect. */
   #status = 200
   #reason: string | undefined
   /** `produced` is settled. */
   #settled = false
-  /** Cut off by the handler after a part of it was told. */
+  /** The handler destroyed the response after `produced` was settled. */
   #cut = false
   /** Changes of headers come too late and are dropped. */
   #frozen = false
@@ -122,7 +122,7 @@ export class HeldResponse implements Holder {
     this.#showHangUp()
   }
 
-  /** Sends something else; whatever the handler has done or will do is dropped. */
+  /** Sends another response, and drops all earlier and later writes of the handler. */
   replace({ status, headers, body }: WholeResponse): void {
     if (!this.isHolding) return
     this.#chunks = []
@@ -149,7 +149,7 @@ export class HeldResponse implements Holder {
       setReasonPhrase(response, STATUS_CODES[answer.status])
       response.end(answer.body)
     } else if (!this.hasEnded && this.#phase !== 'dropped') {
-      // A part of it may be on its way: cut off is the only way left to say that it is not complete.
+      // A part may have been sent, so only a closed connection can show that the response is incomplete.
       response.destroy()
     }
   }
@@ -162,7 +162,7 @@ export class HeldResponse implements Holder {
     writeHeaders(response, shared)
   }
 
-  /** From now on what reaches the response goes to the socket, except the handler's own doings when they are dropped. */
+  /** Ends the holding, so that the response can be sent. */
   #open(phase: 'open' | 'dropped'): void {
     this.#phase = phase
     this.#frozen = false
@@ -190,7 +190,7 @@ export class HeldResponse implements Holder {
     const response = this.#response
     if (this.#phase === 'open') return Reflect.apply(this.#native.writeHead, response, args) as ServerResponse
     if (this.#phase === 'dropped') {
-      // Node's own way of writing what `replace` has set, also when an outer layer delays the end.
+      // Node.js calls this to write the head that `replace` has set, even if outer middleware delays the end.
       return args.length === 1 && !response.headersSent
         ? (Reflect.apply(this.#native.writeHead, response, args) as ServerResponse)
         : response
@@ -235,7 +235,7 @@ export class HeldResponse implements Holder {
     this.#head()
     checkLength(this.#response, this.#size + chunk.byteLength, 'write')
     this.#take(chunk)
-    // Once the answer is told, what follows waits for the commit.
+    // After `produced` is settled, backpressure makes further writes wait for the commit.
     this.#needDrain = this.#settled && this.#phase === 'holding'
     return !this.#needDrain
   }
@@ -280,7 +280,7 @@ export class HeldResponse implements Holder {
   #unstorable(reason: UnstorableReason): void {
     const status = this.#status
     this.#report({ kind: 'unstorable', status, headers: headerList(this.#response), reason })
-    // A released status goes out whatever its form; only what would be stored is refused.
+    // An error status may release the key. Such a response is sent in any form, so its chunks stay.
     if (!this.#options.passUnstorable && status < 400) this.#chunks = []
   }
 
@@ -290,7 +290,7 @@ export class HeldResponse implements Holder {
     this.#resolve(produced)
   }
 
-  /** What a broken pipe and many error handlers do: nothing of the answer has left, so it can be another one. */
+  /** Called by a broken pipe and by many error handlers. Nothing was sent yet, so the response can still be replaced. */
   destroy(error?: Error): ServerResponse {
     const response = this.#response
     if (this.#phase === 'open') return Reflect.apply(this.#native.destroy, response, [error]) as ServerResponse
@@ -316,7 +316,7 @@ export class HeldResponse implements Holder {
     const hide = () => {
       if (this.isHolding) this.#hangingUp().hideConnection()
     }
-    // Whoever listens hears of an error first: Koa would answer it where it finds the response open.
+    // Error listeners must run first, because Koa would answer the error if it found the response writable.
     if (error === undefined) hide()
     else process.nextTick(hide)
   }

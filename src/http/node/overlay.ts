@@ -1,9 +1,8 @@
 /**
- * Overlay: what is laid over a `ServerResponse`, so that every use of it comes to whoever holds it.
+ * Overlay: replaces the public members of one `ServerResponse`, so that every use of it reaches its holder.
  *
- * What is laid on a response is the same function for all of them, is never taken off again, and asks what the response
- * is held by: functions and getters of its own, or a deleted member, would give every response a hidden class of its own,
- * and make all code of node and the framework that touches it slow.
+ * All responses get the same functions, which look the holder up and are never removed. Closures as getters, or a deleted
+ * member, would give each response its own hidden class and slow down all code that touches it.
  *
  * @module
  */
@@ -11,12 +10,12 @@
 import type { ServerResponse } from 'node:http'
 import { RELEASE } from '../../shared/process-wide.ts'
 
-/** Headers behind the body, as `addTrailers` takes them. */
+/** Headers after the body, as `addTrailers` takes them. */
 export type Trailers = Parameters<ServerResponse['addTrailers']>[0]
 
-/** Who holds a response. Its methods get what was meant for the response. */
+/** Receives the calls of a response's methods. */
 export interface Holder {
-  /** false: what is asked of the response is asked of the response itself. */
+  /** false: `headersSent` and `writableEnded` show the real state. */
   readonly isHolding: boolean
   readonly hasHead: boolean
   readonly hasEnded: boolean
@@ -27,13 +26,13 @@ export interface Holder {
   addTrailers(trailers: Trailers): void
   destroy(error?: Error): ServerResponse
   emit(event: string, args: unknown[]): boolean
-  /** Somebody closes the connection; the response is told later, by `emit`. */
+  /** The connection closes. The response emits `close` only later. */
   connectionCloses(error: Error | undefined): void
-  /** Whether headers may still change; false drops the change. Throws what node throws once the head is written. */
+  /** Whether headers may still change; false drops the change. Throws as Node.js does after the head is written. */
   mayChangeHeaders(change: string): boolean
 }
 
-/** What a response is held by. */
+/** The member of a response that refers to its holder. */
 const HELD = Symbol.for(`${RELEASE} held`)
 
 type Method = (this: ServerResponse, ...args: never[]) => unknown
@@ -65,12 +64,12 @@ export function redirectMethods(response: ServerResponse, holder: Holder): Nativ
   return { write, end, writeHead, emit, addTrailers, destroy }
 }
 
-/** Who holds a response, or has held it. */
+/** The current or former holder of a response. */
 export function holderOf(response: ServerResponse): Holder | undefined {
   return (response as ServerResponse & { readonly [HELD]?: Holder })[HELD]
 }
 
-/** Changes of headers are asked about as well. Laid when it matters: until the head is written all of them are allowed. */
+/** Makes changes of headers ask the holder. Needed only after the head, because until then all of them are allowed. */
 export function watchHeaderChanges(response: ServerResponse): void {
   const own: Methods<keyof typeof HEADER_WRITERS> = response
   if (own.setHeader === HEADER_WRITERS.setHeader) return
@@ -114,7 +113,7 @@ const METHODS: Methods<Redirected> = {
   },
 }
 
-/** While it is held, the response tells what the handler has done. */
+/** A held response looks as if the handler's writes had been sent. */
 const SHADOWS = {
   headersSent: {
     configurable: true,
@@ -147,7 +146,7 @@ function headerWriter(name: string, change: string): Method {
   }
 }
 
-/** What a response would have of its own without what is laid over it. */
+/** The inherited member that the overlay hides. */
 function nativeMember(response: ServerResponse, name: string): unknown {
   return Reflect.get(Object.getPrototypeOf(response) as object, name, response)
 }

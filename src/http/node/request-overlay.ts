@@ -70,7 +70,7 @@ function destroyWhenRead(this: IncomingMessage, error?: Error): IncomingMessage 
   return this.readableEnded ? IncomingMessage.prototype.destroy.call(this, error) : this
 }
 
-/** Where the socket itself lies. */
+/** The member of a request that holds its real socket. */
 const SOCKET = Symbol.for(`${RELEASE} socket`)
 
 interface Shown extends IncomingMessage {

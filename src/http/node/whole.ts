@@ -11,7 +11,7 @@ import { ownsSocket } from './internals.ts'
 /** A header as node keeps it. */
 export type HeaderEntry = readonly [name: string, value: number | string | string[]]
 
-/** Sends a whole answer on a response that nobody has touched; headers of outer layers stay. */
+/** Does nothing if the response has begun. Headers of outer middleware stay. */
 export function sendWhole(response: ServerResponse, { status, headers, body }: WholeResponse): void {
   if (response.headersSent || response.writableEnded) return
   writeHeaders(response, headers)
@@ -20,7 +20,7 @@ export function sendWhole(response: ServerResponse, { status, headers, body }: W
   else response.end(body)
 }
 
-/** HTTP/2 has no reason phrases, and node warns whoever touches them there. */
+/** HTTP/2 has no reason phrases, and Node.js warns if they are used there. */
 export function reasonPhraseOf(response: ServerResponse): string | undefined {
   return ownsSocket(response) ? response.statusMessage : undefined
 }

@@ -1,5 +1,5 @@
 /**
- * Written: what handlers give to the methods of a `ServerResponse`, read and refused as node does it.
+ * Written: reads and checks the arguments of a `ServerResponse`'s methods as Node.js does.
  *
  * Node would find these mistakes when the answer is sent, and that is after the commit: too late to undo anything.
  *
@@ -12,10 +12,10 @@ import { reasonPhraseOf, setReasonPhrase } from './whole.ts'
 
 export type Callback = (error?: Error | null) => void
 
-/** What node's checker of headers lets through, for the one text that it does not check early. */
+/** The characters that Node.js allows in a reason phrase. It checks them only when it sends the head. */
 const REASON = /^[\t\x20-\x7e\x80-\xff]*$/
 
-/** `writeHead` takes (status, message?, headers?). Lays them on the response. */
+/** `writeHead` takes (status, message?, headers?). Sets them on the response. */
 export function applyHeadArguments(response: ServerResponse, [status, ...rest]: readonly unknown[]): void {
   // Error handlers start from the status that is set.
   response.statusCode = 500
@@ -49,7 +49,7 @@ export function bodyArguments(args: readonly unknown[]): {
   return { chunk: Buffer.from(chunk), callback }
 }
 
-/** What node throws for what cannot be a part of a body. */
+/** Has the same code as the error of Node.js. */
 export function invalidChunkError(chunk: unknown): Error {
   const error = new TypeError('the body of a response takes a string, a Buffer or a Uint8Array')
   return coded(error, chunk === null ? 'ERR_STREAM_NULL_VALUES' : 'ERR_INVALID_ARG_TYPE')
@@ -63,24 +63,24 @@ export function checkTrailers(trailers: Trailers): void {
   }
 }
 
-/** Where the handler asks for it, node refuses a body that is longer than the head says, or at its end shorter. */
+/** With `strictContentLength`, Node.js refuses a body whose length differs from Content-Length. */
 export function checkLength(response: ServerResponse, bytes: number, at: 'write' | 'end'): void {
   if (!response.strictContentLength || !hasBody(response.statusCode)) return
   if (!response.hasHeader('content-length') || response.hasHeader('transfer-encoding')) return
-  const said = Number(response.getHeader('content-length'))
-  if (at === 'end' ? bytes === said : bytes <= said) return
+  const declared = Number(response.getHeader('content-length'))
+  if (at === 'end' ? bytes === declared : bytes <= declared) return
   const error = new Error(
-    `Response body's content-length of ${bytes} byte(s) does not match the content-length of ${said}`,
+    `Response body's content-length of ${bytes} byte(s) does not match the content-length of ${declared}`,
   )
   throw coded(error, 'ERR_HTTP_CONTENT_LENGTH_MISMATCH')
 }
 
-/** What node throws for a head that is changed after it was written. */
+/** The error of Node.js for a head that is changed after it was written. */
 export function headersSentError(change: string): Error {
   return coded(new Error(`Cannot ${change} headers after they are sent to the client`), 'ERR_HTTP_HEADERS_SENT')
 }
 
-/** Node sends no body with these, whatever is written. */
+/** Node.js ignores the body of these statuses. */
 export function hasBody(status: number): boolean {
   return status !== 204 && status !== 304
 }

@@ -1,5 +1,5 @@
 /**
- * Request: the parts of a request that name its operation, which are tenant, route and fingerprint.
+ * Intent: the parts of a request that name its operation, which are tenant, route and fingerprint.
  *
  * @module
  */

@@ -1,9 +1,9 @@
 /**
  * Key: the `Idempotency-Key` header, from its field lines to the key.
  *
- * The draft asks for a Structured Field String (`"k"`); most clients send the key bare (`k`), and a bare UUID is no
- * structured field at all. Both name the same key here. What can be read in two ways is refused: a server that
- * guesses would take two intents for one.
+ * The draft asks for a Structured Field String (`"k"`); most clients send the key bare (`k`), and a bare UUID is not a
+ * structured field at all. Both name the same key here. An ambiguous header is refused: a server that guesses would take
+ * two intents for one.
  *
  * @see draft-ietf-httpapi-idempotency-key-header-07; RFC 9651, section 4.2
  * @module
@@ -15,7 +15,7 @@ export const KEY_LENGTH_MAX = 255
 /** Longest field line that is looked at: a key of escaped characters in quotes, and room for parameters. */
 const LINE_LENGTH_MAX = 2_048
 
-/** Why a header is refused. `missing`: there is none. */
+/** Why a header is refused. */
 export type KeyError = 'missing' | 'multiple' | 'malformed' | 'too_long'
 
 export type ParsedKey =
@@ -25,7 +25,7 @@ export type ParsedKey =
 /**
  * Reads the key. Linear in the length of the header; never throws.
  *
- * @param lines - The field lines as received, not joined: two lines are an error even when they are equal.
+ * @param lines - The field lines as received, not joined: two lines are an error even if they are equal.
  * @param strict - Only the quoted form.
  */
 export function parseKey(lines: readonly string[], strict: boolean): ParsedKey {
@@ -74,7 +74,7 @@ const BOOLEAN = /\?[01]/y
 const DATE = /@-?\d{1,15}(?![\d.])/y
 const DISPLAY_STRING = /%"(?:[\x20\x21\x23\x24\x26-\x7e]|%[0-9a-f]{2})*"/y
 
-/** Reads what RFC 9651 calls an Item, from left to right, each character once. */
+/** Reads an Item of RFC 9651, from left to right, each character once. */
 class FieldReader {
   readonly #text: string
   #at = 0
@@ -87,7 +87,7 @@ class FieldReader {
     return this.#at === this.#text.length
   }
 
-  /** A String; undefined when there is none here. */
+  /** Reads a String; undefined if no valid one starts here. */
   string(): string | undefined {
     if (!this.#take('"')) return undefined
     let unescaped = ''
@@ -107,7 +107,7 @@ class FieldReader {
     return undefined
   }
 
-  /** Skips parameters; false when one of them is broken. */
+  /** Skips parameters; false if one of them is broken. */
   parameters(): boolean {
     while (this.#take(';')) {
       while (this.#take(' '));

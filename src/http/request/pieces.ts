@@ -1,15 +1,15 @@
 /**
- * Pieces: bytes that come in pieces, held for about what they weigh.
+ * Pieces: collects the chunks of a body without using much more memory than their bytes.
  *
- * A piece is an object of a hundred bytes and more, and whoever sends it decides how small it is: a body of a megabyte in
- * chunks of one byte would take more than a hundred megabytes.
+ * A piece is an object of a hundred bytes and more, and the sender decides how small it is: a body of a megabyte in chunks
+ * of one byte would take more than a hundred megabytes.
  *
  * @module
  */
 
-/** So many pieces are looked at for small ones. */
+/** Small pieces are joined each time this many have gathered. */
 const PIECES = 1_024
-/** Below this many bytes the object weighs. */
+/** Below this many bytes the overhead of the object matters. */
 const SMALL_BYTES = 1_024
 
 /** All pieces as one buffer. A single buffer is not copied. */
@@ -17,7 +17,7 @@ export function joinPieces(pieces: readonly Uint8Array[]): Buffer {
   return pieces.length === 1 && Buffer.isBuffer(pieces[0]) ? pieces[0] : Buffer.concat(pieces)
 }
 
-/** Adds a piece behind the others; now and then the small ones at the end are put together. */
+/** Appends a piece, and now and then joins the small ones at the end. */
 export function addPiece(pieces: Uint8Array[], piece: Uint8Array): void {
   pieces.push(piece)
   if (pieces.length % PIECES !== 0) return

@@ -1,8 +1,9 @@
 /**
  * Share: how much of this process one tenant may use at once, so that a flood of its requests leaves the others alone.
  *
- * Counted in memory, over all routes of one `once`: to ask the store would cost what is to be saved. Repeats of an
- * operation that this process works on are not counted; they hold no connection, and have a bound of their own.
+ * Counted in memory, over all routes of one `once`, because asking the store would use the connections that this protects.
+ * Repeats of an operation that this process works on are not counted; they hold no connection, and have a bound of their
+ * own.
  *
  * @module
  */
@@ -12,7 +13,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 
 export class Shares {
-  /** Only tenants that are being worked for. */
+  /** Only tenants with requests in progress. */
   readonly #inProgress: Map<string, number> = new Map()
   readonly #inFlight: Engine<unknown>['inFlight']
 

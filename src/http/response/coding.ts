@@ -1,8 +1,8 @@
 /**
  * Coding: a stored answer in a form that the caller of a repeat reads.
  *
- * What compresses an answer may work behind the guard: the handler itself, hooks of Fastify, middleware of Koa. Then the
- * compressed bytes are what is stored, and a repeat may come from somebody who cannot read them (RFC 9110, section 12.5.3).
+ * A response may be compressed inside the guard: by the handler, a hook of Fastify or middleware of Koa. The compressed
+ * bytes are stored then, and a repeat may come from a client that cannot read them (RFC 9110, section 12.5.3).
  *
  * @module
  */
@@ -24,7 +24,7 @@ const DECODERS: ReadonlyMap<string, Decode> = new Map<string, Decode>([
 /** Most bytes of a decoded answer. */
 const DECODED_BYTES_MAX = 64 * 1_024 * 1_024
 
-/** The answer as it is where the caller takes its coding, or where nobody can undo that; else decoded. */
+/** Decodes the response, unless the caller accepts its coding or it cannot be decoded. */
 export async function readableFor(headers: RequestHeaders, response: WholeResponse): Promise<WholeResponse> {
   const field = headerOf(response.headers, 'content-encoding')
   if (field === undefined) return response
@@ -58,7 +58,7 @@ function acceptEncoding(headers: RequestHeaders): string | undefined {
 
 const REFUSED = /;\s*q\s*=\s*0(?:\.0{0,3})?\s*$/
 
-/** A coding that is named counts as named, else as `*` does. */
+/** An entry for the coding itself takes precedence over `*`. */
 function accepts(accepted: string, coding: string): boolean {
   let byStar = false
   for (const part of listOf(accepted)) {

@@ -1,5 +1,5 @@
 /**
- * Outcome: what a handler's answer means for the operation, and the part of it that stays as long as the key is taken.
+ * Outcome: decides from a handler's response whether the operation commits, and encodes the response for the record.
  *
  * @module
  */
@@ -12,14 +12,14 @@ import { headerOf, headOf, keptHeaders, type Produced, type UnstorableReason } f
 import { encodeResponse } from './stored.ts'
 
 /**
- * What becomes of the operation:
+ * The effect of a status on the operation:
  * - `commit`: the writes count, the answer is stored;
  * - `reject`: the writes are rolled back, the answer is stored by a second short transaction;
  * - `release`: the writes are rolled back and nothing is stored, so that the same key may be sent again.
  */
 export type Fate = 'commit' | 'reject' | 'release'
 
-/** Refusals that say nothing about the operation: who asks, how often, when. */
+/** Refusals that depend on the caller or the moment, not on the operation. */
 const RELEASED: ReadonlySet<number> = new Set([401, 403, 407, 408, 425, 429])
 
 export function fateOf(status: number, policy: Partial<Pick<Policy<unknown>, 'storeIf' | 'commitOn'>>): Fate {
@@ -29,7 +29,7 @@ export function fateOf(status: number, policy: Partial<Pick<Policy<unknown>, 'st
   return policy.storeIf === undefined || policy.storeIf(status) ? 'reject' : 'release'
 }
 
-/** Why there is no body in the store; `kept` when there was one. */
+/** `kept`, or the reason why the body was not stored. */
 export type BodyState = 'kept' | 'not-kept' | UnstorableReason
 
 /** Format of ResponseMeta written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */
@@ -42,7 +42,7 @@ export interface ResponseMeta {
   readonly status: number
   readonly body: BodyState
   readonly reference?: string
-  /** Who may see the answer is decided by the `authorizeReplay` of its route. */
+  /** The route's `authorizeReplay` decides which callers may see the response. */
   readonly restricted?: true
 }
 
@@ -86,7 +86,7 @@ export function endingOfResponse<Req>(produced: Produced, id: string, policy: Po
   return new Ending(fate === 'commit' ? 'succeeded' : 'rejected', meta, kept)
 }
 
-/** What `reference` has given. A number would be lost without a word. */
+/** Checks the result of the option `reference`. A number would be lost silently. */
 function checkedReference(reference: unknown): string | undefined {
   if (reference === undefined || reference === null) return undefined
   if (typeof reference !== 'string') throw new TypeError(`reference returns text, got ${describe(reference)}`)
@@ -97,7 +97,7 @@ export function notStorable(reason: UnstorableReason): OnceError {
   return new OnceError('RESPONSE_NOT_STORABLE', `The response cannot be stored: ${reason}`)
 }
 
-/** The stored object back; undefined when the record was not made by a route. */
+/** Reads the stored object; undefined if the record was not made by a route. */
 export function metaOf(outcome: unknown): ResponseMeta | undefined {
   if (typeof outcome !== 'object' || outcome === null || !('http' in outcome) || outcome.http !== META_VERSION)
     return undefined

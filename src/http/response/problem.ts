@@ -10,7 +10,7 @@
 import { ERRORS, type ErrorCode, type OnceError } from '../../shared/errors.ts'
 import { type HeaderList, NO_BODY, type WholeResponse } from './response.ts'
 
-/** Where problems come from and are explained. */
+/** The addresses that name and explain problems. */
 export interface ProblemSettings {
   /** Start of `type`; the problem's name follows. */
   readonly typeBase: string
@@ -20,7 +20,7 @@ export interface ProblemSettings {
 
 export const PROBLEM_TYPE_BASE = 'urn:effectively-once:problem:'
 
-/** `operation_state` of a problem. `not-started`: nothing ran; `unknown`: it cannot be told. */
+/** `operation_state` of a problem. `not-started`: nothing ran; `unknown`: the server cannot know. */
 export type OperationState =
   | 'not-started'
   | 'in-progress'
@@ -161,17 +161,16 @@ export const PLAIN_CODES = {
   500: 'IDEMPOTENCY_SERVER_ERROR',
 } as const
 
-/** Members beside the fixed ones. */
+/** Additional members. */
 export type ProblemMembers = Readonly<Record<string, string>>
 
 /**
- * Longest time until a repeat is to look again for what is in progress. The end of the lease, which is half a minute away,
- * would be the answer for an owner that is dead; most live, and are done in a moment. A caller that tries seven times
- * outlasts the lease of a dead one as well.
+ * Longest Retry-After for an operation in progress. The rest of the lease, half a minute, would suit only a dead owner, and
+ * most owners finish in a moment. Seven retries outlast the lease of a dead one too.
  */
 const LOOK_AGAIN_MS_MAX = 5_000
 
-/** When to look again for an operation whose owner has it for so long at most. */
+/** The Retry-After header for an operation in progress. */
 export function lookAgain(leaseLeftMs: number): HeaderList[number] {
   return ['retry-after', secondsOf(Math.min(leaseLeftMs, LOOK_AGAIN_MS_MAX))]
 }
@@ -180,7 +179,7 @@ function secondsOf(ms: number): string {
   return String(Math.max(1, Math.ceil(ms / 1000)))
 }
 
-/** The problem that an error of ours stands for. */
+/** The problem for a `OnceError`. */
 export function problemOf(
   error: OnceError,
   settings: ProblemSettings,
@@ -233,7 +232,7 @@ export function failureProblem(settings: ProblemSettings, detail: string): Probl
   return plainProblem(settings, 500, 'Internal Server Error', detail, true)
 }
 
-/** An answer that is no error of ours: 403, 413 and 500. */
+/** A problem without a `OnceError`: 403, 413 and 500. */
 export function plainProblem(
   settings: ProblemSettings,
   status: keyof typeof PLAIN_CODES,
@@ -289,7 +288,7 @@ export function acceptedResponse(statusPath: string, ref: string, error: OnceErr
   ])
 }
 
-/** A JSON answer of ours that nobody may cache. */
+/** A JSON response that must not be cached. */
 export function jsonResponse(status: number, content: unknown, headers: HeaderList = []): WholeResponse {
   return {
     status,

@@ -1,8 +1,8 @@
 /**
- * Replay: what a repeat of a completed request gets.
+ * Replay: the response to a repeat of a completed request.
  *
  * Order matters: the fingerprint first, then the caller's rights, then decryption. A caller with another payload learns
- * nothing of the outcome (I4), one whose rights were withdrawn neither (T3).
+ * nothing of the outcome (I4), nor does one whose rights were withdrawn (T3).
  *
  * @module
  */
@@ -60,7 +60,7 @@ export async function replayOf<Tx, Req>(
   }
 }
 
-/** What is left of an operation's answer, for a caller of this scope. */
+/** The stored response of an operation, or the reason why this caller does not get it. */
 export type StoredAnswer =
   | { readonly kind: 'answer'; readonly response: WholeResponse }
   | { readonly kind: 'forbidden' }
@@ -70,7 +70,7 @@ export type StoredAnswer =
 /** The part of a route's policy that decides who sees a stored answer, and how it is read. */
 export type StoredAnswerRules<Req> = Pick<Policy<Req>, 'authorizeReplay' | 'reconstruct' | 'ring' | 'transaction'>
 
-/** What stays of the answer of a route; undefined for other operations. */
+/** The outcome of a route's record; undefined for other operations. */
 export function responseMetaOf(record: OperationRecord): ResponseMeta | undefined {
   // Only kinds encrypt their outcome.
   return record.outcomeVersion >= ENCRYPTED ? undefined : metaOf(decodeOutcome(record))
@@ -88,7 +88,7 @@ export async function storedAnswer<Req>(
   const decision =
     policy.authorizeReplay === undefined ? true : await awaitHook(policy, policy.authorizeReplay(request, meta))
   if (decision === 'receipt') return { kind: 'unavailable', reference: meta.reference }
-  // Anything but a clear yes is a no.
+  // Only `true` allows the replay.
   if (decision !== true) return { kind: 'forbidden' }
   const response = record.response === undefined ? undefined : decodeResponse(record.response, record.id, policy.ring)
   const made = response === undefined ? policy.reconstruct?.(meta, request) : undefined

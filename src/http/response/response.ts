@@ -17,7 +17,7 @@ export interface WholeResponse {
 /** Why an answer cannot be kept. */
 export type UnstorableReason = 'too-big' | 'event-stream' | 'trailers'
 
-/** What a handler has produced. Its start is held back in both cases. */
+/** The handler's response. In both cases nothing of it was sent yet. */
 export type Produced =
   | { readonly kind: 'whole'; readonly response: WholeResponse }
   | {
@@ -48,12 +48,12 @@ export function isEventStream(headers: HeaderList): boolean {
   return headerOf(headers, 'content-type')?.toLowerCase().startsWith('text/event-stream') === true
 }
 
-/** Kept by default, besides what a route adds. */
+/** Kept by default. A route may add more. */
 const KEPT: ReadonlySet<string> = new Set([
   'content-type',
   'content-language',
   'content-disposition',
-  // There only when the handler itself encoded the body; a compressing layer works outside of what is kept.
+  // Present only if the body was encoded inside the guard.
   'content-encoding',
   'location',
   'link',
@@ -61,7 +61,7 @@ const KEPT: ReadonlySet<string> = new Set([
   'last-modified',
 ])
 
-/** Never kept, whatever a route asks for: they belong to one connection, one caller or one moment. */
+/** Never kept, even if a route asks for them: they belong to one connection, one caller or one moment. */
 export const NEVER_KEPT: ReadonlySet<string> = new Set([
   'set-cookie',
   'set-cookie2',
@@ -97,7 +97,7 @@ export function keptHeaders(headers: HeaderList, extra: ReadonlySet<string>): He
   return headers.filter(([name]) => KEPT.has(name) || (extra.has(name) && mayBeKept(name)))
 }
 
-/** Headers that other layers add to every answer, whatever it is: they go with the answer that takes its place, too. */
+/** Headers that middleware adds to every response. A response that replaces the handler's gets them too. */
 const OF_EVERY_ANSWER = /^(access-control-.*|vary|x-request-id)$/
 
 /** The headers of an answer that do not belong to it alone. */

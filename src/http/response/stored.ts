@@ -4,8 +4,7 @@
  *   version 1 | form 0 | headers and body                                plain
  *   version 1 | form 1 | key id | nonce | headers and body | tag         ../../encryption/cipher.ts
  *
- * Whatever cannot be read, for whatever reason, is `undefined`: the caller then says that the result is unavailable, and
- * never invents an empty answer.
+ * Unreadable bytes give `undefined`. The guard then reports the result as unavailable, and never invents an empty response.
  *
  * @module
  */
@@ -28,7 +27,7 @@ export function encodeResponse(response: WholeResponse, id: string, ring: KeyRin
   return encrypt(content(head, response.body), id, FORMAT, ring)
 }
 
-/** Length of the head, head, body; `start` in front of them. */
+/** In this order: `start`, length of the head, head, body. */
 function content(head: string, body: Uint8Array, start: readonly number[] = []): Buffer {
   const headBytes = Buffer.byteLength(head)
   const headStart = start.length + 4
@@ -40,7 +39,7 @@ function content(head: string, body: Uint8Array, start: readonly number[] = []):
   return bytes
 }
 
-/** The answer back; undefined when it cannot be read: another version, a key that is gone, bytes of another record. */
+/** Returns undefined if the response cannot be read: another version, a key that is gone, bytes of another record. */
 export function decodeResponse(bytes: Uint8Array, id: string, ring: KeyRing | undefined): WholeResponse | undefined {
   try {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -1,5 +1,5 @@
 /**
- * Counts: what a team needs to know before it makes keys mandatory, or lets the guard act.
+ * Counts: the figures that a team needs before it makes keys mandatory, or lets the guard act.
  *
  * @module
  */

@@ -27,6 +27,6 @@ export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
 }
 
 /** As `then`, but makes no promise for a value that is ready. */
-export function whenReady<T, U>(value: T | Promise<T>, next: (value: T) => U | Promise<U>): U | Promise<U> {
-  return isPromise(value) ? value.then(next) : next(value)
+export function whenReady<T, U>(value: T | Promise<T>, use: (value: T) => U | Promise<U>): U | Promise<U> {
+  return isPromise(value) ? value.then(use) : use(value)
 }

@@ -1,9 +1,9 @@
 /**
- * References: the name of an operation in URLs, from which nobody learns its key, and which nobody can make from one.
+ * References: the name of an operation in URLs. It does not reveal the key, and cannot be computed from the key.
  *
- * A reference is the record's id, 16 bytes, encrypted as one block with a secret of the database: so it leads back to the id
- * without a look-up. Releases before schema 0012 showed the id itself, which is a hash of scope and key. That form is read
- * for records that are older than the secret, and written only where the store has none.
+ * A reference is the record's id, 16 bytes, encrypted as one block with a secret of the database: so it leads back to the
+ * id without a look-up. Releases before schema 0012 showed the id itself, which is a hash of scope and key. That form is
+ * read for records that are older than the secret, and written only if the store has no secret.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import { isOnceError } from '../../shared/errors.ts'
 
 /** Encrypted ones are longer by their first character. */
 const REF = /^op_(2?)([A-Za-z0-9_-]{22})$/
-/** One block is exactly one id, and no two ids are the same: nothing that a mode of operation could hide. */
+/** One block is exactly one id, and no two ids are the same, so ECB reveals no pattern. */
 const CIPHER = 'aes-256-ecb'
 
 export class References {
@@ -30,7 +30,7 @@ export class References {
     this.isFinal = isFinal
   }
 
-  /** Reads the secret. Where the tables are not up to date yet, references stay as they were. */
+  /** Reads the secret. If the tables are not up to date yet, references stay as they were. */
   static async read<Tx>({ store, reporter }: Engine<Tx>): Promise<References> {
     try {
       return new References(store.references, await store.references?.secret(), true)

@@ -69,6 +69,6 @@ const adapterOn = (name: string, create: typeof express, parsedFirst: boolean): 
 
 export const expressAdapters: readonly Adapter[] = [
   adapterOn('express 5', express, false),
-  adapterOn('express 5 behind a body parser', express, true),
+  adapterOn('express 5 after a body parser', express, true),
   adapterOn('express 4', express4, false),
 ]

@@ -19,7 +19,7 @@ import { streamOf } from './node.ts'
 
 const tenantOf = ({ headers }: NestRequest) => headers['x-tenant'] as string | undefined
 
-/** What both platforms answer with. */
+/** The response methods that both platforms have. */
 interface Answering {
   status(code: number): unknown
   header(name: string, value: string | string[]): unknown

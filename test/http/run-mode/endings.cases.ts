@@ -1,4 +1,4 @@
-/** How a handler in steps can end, and what is kept of its answer. */
+/** How a handler in steps can end, and which answers are stored. */
 import assert from 'node:assert/strict'
 import { eventually } from '../../eventually.ts'
 import { answered, CREATED, type RunScenario, staged } from './stage.ts'
@@ -52,7 +52,7 @@ export const endingScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'a 5xx leaves the operation open with Retry-After, and the repeat goes on behind the last finished step',
+    name: 'a 5xx leaves the operation open with Retry-After, and the repeat continues after the last finished step',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -77,7 +77,7 @@ export const endingScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'a handler that closes the connection instead of answering has ended, and the repeat goes on',
+    name: 'a handler that closes the connection instead of answering has ended, and the repeat continues',
     needs: 'cut',
     run: (adapter, world) =>
       staged(
@@ -96,7 +96,7 @@ export const endingScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'a refusal that says nothing about the operation is not stored, and the repeat runs',
+    name: 'a refusal that does not depend on the operation is not stored, and the repeat runs',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -159,9 +159,9 @@ export const endingScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'an answer that cannot be kept goes out as it is, for the work is done; the operator is told, and a repeat learns that it is completed',
+    name: 'an answer that cannot be kept goes out as it is, because the work is done; it is reported, and a repeat learns that it is completed',
     run: (adapter, world) => {
-      const told: unknown[] = []
+      const reported: unknown[] = []
       return staged(
         adapter,
         world,
@@ -174,9 +174,9 @@ export const endingScenarios: readonly RunScenario[] = [
           assert.deepEqual([first.status, first.text], [200, 'data: 1\n\n'])
           const again = await stage.post()
           assert.deepEqual([again.status, again.json()['code']], [409, 'RESULT_UNAVAILABLE'])
-          assert.deepEqual([stage.started, told], [1, ['RESPONSE_NOT_STORABLE']])
+          assert.deepEqual([stage.started, reported], [1, ['RESPONSE_NOT_STORABLE']])
         },
-        { onError: (error) => told.push((error as { code?: string }).code) },
+        { onError: (error) => reported.push((error as { code?: string }).code) },
       )
     },
   },

@@ -1,4 +1,4 @@
-/** What has to be true of a request before anything starts, and what its handler is given. */
+/** The checks of a request before its handler starts, and the context of that handler. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { send } from '../client.ts'
@@ -6,7 +6,7 @@ import { CREATED, ORDER, type RunScenario, staged } from './stage.ts'
 
 export const requestScenarios: readonly RunScenario[] = [
   {
-    name: 'without a key, or with one that is none, nothing starts',
+    name: 'with a missing or invalid key nothing starts',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -22,7 +22,7 @@ export const requestScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'a safe method passes with or without a key, and what is refused before the claim uses up no key',
+    name: 'a safe method passes with or without a key, and a refusal before the claim uses up no key',
     async run(adapter, world) {
       let asked = 0
       const mode = 'run' as const
@@ -71,7 +71,7 @@ export const requestScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'R15: there is no transaction beside the steps, and no op in an atomic route',
+    name: 'R15: there is no transaction outside the steps, and no op in an atomic route',
     run: (adapter, world) =>
       staged(
         adapter,

@@ -1,4 +1,4 @@
-/** One route of mode `run` on a server of its own, and what every case of it needs. */
+/** One route of mode `run` on a server of its own, and the set-up that its cases share. */
 import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import type { Adapter, Call, Reply, ScenarioOptions } from '../adapter.ts'
@@ -8,7 +8,7 @@ import type { World } from '../scenarios/stage.ts'
 
 export interface RunScenario {
   readonly name: string
-  /** What a framework must be able to do. */
+  /** The ability that the case needs from a framework. */
   readonly needs?: string
   run<Tx>(adapter: Adapter, world: World<Tx>): Promise<void>
 }
@@ -20,7 +20,7 @@ export const CREATED: Reply = { status: 201, headers: [['content-type', 'applica
 export const answered = (status: number): Error & { status: number } =>
   Object.assign(new Error(`status ${status}`), { status })
 
-/** One route of mode `run`, and what a provider further on has seen of it. */
+/** One route of mode `run`, and the calls that its provider has received. */
 export class RunStage<Tx> {
   readonly name: string = randomUUID()
   readonly key: string = randomUUID()
@@ -34,7 +34,7 @@ export class RunStage<Tx> {
     this.world = world
   }
 
-  /** An effect whose calls are counted; `answer` throws what a client would throw. */
+  /** An effect whose calls are counted; `answer` throws the errors of a provider's client. */
   charge(call: Call<Tx>, answer: (attempt: number) => { readonly id: number } = () => ({ id: 1 })): Promise<unknown> {
     return call.once.op.effect('charge', {
       request: { amount: 4200 },
@@ -110,7 +110,7 @@ export function besideOwner<Tx>(
   )
 }
 
-/** A request whose answer nobody waits for. */
+/** A request whose answer the test does not wait for. */
 export function hangUp(port: number, key: string): http.ClientRequest {
   const request = http.request({
     port,

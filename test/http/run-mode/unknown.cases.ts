@@ -21,7 +21,7 @@ export const unknownScenarios: readonly RunScenario[] = [
           return CREATED
         },
         async (stage) => {
-          // The handler swallows the failure and answers 201; that is no outcome.
+          // The handler swallows the failure and answers 201; that must not become the outcome.
           assert.ok((await stage.post()).status >= 500)
           assert.equal((await stage.post()).status, 201)
           assert.equal(stage.calls.length, 2)
@@ -30,7 +30,7 @@ export const unknownScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'R16: a call without an answer that the handler lets through is told as 503, and the same request goes on',
+    name: 'R16: a call without an answer that the handler lets through gives 503, and the same request continues',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -52,7 +52,7 @@ export const unknownScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'I11: an unknown effect that the handler lets through is told as OUTCOME_UNKNOWN at once',
+    name: 'I11: an unknown effect that the handler lets through gives OUTCOME_UNKNOWN at once',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -74,7 +74,7 @@ export const unknownScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'I11: an unknown effect is told as OUTCOME_UNKNOWN without Retry-After until it is resolved',
+    name: 'I11: an unknown effect gives OUTCOME_UNKNOWN without Retry-After until it is resolved',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -122,7 +122,7 @@ export const unknownScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'B17: the first answer to an unknown effect is the own 5xx of the handler, a later one tells what is known',
+    name: 'B17: the first answer to an unknown effect is the own 5xx of the handler, a later one reports the state of the operation',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -155,7 +155,7 @@ export const unknownScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'an operation that is proven not applied says so, and that a new key is safe',
+    name: 'an operation that is proven not applied reports that, and that a new key is safe',
     run: (adapter, world) =>
       staged(
         adapter,

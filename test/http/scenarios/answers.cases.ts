@@ -1,4 +1,4 @@
-/** Scenarios: what is sent, stored and replayed, byte for byte. */
+/** Scenarios: responses are sent, stored and replayed byte for byte. */
 import assert from 'node:assert/strict'
 import http from 'node:http'
 import { gzipSync } from 'node:zlib'
@@ -62,8 +62,8 @@ const ANSWERS: readonly (readonly [string, Reply])[] = [
 
 export const answerScenarios: readonly Scenario[] = [
   ...ANSWERS.map(
-    ([what, reply]): Scenario => ({
-      name: `I3, SC13, B05: ${what}: the first answer and its replay are the same, and the handler runs once`,
+    ([kind, reply]): Scenario => ({
+      name: `I3, SC13, B05: ${kind}: the first answer and its replay are the same, and the handler runs once`,
       run: (adapter, world) =>
         staged(adapter, world, { reply: () => reply }, async (stage) => {
           const first = await stage.post()
@@ -77,7 +77,7 @@ export const answerScenarios: readonly Scenario[] = [
     }),
   ),
   {
-    name: 'I3: a compressed answer is replayed to whoever cannot read it as what it says',
+    name: 'I3: a compressed answer is decoded for a repeat that does not accept its coding',
     run: (adapter, world) => {
       const text = 'hello '.repeat(99)
       const headers = [
@@ -131,7 +131,7 @@ export const answerScenarios: readonly Scenario[] = [
       ),
   },
   {
-    name: 'what a handler does after its answer is dropped, a second answer and an error too: the first one is sent, stored and replayed',
+    name: 'a second answer or an error after the first answer is dropped, and the first is sent, stored and replayed',
     needs: 'twice',
     run: (adapter, world) =>
       staged(adapter, world, { reply: () => ({ ...json(201, { n: 1 }), as: 'twice' }) }, async (stage) => {
@@ -143,7 +143,7 @@ export const answerScenarios: readonly Scenario[] = [
       }),
   },
   {
-    name: 'a handler that answers without reading the body is as good as any, and its connection stays usable',
+    name: 'a handler that answers without reading the body works, and its connection stays usable',
     run: (adapter, world) =>
       staged(adapter, world, {}, async (stage) => {
         const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
@@ -154,7 +154,7 @@ export const answerScenarios: readonly Scenario[] = [
       }),
   },
   {
-    name: 'a handler reads the body as if nobody had read it before',
+    name: 'a handler reads the body as if the guard had not read it',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -169,7 +169,7 @@ export const answerScenarios: readonly Scenario[] = [
       ),
   },
   {
-    name: 'B03, T6: an answer above the limit is refused and undone; where it may pass, a repeat learns that it is not kept',
+    name: 'B03, T6: an answer above the limit is refused and undone; if it may pass, a repeat learns that it is not kept',
     run: (adapter, world) => {
       const reply = () => ({
         status: 200,

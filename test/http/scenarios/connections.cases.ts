@@ -42,7 +42,7 @@ export const connectionScenarios: readonly Scenario[] = [
         const socket = sendRaw(stage.port, { path: '/orders', key: stage.key, body: ORDER })
         await latch.reached
         socket.destroy()
-        // A whole exchange with the server later it knows.
+        // After one more request the server has noticed the hang-up.
         await send(stage.port, { method: 'GET', path: '/nothing' })
         latch.open()
         await eventually('the writes are committed', async () => (await stage.written()) === 1)
@@ -88,7 +88,7 @@ export const connectionScenarios: readonly Scenario[] = [
           const accepted = acceptedConnection(stage.port)
           const socket = sendRaw(stage.port, { path: '/orders', key: stage.key, body: ORDER })
           await latch.reached
-          // Node knows, and has told neither the request nor the response that the connection is closed.
+          // Node.js has closed the connection, but has not yet notified the request or the response.
           ;(await accepted).once(sign, latch.open)
           if (sign === 'end') socket.end()
           else socket.resetAndDestroy()

@@ -1,4 +1,4 @@
-/** Scenarios: which answers are stored, which release the key, and what becomes of a handler that fails. */
+/** Scenarios: which answers are stored, which release the key, and how a failing handler ends. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import http from 'node:http'
@@ -84,7 +84,7 @@ export const fateScenarios: readonly Scenario[] = [
       ),
   },
   {
-    name: 'B01, T16: a handler that throws leaves nothing, tells nothing, and a retry runs',
+    name: 'B01, T16: a handler that throws leaves nothing, reveals nothing, and a retry runs',
     run: (adapter, world) => {
       let calls = 0
       return staged(
@@ -108,7 +108,7 @@ export const fateScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'B01, B03: an answer that breaks off in the middle is rolled back and tells nothing, and a retry runs',
+    name: 'B01, B03: an answer that breaks off in the middle is rolled back and reveals nothing, and a retry runs',
     run: (adapter, world) => {
       let calls = 0
       return staged(

@@ -42,7 +42,7 @@ export const keyScenarios: readonly Scenario[] = [
       }),
   },
   {
-    name: 'B08: where the key may be left out, requests without one run each for itself, in a transaction',
+    name: 'B08: if the key is optional, each request without one runs in its own transaction',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -74,7 +74,7 @@ export const keyScenarios: readonly Scenario[] = [
       }),
   },
   {
-    name: 'SC16, B18: empty, too long, joined, repeated and non-ASCII keys get a fixed answer, also where a key is optional',
+    name: 'SC16, B18: empty, too long, joined, repeated and non-ASCII keys get a fixed answer, even if a key is optional',
     run: (adapter, world) =>
       staged(adapter, world, { options: { required: false } }, async (stage) => {
         const refused = ['', ' ', 'a b', 'a, b', '"a', '"a", "b"', 'k'.repeat(256), 'k'.repeat(3_000), 'kl\u00e9']
@@ -128,7 +128,7 @@ export const keyScenarios: readonly Scenario[] = [
       ),
   },
   {
-    name: 'a mismatch is 409 where the route says so',
+    name: 'a mismatch is 409 if the route sets mismatchStatus',
     run: (adapter, world) =>
       staged(adapter, world, { options: { mismatchStatus: 409 } }, async (stage) => {
         await stage.post()
@@ -178,12 +178,12 @@ export const keyScenarios: readonly Scenario[] = [
       staged(adapter, world, {}, async (stage) => {
         const answer = await stage.post({ tenant: null })
         assert.equal(answer.status, 500)
-        assert.ok(!answer.text.includes('scope gave'), 'nothing of the inside is told')
+        assert.ok(!answer.text.includes('scope gave'), 'no internal detail is revealed')
         assert.equal(stage.started, 0)
       }),
   },
   {
-    name: 'R04: what a route leaves out of the fingerprint may differ between attempts',
+    name: 'R04: fields that a route leaves out of the fingerprint may differ between attempts',
     run: (adapter, world) =>
       staged(
         adapter,

@@ -1,4 +1,4 @@
-/** Scenarios: what is left of an answer, for how long and for whom. */
+/** Scenarios: how long an answer is kept, and which callers get it. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ScenarioOptions } from '../adapter.ts'
@@ -17,7 +17,7 @@ import {
 
 export const retentionScenarios: readonly Scenario[] = [
   {
-    name: 'R41: after its time an answer is gone, the key stays taken, and the resource is named or told anew',
+    name: 'R41: after its time an answer is gone, the key stays taken, and the resource is named or the answer is reconstructed',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -46,16 +46,16 @@ export const retentionScenarios: readonly Scenario[] = [
           const again = await stage.post()
           assertProblem(again, 409, 'RESULT_UNAVAILABLE')
           assert.equal(again.json()['resource'], first.headers.location)
-          const told = await stage.post({ path: '/rebuilt' })
-          assert.deepEqual([told.status, told.text], [201, `see ${rebuilt.headers.location}`])
-          assert.equal(told.headers['idempotent-replayed'], 'true')
+          const replay = await stage.post({ path: '/rebuilt' })
+          assert.deepEqual([replay.status, replay.text], [201, `see ${rebuilt.headers.location}`])
+          assert.equal(replay.headers['idempotent-replayed'], 'true')
           assertProblem(await stage.post({ body: OTHER_ORDER }), 422, 'IDEMPOTENCY_KEY_REUSED')
           assert.equal(stage.started, 2)
         },
       ),
   },
   {
-    name: 'R41: a route can keep no answer at all, only that it was given and where',
+    name: 'R41: a route can store only the status and location of its answer',
     run: (adapter, world) =>
       staged(adapter, world, { options: { keepResponse: false } }, async (stage) => {
         const first = await stage.post()
@@ -77,7 +77,7 @@ export const retentionScenarios: readonly Scenario[] = [
       }),
   },
   {
-    name: 'a time-ordered key from before the retention is refused where the route checks that',
+    name: 'a time-ordered key from before the retention is refused if the route checks that',
     run: (adapter, world) =>
       staged(adapter, world, { options: { timeOrderedKeys: 'check', retentionMs: 30 * DAY_MS } }, async (stage) => {
         const v7 = (ms: number) => {
@@ -93,7 +93,7 @@ export const retentionScenarios: readonly Scenario[] = [
       }),
   },
   {
-    name: 'T3: rights that were withdrawn end the replay before anything stored is told',
+    name: 'T3: rights that were withdrawn end the replay before anything stored is revealed',
     run: (adapter, world) => {
       let decision: boolean | 'receipt' = true
       const asked: unknown[] = []
@@ -127,7 +127,7 @@ export const retentionScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'SC23, T2: an encrypted answer opens after its key was rotated; where the key is missing, the caller comes again',
+    name: 'SC23, T2: an encrypted answer opens after its key was rotated; if the key is missing, the caller is asked to retry',
     run: async (adapter, world) => {
       const stage = new Stage(world)
       const [old, fresh] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)]

@@ -1,4 +1,4 @@
-/** What the scenarios of guarded routes have in common: a server, what its handler does, and what answers must look like. */
+/** The set-up that scenarios of guarded routes share: a server, its handler, and checks of answers. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Once } from '../../../src/index.ts'
@@ -19,7 +19,7 @@ export interface World<Tx> {
 
 export interface Scenario {
   readonly name: string
-  /** What a framework must be able to do. */
+  /** The ability that the case needs from a framework. */
   readonly needs?: string
   run<Tx>(adapter: Adapter, world: World<Tx>): Promise<void>
 }
@@ -28,7 +28,7 @@ export const DAY_MS: number = 24 * 3_600_000
 export const ORDER: string = JSON.stringify({ amount: 4200, currency: 'EUR' })
 export const OTHER_ORDER: string = JSON.stringify({ amount: 9900, currency: 'EUR' })
 
-/** One server, and what its handler does, counted. */
+/** One server, and counts of its handler's runs. */
 export class Stage<Tx> {
   readonly name: string = randomUUID()
   readonly key: string = randomUUID()
@@ -134,7 +134,7 @@ export function assertProblem(answer: Answered, status: number, code: string, fa
   assert.equal(answer.status, status, answer.text)
   assert.match(String(answer.headers['content-type']), /^application\/problem\+json/)
   assert.equal(answer.headers['cache-control'], 'no-store')
-  // A page under our name that is not ours could say anything.
+  // A link to a domain that the project does not own could lead anywhere.
   assert.equal(answer.headers['link'], undefined)
   assert.equal(answer.headers['idempotency-recorded'], undefined)
   const body = answer.json()

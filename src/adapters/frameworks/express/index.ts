@@ -76,7 +76,7 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
   const guard = new Guard<Tx, Req>('idempotency', once, options)
   return (request, response, next) => {
     const exchange = {
-      // The type of the route's requests is known where its options are written.
+      // The options of the route determine the type of its requests.
       request: request as Req,
       raw: request,
       response,

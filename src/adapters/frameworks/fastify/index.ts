@@ -85,12 +85,12 @@ export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
       const needsBytes = !passes || (payload === raw && (observe || doubleSubmitMs !== undefined))
       if (!guard.guards(head.method) || !needsBytes) done(null)
       else if (payload === raw) readBeforeParser(raw, bodyBytesMax, proceed)
-      // A hook in front has put something else in its place, to inflate it for instance.
+      // An earlier hook has replaced the stream, for instance to inflate it.
       else readReplacedBody(raw, payload as Readable, bodyBytesMax).then(proceed, done)
     },
     preHandler(request, reply, done) {
       const exchange = {
-        // What the route's requests are is known where its options are written.
+        // The options of the route determine the type of its requests.
         request: request as Req,
         raw: request.raw,
         response: reply.raw,
@@ -135,8 +135,8 @@ function refuse({ response, raised }: Instead, reply: FastifyReply, done: (error
   else done(raisedOn(reply.raw, raised))
 }
 
-/** Fastify compares it with Content-Length. A hook that replaces the body has to say it; one that does not is believed. */
+/** Fastify compares this length with Content-Length. If the hook that replaced the body has not set it, the header is trusted. */
 function withReceivedLength(body: Readable, { headers }: IncomingMessage, payload: unknown): Readable {
-  const said = (payload as { readonly receivedEncodedLength?: number }).receivedEncodedLength
-  return Object.assign(body, { receivedEncodedLength: said ?? Number(headers['content-length'] ?? 0) })
+  const declared = (payload as { readonly receivedEncodedLength?: number }).receivedEncodedLength
+  return Object.assign(body, { receivedEncodedLength: declared ?? Number(headers['content-length'] ?? 0) })
 }

@@ -1,6 +1,6 @@
 /**
- * The door `effectively-once/fetch`: guarded handlers from `Request` to `Response`: Next.js route handlers, Bun, Deno
- * and whatever else speaks fetch.
+ * The door `effectively-once/fetch`: guarded handlers from `Request` to `Response`: Next.js route handlers, Bun, Deno and
+ * other hosts of fetch handlers.
  *
  * @module
  */

@@ -115,13 +115,13 @@ function raise(context: HonoContext, { error, headers }: Raised, problem: WholeR
   throw error
 }
 
-/** A validator in front of us has read the body; Hono keeps what it read. */
+/** An earlier validator has read the body, and Hono has cached it. */
 async function readAlready(context: HonoContext): Promise<RequestBody> {
   if ('json' in (context.req.bodyCache ?? {})) return { parsed: await context.req.json() }
   return { bytes: new Uint8Array(await context.req.arrayBuffer()), contentDecoded: false }
 }
 
-/** A wildcard says where the middleware lies, not which route was matched. */
+/** A wildcard is the path of the middleware, not of the matched route. */
 function templateOf({ req }: HonoContext): string | undefined {
   const { routePath } = req
   return routePath.includes('*') ? undefined : routePath

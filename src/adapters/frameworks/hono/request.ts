@@ -2,11 +2,11 @@
  * Request: Hono's view of a request whose body the guard has read.
  *
  * A whole `Request` with these bytes costs as much as the rest of the guard's work on it. Handlers hardly need one: they
- * read `json()` or `text()`, headers and the URL, and those are answered from what is there. `raw` makes it.
+ * read `json()` or `text()`, headers and the URL, and those come from the bytes and the original request. Only `raw` makes
+ * a new one.
  *
- * The methods lie on a prototype in front of Hono's own, the same one for all requests, and `raw` is the same pair of
- * functions for all: such pairs are made in the old generation, where closures of one request would keep all of it alive
- * until the next full collection.
+ * All requests share one prototype with these methods, which inherits from Hono's, and one getter and setter for `raw`. V8
+ * allocates accessors in the old generation, so closures would keep each request alive until the next full collection.
  *
  * @module
  */
@@ -24,7 +24,7 @@ export interface LentRequest {
   readonly bodyCache?: object
 }
 
-/** What lies behind one request. */
+/** The state of one request. */
 class Lent {
   readonly bytes: Uint8Array
   /** The request as it came. */
@@ -32,7 +32,7 @@ class Lent {
   /** Hono's methods. */
   readonly own: LentRequest
   made: Request | undefined
-  /** By a layer behind us. */
+  /** Later middleware has assigned `raw`. */
   replaced = false
   readonly #make: () => Request
 
@@ -52,7 +52,7 @@ class Lent {
 const LENT = Symbol.for(`${RELEASE} lent`)
 type Req = LentRequest & { [LENT]: Lent }
 
-/** Lays the body before the handlers, as if nobody had read it. `make` gives the request that has it. */
+/** Makes the body readable again for the handlers. `make` returns a `Request` with that body. */
 export function lendRequest(req: LentRequest, bytes: Uint8Array, make: () => Request): void {
   const before = (req as Partial<Req>)[LENT]
   const own = before?.own ?? (Object.getPrototypeOf(req) as LentRequest)
@@ -114,7 +114,7 @@ const METHODS = {
   },
 }
 
-/** False when a layer behind us has laid in a body, or a request, of its own; that is Hono's business then. */
+/** False if later middleware has set its own body or request. Hono's own methods answer then. */
 function isUntouched(req: Req): boolean {
   if (req[LENT].replaced) return false
   for (const _name in req.bodyCache) return false

@@ -103,7 +103,7 @@ export function operationStatus<Tx, Ctx extends KoaContext = KoaContext>(
   }
 }
 
-/** @koa/router tells which of its routes was matched. */
+/** @koa/router stores the matched route on the context. */
 function templateOf(context: KoaContext): string | undefined {
   const route: unknown = Reflect.get(context, '_matchedRoute')
   return typeof route === 'string' ? route : undefined

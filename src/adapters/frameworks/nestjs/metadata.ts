@@ -11,7 +11,7 @@ import type { NestContext } from './interceptor.ts'
 const INTERCEPTORS = '__interceptors__'
 const ROUTE_ARGUMENTS = '__routeArguments__'
 const ROUTE = ['path', 'method', '__version__']
-/** Nest's enum `RequestMethod`, as far as the guard tells its members apart. */
+/** The members of Nest's enum `RequestMethod` that the guard needs. */
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE', 'PATCH', 'ALL']
 
 /** Nest adds these functions by importing reflect-metadata. */

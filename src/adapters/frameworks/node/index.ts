@@ -105,7 +105,7 @@ function run(handler: () => unknown, fail: (error: unknown) => void): void {
   }
 }
 
-/** Tells a handler of a method that is not guarded that it asks for what is not there. */
+/** The context of an unguarded request: every member throws an error that names the cause. */
 function unguarded<Tx>(): HandlerContext<Tx> {
   return new Proxy({} as HandlerContext<Tx>, {
     get(_target, name) {

@@ -5,7 +5,7 @@ import { type Answered, send } from '../client.ts'
 import { Latch } from '../latch.ts'
 import { besideOwner, CREATED, hangUp, type RunScenario, staged } from './stage.ts'
 
-/** Most work ends long before the lease of half a minute that it began with: whoever repeats is not to wait for that. */
+/** Most work ends long before its lease of half a minute, so a repeat must not wait that long. */
 const isSoon = ({ headers }: Answered): boolean => /^[1-5]$/.test(String(headers['retry-after']))
 
 export const busyScenarios: readonly RunScenario[] = [
@@ -22,7 +22,7 @@ export const busyScenarios: readonly RunScenario[] = [
       }),
   },
   {
-    name: 'R10: where the route waits, a repeat waits for the owner and gets its answer',
+    name: 'R10: if the route waits, a repeat waits for the owner and gets its answer',
     run: (adapter, world) =>
       besideOwner(
         adapter,
@@ -41,7 +41,7 @@ export const busyScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'with accept a repeat gets 202, and the status resource tells the result in the end',
+    name: 'with accept a repeat gets 202, and the status resource returns the result in the end',
     run: (adapter, world) =>
       besideOwner(
         adapter,
@@ -88,7 +88,7 @@ export const busyScenarios: readonly RunScenario[] = [
     },
   },
   {
-    name: 'I5: when the lease is over a repeat takes over behind the finished steps, and the old owner stores nothing',
+    name: 'I5: when the lease is over a repeat takes over after the finished steps, and the old owner stores nothing',
     run: (adapter, world) => {
       const latch = new Latch()
       return staged(

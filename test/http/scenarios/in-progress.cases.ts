@@ -1,4 +1,4 @@
-/** Scenarios: what repeats get while the first is worked on, and how much one tenant may have worked on. */
+/** Scenarios: repeats while the first request runs, and the limit of running requests for one tenant. */
 import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import type { Call } from '../adapter.ts'
@@ -26,7 +26,7 @@ export const busyScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'R10: where the route waits, repeats wait for the first and get its answer',
+    name: 'R10: if the route waits, repeats wait for the first and get its answer',
     run: (adapter, world) => {
       const latch = new Latch()
       return staged(
@@ -46,7 +46,7 @@ export const busyScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'R10: a wait has an end: 409',
+    name: 'R10: a wait that exceeds its limit gives 409',
     run: (adapter, world) => {
       const latch = new Latch()
       return staged(
@@ -64,7 +64,7 @@ export const busyScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'R10: where the route accepts, a repeat gets 202 and a status resource that follows the operation',
+    name: 'R10: if the route accepts, a repeat gets 202 and a status resource that follows the operation',
     run: (adapter, world) => {
       const latch = new Latch()
       return staged(
@@ -104,7 +104,7 @@ export const busyScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'R10: the status resource tells an answer that was stored compressed as what it says, with all its headers',
+    name: 'R10: the status resource decodes an answer that was stored compressed, and returns it with all its headers',
     run: (adapter, world) => {
       let ref = ''
       const reply = ({ once }: Call<unknown>) => {
@@ -118,8 +118,8 @@ export const busyScenarios: readonly Scenario[] = [
       }
       return staged(adapter, world, { reply }, async (stage) => {
         await stage.post()
-        const told = await send(stage.port, { method: 'GET', path: `/operations/${ref}` })
-        const { headers, body } = told.json()['result'] as { headers: Record<string, string>; body: unknown }
+        const shown = await send(stage.port, { method: 'GET', path: `/operations/${ref}` })
+        const { headers, body } = shown.json()['result'] as { headers: Record<string, string>; body: unknown }
         assert.deepEqual(body, { id: 7 })
         assert.deepEqual([headers['content-encoding'], headers['link']], [undefined, '</a>; rel="a", </b>; rel="b"'])
       })
