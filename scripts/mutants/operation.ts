@@ -172,6 +172,18 @@ export const operationMutants: readonly Mutant[] = [
       SUITE,
       on('in(tx): succeeding in another transaction than the one that claimed writes nothing'),
     ],
+    'unusual-record-without-transaction-id': [
+      ':transactionId::xid8 is null or',
+      'true or',
+      'test/operation/gate.test.ts',
+      'I1: a record that is not of the usual kind is also written only in its own transaction',
+    ],
+    'gate-statement-without-lock-of-the-key': [
+      'or not pg_catalog.pg_try_advisory_xact_lock(:keyLock::bigint)',
+      '',
+      SUITE,
+      on('SC10, I4: while one attempt works, another payload under the key is told apart'),
+    ],
     'expired-record-is-replayed': [
       ' and record.expires_at > pg_catalog.clock_timestamp()',
       '',

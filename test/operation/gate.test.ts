@@ -146,3 +146,57 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(outcome).toMatchObject({ state: 'succeeded', value: 2, replayed: false })
   })
 })
+
+test('B105, I1: an optimistic transaction whose BEGIN failed commits nothing by itself either', async () => {
+  const pool = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
+  spoil(pool, 'begin deferrable', 1)
+  const run = createOnce({ store: postgres(pool) }).transaction(
+    { scope: 'gate', key: 'optimistic', payload: 1 },
+    ({ tx }) => tx.query(`insert into orders (ref) values ('optimistic')`).then(() => 1),
+    { optimistic: true, attemptsMax: 1 },
+  )
+  await expect(run).rejects.toThrow()
+  expect(await guard.count('optimistic')).toBe(0)
+  await pool.end()
+})
+
+test.each([true, false])('a change of the session counts from the next transaction on (gated: %s)', async (gated) => {
+  const pool = new pg.Pool({ connectionString: guard.url, max: 1 })
+  const { operations } = postgres(pool)
+  const { rows } = await pool.query(`select current_setting('transaction_timeout', true) is not null as known`)
+  const limit = rows[0].known === true ? 'transaction_timeout' : 'statement_timeout'
+  const limitAfter = async (change: string): Promise<unknown> => {
+    await pool.query(change)
+    const attempt = newAttempt({ scope: 'gate', key: 'session', payload: 1 })
+    const opened = await operations.open(attempt, { gated, isolation: undefined, idleTimeoutMs: 30_000 })
+    try {
+      await opened.decide()
+      return (await opened.tx.query(`show ${limit}`)).rows[0][limit]
+    } finally {
+      await opened.rollback()
+    }
+  }
+  expect(await limitAfter('reset all')).toBe('30s')
+  expect(await limitAfter(`set ${limit} = '20s'`)).toBe('20s')
+  const readOnly = limitAfter('reset all; set default_transaction_read_only = on')
+  await expect(readOnly).rejects.toMatchObject({ code: 'REPLICA_REFUSED' })
+  await pool.end()
+})
+
+test('I1: a record that is not of the usual kind is also written only in its own transaction', async () => {
+  const attempt = newAttempt({ scope: 'unusual', key: 'k', payload: 1 })
+  const fingerprint = { ...attempt.fingerprint, keyId: null }
+  const record = {
+    ...attempt,
+    fingerprint,
+    state: 'rejected',
+    outcome: '1',
+    outcomeVersion: 1,
+    retentionMs: 60_000,
+  } as const
+  const client = await guard.admin.connect()
+  await postgres(guard.admin)
+    .operations.succeedIn(client, record, '1')
+    .finally(() => client.release())
+  expect(await guard.records('unusual')).toBe(0)
+})

@@ -2,7 +2,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { PgStatement } from '../../src/adapters/stores/postgres/connection/handle.ts'
 import { inlined } from '../../src/adapters/stores/postgres/connection/wire/inline.ts'
-import { outboxInsert, outboxInsertIf } from '../../src/adapters/stores/postgres/outbox/insert.ts'
+import { outboxInsert } from '../../src/adapters/stores/postgres/outbox/insert.ts'
 import { migrate } from '../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { OutboxRow } from '../../src/contracts/store/outbox.ts'
 import { toRow } from '../../src/domain/outbox/message.ts'
@@ -45,7 +45,7 @@ describe.each([
   test.each([1, 2, 20])('B39: %i rows of one transaction get their seq in the order of the array', async (count) => {
     const topic = `${how}-${count}`
     const rows = rowsOf(count, topic)
-    await run(outboxInsert(SCHEMA, rows))
+    await run(outboxInsert(SCHEMA, rows, null))
     const found = await stored(topic)
     expect(
       found.map(({ id, lane, ordering_key, payload, encoding, content_type, headers }) => ({
@@ -67,14 +67,14 @@ describe.each([
     await client.query('begin')
     const ours = await xid()
     await client.query('commit')
-    await run(outboxInsertIf(SCHEMA, rowsOf(count, topic), ours))
+    await run(outboxInsert(SCHEMA, rowsOf(count, topic), ours))
     await client.query('begin')
     await client.query('create temp table if not exists other (n int)')
-    await run(outboxInsertIf(SCHEMA, rowsOf(count, topic), ours))
+    await run(outboxInsert(SCHEMA, rowsOf(count, topic), ours))
     await client.query('commit')
     expect(await stored(topic)).toEqual([])
     await client.query('begin')
-    await run(outboxInsertIf(SCHEMA, rowsOf(count, topic), await xid()))
+    await run(outboxInsert(SCHEMA, rowsOf(count, topic), await xid()))
     await client.query('commit')
     expect(await stored(topic)).toHaveLength(count)
   })

@@ -10,13 +10,12 @@ import { type Statements, statements } from './insert.sql.ts'
 
 const bySchema = new Map<string, Statements>()
 
-/** Inserts `rows` (at least one) in their order. `schema` is the quoted identifier. */
-export function outboxInsert(schema: string, rows: readonly OutboxRow[]): PgStatement {
-  return outboxInsertIf(schema, rows, null)
-}
-
-/** The same, but only in the transaction with this id, so a work that ended our transaction leaves no messages. */
-export function outboxInsertIf(schema: string, rows: readonly OutboxRow[], transactionId: string | null): PgStatement {
+/**
+ * Inserts `rows` (at least one) in their order. `schema` is the quoted identifier.
+ *
+ * @param transactionId - Outside this transaction nothing is inserted. Null if BEGIN travels in the same batch.
+ */
+export function outboxInsert(schema: string, rows: readonly OutboxRow[], transactionId: string | null): PgStatement {
   let sql = bySchema.get(schema)
   if (sql === undefined) {
     sql = statements(schema)
