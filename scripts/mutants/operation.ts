@@ -182,7 +182,7 @@ export const operationMutants: readonly Mutant[] = [
       'or not pg_catalog.pg_try_advisory_xact_lock(:keyLock::bigint)',
       '',
       SUITE,
-      on('SC10, I4: while one attempt works, another payload under the key is told apart'),
+      on('SC10, I4: while one attempt works, another payload under the key is recognised'),
     ],
     'expired-record-is-replayed': [
       ' and record.expires_at > pg_catalog.clock_timestamp()',

@@ -75,12 +75,6 @@ export const tenureMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/adapters/stores/postgres/connection/wire/strategies.ts', {
-    'heir-waits-for-a-forgotten-statement': [
-      'readyForQuery === true && ',
-      '',
-      TEST,
-      'a client is not passed on at COMMIT while a statement of the work is unanswered',
-    ],
     'heir-is-rolled-back': [
       "ready?.status === 'E'",
       'ready !== undefined',
@@ -111,6 +105,12 @@ export const tenureMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/adapters/stores/postgres/transaction/gated-transaction.ts', {
+    'heir-waits-for-a-forgotten-statement': [
+      'isIdle && status',
+      'status',
+      TEST,
+      'a client is not passed on at COMMIT while a statement of the work is unanswered',
+    ],
     'heir-through-a-pooler': [
       ' === pipeline.announcedPid',
       ' !== undefined',

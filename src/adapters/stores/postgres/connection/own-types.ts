@@ -35,7 +35,7 @@ function asText(text: string): string {
 export function asBytes(text: string): Buffer {
   if (text.startsWith('\\x')) return Buffer.from(text.slice(2), 'hex')
   const unescaped = text.replace(/\\(\\|[0-7]{3})/g, (_, code: string) =>
-    code === '\\' ? code : String.fromCharCode(Number.parseInt(what, 8)),
+    code === '\\' ? code : String.fromCharCode(Number.parseInt(code, 8)),
   )
   return Buffer.from(unescaped, 'latin1')
 }

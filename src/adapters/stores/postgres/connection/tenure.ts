@@ -55,7 +55,7 @@ export class Tenure {
 
   /** Whether any caller may have the client, now that its holder has finished. */
   mayPassWhenDone(): boolean {
-    return this.wire.status === 'I' && this.#mayGoOn(performance.now())
+    return this.wire.isIdle && this.wire.status === 'I' && this.#mayGoOn(performance.now())
   }
 
   /** Whether `next` may have the client before the holder's COMMIT is answered. */
@@ -71,6 +71,6 @@ export class Tenure {
   }
 
   #mayGoOn(nowMs: number): boolean {
-    return this.broken === undefined && this.wire.isIdle && nowMs < this.#endsAtMs && maySkipPool(this.#pool)
+    return this.broken === undefined && nowMs < this.#endsAtMs && maySkipPool(this.#pool)
   }
 }
