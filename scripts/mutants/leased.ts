@@ -3,14 +3,15 @@ import { readFileSync } from 'node:fs'
 import { inFile, type Mutant } from './mutant.ts'
 
 const SUITE = 'test/conformance/job.test.ts'
+const JOBS = 'test/postgres/jobs.test.ts'
 const STALE = 'SC3, SC5, SC47, B23: after a takeover every write of the former owner is fenced'
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
-/** Mutants of one statement, for conditions that a file repeats. Each names a case of the conformance suite. */
+/** Mutants of one statement, for conditions that a file repeats. The default test file is the suite. */
 function inStatement(
   file: string,
   statement: string,
-  mutants: Readonly<Record<string, readonly [find: string, replace: string, caseName: string]>>,
+  mutants: Readonly<Record<string, readonly [find: string, replace: string, testName: string, testFile?: string]>>,
 ): readonly Mutant[] {
   const path = `src/adapters/stores/postgres/job/${file}.sql`
   const header = `-- name: job.${statement}\n`
@@ -18,10 +19,11 @@ function inStatement(
     readFileSync(path, 'utf8')
       .split(/^(?=-- name: )/m)
       .find((one) => one.startsWith(header)) ?? header
-  return Object.entries(mutants).map(([id, [find, replace, name]]) => {
+  return Object.entries(mutants).map(([id, [find, replace, name, testFile]]) => {
     // The text from the header on makes the match unique. If `find` is gone, nothing matches and the mutant is stale.
     const [before] = source.split(find)
-    return { id, file: path, find: before + find, replace: before + replace, test: { file: SUITE, name: on(name) } }
+    const test = testFile === undefined ? { file: SUITE, name: on(name) } : { file: testFile, name }
+    return { id, file: path, find: before + find, replace: before + replace, test }
   })
 }
 
@@ -58,6 +60,32 @@ export const leasedMutants: readonly Mutant[] = [
         ],
       }),
     ]
+  }),
+  ...Object.entries({ gate: 'step-gate', seal_step: 'step-seal' }).flatMap(([statement, id]) =>
+    inStatement('steps', statement, {
+      [`${id}-without-token`]: [' and job.token = :token::uuid', '', 'I5: a changed token fences', JOBS],
+      [`${id}-without-fence`]: [' and job.fence = :fence::bigint', '', 'I5: a changed fence fences', JOBS],
+      [`${id}-with-expired-lease`]: [
+        ' and job.lease_until > pg_catalog.clock_timestamp()',
+        '',
+        'I5: a changed lease_until fences',
+        JOBS,
+      ],
+    }),
+  ),
+  ...inStatement('steps', 'seal_step', {
+    'step-seal-in-another-transaction': [
+      'pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8',
+      'true',
+      'B110: a step whose work gets commit past tx is not stored',
+      JOBS,
+    ],
+    'step-seal-without-lock': [
+      'for share)',
+      ')',
+      'I5: a step that is committing when its lease ends is not taken over before',
+      'test/postgres/jobs-races.test.ts',
+    ],
   }),
   ...inStatement('leases', 'take_over', {
     'takeover-without-expiry': ['job.lease_until is null or', 'true or', 'SC3: a live lease cannot be taken over'],

@@ -111,6 +111,7 @@ test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name,
 const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['gate', () => sql.gate({ ...step, timeoutMs: '1000' })],
   ['seal', () => sql.seal({ ...step, transactionId: null })],
+  ['sealStep', () => sql.sealStep({ ...step, transactionId: null })],
   ['enqueueIn', () => sql.enqueueIn(insert)],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],

@@ -52,3 +52,21 @@ test.each(['commit', 'rollback'])('B110: a step whose work gets %s past tx is no
   expect(await opened.finish(newStep('ended', { type: 'transaction' }), [])).toBe('ended')
   expect(await jobs.steps(job.id)).toEqual([])
 })
+
+test.each([
+  ['token', 'gen_random_uuid()'],
+  ['fence', '2'],
+  ['lease_until', 'now()'],
+])('I5: a changed %s fences a step that is open, and one that begins later', async (column, value) => {
+  const jobs = database.jobs()
+  const job = newJob()
+  await jobs.claim(job, 60_000)
+  const open = () => jobs.openGuarded({ ...job, fence: 1n }, { idleTimeoutMs: 10_000 })
+  const [early, late] = [await open(), await open()]
+  await early.tx.query('insert into business (name) values ($1)', [column])
+  await database.admin.query(`update effectively_once.operation set ${column} = ${value} where id = $1`, [job.id])
+  const ends = [await early.commit(newStep('s', { type: 'transaction' }), []), await late.ask()]
+  await late.rollback()
+  expect(ends).toEqual(['fenced', 'fenced'])
+  expect((await database.admin.query('select from business where name = $1', [column])).rowCount).toBe(0)
+})

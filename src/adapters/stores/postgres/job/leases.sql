@@ -147,10 +147,12 @@ join :schema.operation job on job.id = lease.id and job.token = lease.token and 
 -- name: job.complete
 -- columns: done
 -- Returns the positions, from 1, of the completed operations. The others are locked or fenced.
+-- Without the setting, the server plans the function's statement again for every small group.
 select :schema.job_complete(
   :id::uuid[], :token::uuid[], :fence::bigint[], :state:: :schema.operation_state[], :outcomeVersion::smallint[],
   :outcome::text[], :retentionMs::bigint[], :response::bytea[], :responseMs::bigint[]
-) as done;
+) as done
+where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null;
 
 -- name: job.complete_1
 -- columns: done

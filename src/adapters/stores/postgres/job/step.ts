@@ -11,7 +11,7 @@ import { classify, sqlState, violatedConstraint } from '../connection/classify.t
 import type { PostgresSettings } from '../connection/settings.ts'
 import type { PostgresGuard } from '../transaction/transaction.ts'
 import type { Statements as StepStatements } from './steps.sql.ts'
-import { leaseValues, stepValues } from './values.ts'
+import { stepValues } from './values.ts'
 
 /** The heartbeat renews the lease while the step works. At a higher level the seal would fail after every renewal. */
 export const STEP_ISOLATION: Isolation = 'read committed'
@@ -30,10 +30,12 @@ export function stepGuard(
     asksBeforeCommit: false,
     verdictOfRow: () => 'held',
     verdictOfError: fencedBy,
-    record: (step, transactionId) => [
-      sql.seal({ ...leaseValues(lease), transactionId: transactionId ?? null }),
-      sql.storeStep(stepValues(lease, step)),
-    ],
+    record(step, transactionId) {
+      const values = Object.assign(stepValues(lease, step), { transactionId: transactionId ?? null })
+      // `op.transaction` stores only usual steps, but the contract accepts any.
+      const isUsual = step.type === 'transaction' && step.state === 'done' && step.effect === undefined
+      return isUsual ? [sql.sealStep(values)] : [sql.seal(values), sql.storeStep(values)]
+    },
     endOfError(error) {
       const constraint = violatedConstraint(error, schema.replaceAll('"', ''))
       return classify(error) === 'conflict' && constraint === STEP_CONSTRAINT ? 'exists' : fencedBy(error)

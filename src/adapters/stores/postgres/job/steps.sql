@@ -14,12 +14,13 @@ order by position, name;
 
 -- name: job.write_steps
 -- columns: flags
--- Returns a letter for each step: s = stored, e = exists, f = fenced or locked.
+-- Returns a letter for each step: s = stored, e = exists, f = fenced or locked. job.complete explains the setting.
 select :schema.job_write_steps(
   :id::uuid[], :token::uuid[], :fence::bigint[], :name::text[], :position::integer[], :type:: :schema.step_type[],
   :state:: :schema.step_state[], :resultVersion::smallint[], :result::text[], :delivery::text[], :request::text[],
   :requestHash::text[], :providerKey::text[]
-) as flags;
+) as flags
+where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null;
 
 -- name: job.write_step
 -- columns: flags
@@ -50,9 +51,40 @@ select case when exists (select from stored) then 's' else 'e' end as flags
 from owned;
 
 -- name: job.gate
--- columns: xid
--- Follows BEGIN in a step's transaction. Fails if the lease is lost.
-select :schema.step_gate(:id::uuid, :token::uuid, :fence::bigint, :timeoutMs::text) as xid;
+-- columns: time_limit, xid
+-- Follows BEGIN in a step's transaction: limits its time and checks the lease. It takes no lock, so renewals go on.
+-- Entering PL/pgSQL costs more than these checks, so the function runs only if one fails. It raises EO008 for a lost lease,
+-- and handles the unusual cases that operation.open lists.
+select
+  case
+    when pg_catalog.current_setting('transaction_timeout', true) = '0'
+      and pg_catalog.current_setting('transaction_read_only') = 'off'
+      and pg_catalog.current_setting('transaction_deferrable') = 'on'
+      and exists (
+        select from :schema.operation job
+        where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
+          and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp())
+    then pg_catalog.set_config('transaction_timeout', :timeoutMs::text, true)
+    else :schema.step_gate(:id::uuid, :token::uuid, :fence::bigint, :timeoutMs::text)
+  end as time_limit,
+  pg_catalog.pg_current_xact_id() as xid;
+
+-- name: job.seal_step
+-- job.seal and job.store_step in one, for the usual step. The function runs only if a check fails, and raises the error
+-- that keeps the following COMMIT from running.
+insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result)
+select :id::uuid, :fence::bigint, :name::text, :position::integer, 'transaction', 'done', :resultVersion::smallint, :result::text
+where
+  case
+    when pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8
+      and exists (
+        select from :schema.operation job
+        where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
+          and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp()
+        for share)
+    then true
+    else :schema.step_seal(:id::uuid, :token::uuid, :fence::bigint, :transactionId::xid8::text) is not null
+  end;
 
 -- name: job.seal
 -- columns: sealed
