@@ -158,7 +158,7 @@ export const messageMutants: readonly Mutant[] = [
       'if (envelope.claim === undefined) {',
       'if (envelope.claim === null) {',
       CONSUMER,
-      'I15: redelivered messages run alone, each written down before it runs',
+      'I15: redelivered messages run alone, each claimed before it runs',
     ],
   }),
   ...inFile('src/domain/inbox/local-queue.ts', {

@@ -7,7 +7,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
   test.each([
     ['without keys', undefined],
     ['of one key', 'k'],
-  ])('SC46, I12: messages %s that are due together, and new ones beside them, are all applied', async (_name, key) => {
+  ])('SC46, I12: messages %s that are due together, and new deliveries, are all applied', async (_name, key) => {
     const scene = await openScene(harness)
     try {
       const failing = ['f1', 'f2', 'f3', 'f4']
@@ -42,7 +42,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
   test.each([
     ['in batches', true],
     ['one by one', false],
-  ])('B47, I12: a message that the store will not take holds up nobody else, %s', async (_name, batch) => {
+  ])('B47, I12: a message that the store rejects blocks no other message, %s', async (_name, batch) => {
     const scene = await openScene(harness)
     try {
       const store = wrapped(scene.inbox, {

@@ -29,7 +29,7 @@ describe('JSON bodies', () => {
     expect(readJson(bytes(text))).toEqual(value)
   })
 
-  test('T10: depth is bounded, whatever the size; brackets in strings are none', () => {
+  test('T10: depth is bounded, at any size, and brackets in strings do not count', () => {
     const nested = (depth: number) => `${'['.repeat(depth)}"\\u0061"${']'.repeat(depth)}`
     expect(Array.isArray(readJson(bytes(nested(10_000))))).toBe(true)
     for (const text of [nested(10_001), '['.repeat(10_000_000), '{"a":'.repeat(1_000_000)]) {
@@ -65,11 +65,11 @@ describe('JSON bodies', () => {
     if (text.length > 1) expect(String(error)).not.toContain(text)
   })
 
-  test('R34: bytes that are no UTF-8 are undecodable instead of being replaced', () => {
+  test('R34: bytes that are not UTF-8 are undecodable instead of being replaced', () => {
     expect(() => readText(Buffer.from([0x22, 0xff, 0x22]))).toThrow(UndecodableBody)
   })
 
-  test('R34: a byte order mark is no part of the text', () => {
+  test('R34: a byte order mark is not part of the text', () => {
     expect(readJson(Buffer.from([0xef, 0xbb, 0xbf, 0x31]))).toBe(1)
   })
 
@@ -88,7 +88,7 @@ describe('the body of a message', () => {
     expect(one.body).toBe(one.body)
   })
 
-  test('R34: what cannot be read throws every time, and is remembered', () => {
+  test('R34: an unreadable body throws every time, and is remembered', () => {
     const one = message(bytes('{'), 'json')
     expect(one.undecodable).toBeUndefined()
     expect(() => one.body).toThrow(UndecodableBody)

@@ -1,5 +1,5 @@
 /**
- * Ends: of a handler that takes too long, and of a consumer that is stopped.
+ * A handler that takes too long, and a consumer that is stopped.
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { eventually } from '../eventually.ts'
@@ -81,7 +81,7 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
     for (const id of ids) expect(await scene.applied(id)).toBe(1)
   })
 
-  test('R31, I15: what stop cuts off is not counted and comes again', async () => {
+  test('R31, I15: a message that stop aborts loses no attempt and comes again', async () => {
     await scene.publish({ id: 'waits' })
     const failing = await scene.consume({
       handle: () => Promise.reject(new Error('no')),
@@ -134,7 +134,7 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
     for (const id of ids) expect(await scene.applied(id)).toBe(1)
   })
 
-  test('R31: stop and start are told apart from misuse', async () => {
+  test('R31: stop may be repeated, and start may not', async () => {
     const consumer = scene.make()
     await consumer.stop()
     await expect(consumer.start()).rejects.toThrow(TypeError)

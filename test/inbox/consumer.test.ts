@@ -169,7 +169,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     ).toEqual(started.slice(0, 2).toSorted())
   })
 
-  test('B69, R31: an acknowledgement after the channel is gone is no failure; the redelivery is recognised', async () => {
+  test('B69, R31: an acknowledgement after the channel is gone is not a failure; the redelivery is recognised', async () => {
     let inside = false
     let release = () => {}
     const gate = new Promise<void>((resolve) => {
@@ -197,7 +197,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     expect(scene.told('waiting')).toEqual([])
   })
 
-  test('I15: redelivered messages run alone, each written down before it runs', async () => {
+  test('I15: redelivered messages run alone, each claimed before it runs', async () => {
     const [first] = [await scene.consume({ handle: () => new Promise(() => {}), concurrency: 5, stopTimeoutMs: 0 })]
     await scene.publish(...Array.from({ length: 5 }, (_, index) => ({ id: `m${index}` })))
     await eventually('all run', () => first.health().running === 5)

@@ -21,7 +21,7 @@ test('R34: the tenth failure is quarantined', () => {
   expect(afterFailure(new Error('no'), false, 10, limits)).toEqual({ kind: 'quarantine', reason: 'exhausted' })
 })
 
-test('R44: what trying again cannot help is quarantined at once', () => {
+test('R44: a permanent failure is quarantined at once', () => {
   expect(afterFailure(unprocessable('no order'), false, 1, limits)).toEqual({ kind: 'quarantine', reason: 'refused' })
   expect(afterFailure(new UndecodableBody('no JSON'), false, 1, limits)).toEqual({
     kind: 'quarantine',

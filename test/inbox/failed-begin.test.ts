@@ -1,4 +1,4 @@
-/** A consumer whose BEGIN fails: what was sent behind it in the same trip must not commit by itself. */
+/** A consumer whose BEGIN fails: later statements of the same round trip must not commit by themselves. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
@@ -45,7 +45,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
       }
       await eventually('they are there', () => queue.length === refs.length)
       const events: ConsumerEvent[] = []
-      /** What others could see of the messages while a BEGIN had failed. */
+      /** The rows that other sessions could see after a BEGIN had failed. */
       const seen: number[] = []
       const counts = async (): Promise<number[]> => await Promise.all(refs.map((ref) => guard.count(ref)))
       const consumer = createOnce({ store: postgres(users) }).consumer({

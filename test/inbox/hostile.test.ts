@@ -1,6 +1,6 @@
 /**
- * Handlers that end their own connection, or throw what cannot be looked at: such a message is counted and set aside
- * like any other that fails, and the others go on.
+ * Handlers that end their own connection, or throw an unreadable value. Their messages fail like any other, and the
+ * consumer goes on.
  */
 import type pg from 'pg'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -64,7 +64,7 @@ describe('B47, R34: a message whose handler ends its connection every time', () 
   })
 })
 
-test('R34: what a handler throws may be anything, also what throws when it is looked at', async () => {
+test('R34: a handler may throw any value, even one that throws when it is read', async () => {
   const thrown: Readonly<Record<string, unknown>> = {
     undefined: undefined,
     null: null,

@@ -69,7 +69,7 @@ describe('where the id is', () => {
     expect([mark.messageId, mark.source]).toEqual([id, source])
   })
 
-  test('R38: a blank header of a framework does not hide the id behind it', () => {
+  test('R38: a blank header of a framework does not hide an id in a later place', () => {
     expect(item({ headers: { 'NServiceBus.MessageId': ' ' }, messageId: 'm-1' }).mark.messageId).toBe('m-1')
   })
 
@@ -78,7 +78,7 @@ describe('where the id is', () => {
     expect(examined.reason).toBe('no-identity')
   })
 
-  test('R38: every id that was found is kept for the person who looks', () => {
+  test('R38: every id that was found is stored for the operator', () => {
     const delivery = delivered({ messageId: 'native', headers: { 'NServiceBus.MessageId': 'n-1', 'ce-id': 'c-1' } })
     expect(idsOf(delivery, undefined)).toEqual({
       'NServiceBus.MessageId': 'n-1',
@@ -114,7 +114,7 @@ describe("a user's identify", () => {
     ['empty', ''],
     ['blank', '  '],
     ['all-zero', '00000000-0000-0000-0000-000000000000'],
-  ])('B73: %s means that the message has none, whatever else it carries', (_, given) => {
+  ])('B73: %s means that the message has no id, even if it carries one elsewhere', (_, given) => {
     expect(refused({ messageId: 'm-1' }, { identify: () => given }).reason).toBe('no-identity')
   })
 
@@ -153,7 +153,7 @@ describe('which ids are the same', () => {
     },
   )
 
-  test('SC41: other ids are told apart by case', () => {
+  test('SC41: other ids are case-sensitive', () => {
     expect(item({ messageId: 'Order-1' }).mark.id).not.toBe(item({ messageId: 'order-1' }).mark.id)
   })
 
@@ -164,15 +164,15 @@ describe('which ids are the same', () => {
     '00000000-0000-0000-0000-000000000000',
     '{00000000-0000-0000-0000-000000000000}',
     '0'.repeat(32),
-  ])('B73: %j is no id', (form) => {
+  ])('B73: %j is not an id', (form) => {
     expect(normalisedId(form)).toBeUndefined()
   })
 
-  test.each(['a\0b', 'a\ud800'])('B73: %j cannot be stored and is no id', (form) => {
+  test.each(['a\0b', 'a\ud800'])('B73: %j cannot be stored and is not an id', (form) => {
     expect(normalisedId(form)).toBeUndefined()
   })
 
-  test('R38: a long id is kept as its hash and still told apart by its last byte', () => {
+  test('R38: a long id is kept as its hash and its last byte still counts', () => {
     const [one, two] = [`${'x'.repeat(300)}1`, `${'x'.repeat(300)}2`].map((id) => normalisedId(id))
     expect(one).toMatch(/^sha256:[0-9a-f]{64}$/)
     expect(one).not.toBe(two)
@@ -196,7 +196,7 @@ describe('which ids are the same', () => {
 })
 
 describe('the id of a mark', () => {
-  test('SC41: another consumer, another namespace or another id is another mark, whatever their delimiters', () => {
+  test('SC41: another consumer, another namespace or another id is another mark, even if they contain delimiters', () => {
     // Every combination: two random ones rarely differ in one part only.
     const units = ['a', ':', '0', '1', 'é']
     const texts = ['', '1:a', ...units, ...units.flatMap((first) => units.map((second) => first + second))]
@@ -215,7 +215,7 @@ describe('content', () => {
   const print = (parts: Partial<Delivery>, own: Partial<EnvelopeSettings> = {}) =>
     Buffer.from(item(parts, own).mark.fingerprint).toString('hex')
 
-  test('R33: body and type count, the way of the message does not', () => {
+  test('R33: body and type count, the route does not', () => {
     const one = print({ body: Buffer.from('{"a":1}'), type: 't' })
     expect(print({ body: Buffer.from('{"a":2}'), type: 't' })).not.toBe(one)
     expect(print({ body: Buffer.from('{"a":1}'), type: 'u' })).not.toBe(one)
@@ -233,7 +233,7 @@ describe('content', () => {
     expect(print({ type: undefined, body: Buffer.from('1:a:') })).not.toBe(print({ type: '1:a:', body: Buffer.of() }))
   })
 
-  test('R33: a user says what content is', () => {
+  test('R33: contentOf replaces the default content', () => {
     const own: Partial<EnvelopeSettings> = { contentOf: (message) => String((message.body as { a: number }).a) }
     const [one, two] = [
       print({ body: Buffer.from('{"a":1,"at":1}') }, own),
@@ -243,7 +243,7 @@ describe('content', () => {
   })
 })
 
-describe('what a message is', () => {
+describe('type, key and data of a message', () => {
   test('R38: its type is that of the event, then of the sender, then the topic', () => {
     expect(item({ headers: { 'ce-type': 'e' }, type: 's', topic: 'r' }).message.type).toBe('e')
     expect(item({ type: 's', topic: 'r' }).message.type).toBe('s')
@@ -268,7 +268,7 @@ describe('what a message is', () => {
     expect(item(event('"data_base64":"AAE="')).message.body).toEqual(Buffer.from([0, 1]))
   })
 
-  test('R34: a batch of events, and a structured event that is none, are undecodable', () => {
+  test('R34: a batch of events, and an invalid structured event, are undecodable', () => {
     expect(refused({ contentType: 'application/cloudevents-batch+json', body: Buffer.from('[]') }).reason).toBe(
       'undecodable',
     )
@@ -276,7 +276,7 @@ describe('what a message is', () => {
     expect(refused({ contentType: 'application/cloudevents+json', body: Buffer.from('{') }).reason).toBe('undecodable')
   })
 
-  describe('B73: a CloudEvent without the attributes that it must have is undecodable, whatever else names the message', () => {
+  describe('B73: a CloudEvent without a required attribute is undecodable, even if it has a message id', () => {
     const full = { specversion: '1.0', id: 'c-1', source: '/s', type: 't' }
     const structured = (parts: object): Partial<Delivery> => ({
       messageId: 'native',
@@ -315,7 +315,7 @@ describe('what a message is', () => {
       expect(error).toMatch(/a CloudEvent needs (id|source), a string/)
     })
 
-    test('what a user or a framework says about the id is believed first', () => {
+    test('an id from identify or from a framework takes precedence', () => {
       expect(item(structured({ id: 42, source: undefined }), { identify: () => 'mine' }).mark.messageId).toBe('mine')
       const framework = { ...structured({ id: 42 }), headers: { 'rbs2-msg-id': 'r-1' } }
       expect(item(framework).mark.messageId).toBe('r-1')
@@ -330,7 +330,7 @@ describe('what a message is', () => {
   })
 })
 
-describe('R34: what the functions of a consumer do with a message stays that message’s trouble', () => {
+describe('R34: a callback that fails affects only its own message', () => {
   const trap = new Proxy({}, { get: raise, has: raise, getPrototypeOf: raise })
   const accessor = Object.defineProperty(new Error('none'), 'message', { get: raise })
 

@@ -44,7 +44,7 @@ describe.each(Object.entries(STORES))('order of a key on %s', (name, harness) =>
     }
   })
 
-  test('SC46, I8: while a message of a key waits, later ones wait behind it; other keys go on; then order is kept', async () => {
+  test('SC46, I8: while a message of a key waits, later ones wait too; other keys go on; then order is kept', async () => {
     const log: string[] = []
     let broken = true
     const key = { orderingKey: 'k' }

@@ -1,11 +1,11 @@
-/** Where the marks of a consumer lie. */
+/** The table of marks. */
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { expect, test } from 'vitest'
 import { postgresHarness } from '../conformance/postgres-harness.ts'
 import { openScene } from './scene.ts'
 
-test('R32: marks lie in a table of their own, one for each consumer and message', async () => {
+test('R32: marks are stored in a table of their own, one for each consumer and message', async () => {
   const scene = await openScene(postgresHarness({ pipeline: true }))
   try {
     const id = randomUUID()

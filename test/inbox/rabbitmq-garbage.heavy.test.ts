@@ -1,6 +1,6 @@
 /**
- * What senders can write into an AMQP message, as RabbitMQ delivers it: every message is applied, recognised or quarantined,
- * whether its first attempt fails or not, and none holds up another or the consumer.
+ * Random AMQP properties and bodies through RabbitMQ. Every message is applied, skipped as a duplicate or quarantined, and
+ * none blocks the consumer.
  */
 import amqp from 'amqplib'
 import pg from 'pg'
@@ -24,7 +24,7 @@ const value = fc.letrec<{ any: unknown }>((tie) => ({
     fc.boolean(),
     fc.constant(null),
     fc.integer(),
-    // RabbitMQ itself ends a connection that sends one that is no number.
+    // RabbitMQ itself ends a connection that sends one that is not a number.
     fc.double({ noNaN: true, noDefaultInfinity: true }),
     fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes)),
     fc.nat(2 ** 31).map((seconds) => ({ '!': 'timestamp', value: seconds })),
@@ -75,7 +75,7 @@ test.skipIf(amqpUrl === null).each([
   ['one by one', false],
   ['in batches', true],
 ])(
-  'B73, R34, R44: garbage of every kind ends somewhere and stops nobody, %s',
+  'B73, R34, R44: garbage of every kind is settled and blocks no other message, %s',
   async (_name, batches) => {
     const database = await createDatabase()
     const pool = new pg.Pool({ connectionString: database.url, max: 10 })
@@ -112,7 +112,7 @@ test.skipIf(amqpUrl === null).each([
           channel.sendToQueue(queue, content, options)
           sent += 1
         } catch (error) {
-          // What the client itself cannot encode was never sent.
+          // A message that the client cannot encode was never sent.
           if (!(error instanceof Error)) throw error
         }
       }

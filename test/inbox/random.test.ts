@@ -1,6 +1,6 @@
 /**
  * Consumers with random options and random messages: some fail, some come twice, some cannot be read, connections drop,
- * and a consumer is replaced in the middle. Whatever comes, each message is applied once, in order where order was asked.
+ * and a consumer is replaced in the middle. Each message is applied once, in order where order was asked.
  */
 
 import { expect, test } from 'vitest'
@@ -19,13 +19,13 @@ interface Plan {
   readonly stopKeyOnWaiting: boolean
   readonly eager: boolean
   readonly pieces: readonly (readonly Sent[])[]
-  /** What happens between two pieces. */
+  /** The disturbance between two groups of messages. */
   readonly faults: readonly ('none' | 'disconnect' | 'replace' | 'second')[]
 }
 
 interface Sent {
   readonly key: string | null
-  /** So many attempts fail. */
+  /** Number of attempts that fail. */
   readonly failures: number
   readonly twice: boolean
   readonly unreadable: boolean
@@ -73,7 +73,7 @@ async function carryOut(scene: Scene, { pieces, faults, ...made }: Plan): Promis
         ? {
             batchMax: made.batchMax,
             handleBatch: async ({ tx, messages }) => {
-              // What cannot be read tells so when it is looked at.
+              // An unreadable body throws at its first access.
               for (const message of messages) if (message.body !== undefined) await handleOne(tx, message.id)
             },
           }
@@ -127,7 +127,7 @@ async function carryOut(scene: Scene, { pieces, faults, ...made }: Plan): Promis
   expect(told('quarantined')).toEqual(new Set(unreadable))
   expect(scene.told('state').filter(({ state }) => state === 'paused')).toEqual([])
   const alone = pieces.every((_, index) => faults[index] === 'none' || faults[index] === 'disconnect')
-  // Without it a key goes on beside its waiting messages.
+  // Without it later messages of a key overtake its waiting ones.
   if (!made.stopKeyOnWaiting || !alone) return
   const applied = scene.told('applied').map(({ id }) => id)
   for (const ids of Object.values(order)) expect(applied.filter((id) => ids.includes(id))).toEqual(ids)
@@ -137,7 +137,7 @@ test.each([
   ['memory', sized(20, 150)],
   ['postgres', sized(4, 15)],
 ])(
-  'I8, I9, I12: whatever fails, repeats, drops or is replaced, each message is applied once (on %s)',
+  'I8, I9, I12: with failures, repeats, lost connections and a restart, each message is applied once (on %s)',
   {
     timeout: 240_000,
   },

@@ -1,7 +1,4 @@
-/**
- * What consumer tests stand on: a store, an in-process broker with one queue, consumers that are stopped at the end,
- * and everything they said.
- */
+/** Set-up of the consumer tests: a store, an in-process broker with one queue, and consumers whose events are recorded. */
 import { randomUUID } from 'node:crypto'
 import { type MemoryBroker, memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
 import type { MemoryQueue } from '../../src/adapters/brokers/memory/topology.ts'
@@ -16,7 +13,7 @@ import { memoryHarness } from '../conformance/memory-harness.ts'
 import { postgresHarness } from '../conformance/postgres-harness.ts'
 import { eventually } from '../eventually.ts'
 
-/** Fast settings: of tests, not of production. */
+/** Short intervals, for tests only. */
 export const QUICK = { pollMs: 20, leaseMs: 2_000, backoff: { minMs: 5, maxMs: 20 }, stopTimeoutMs: 5_000 }
 
 export const STORES: Readonly<Record<string, StoreHarness>> = {
@@ -34,7 +31,7 @@ export interface Scene {
   readonly events: ConsumerEvent[]
   /** Events of one kind, in order. */
   told<K extends ConsumerEvent['event']>(kind: K): Extract<ConsumerEvent, { event: K }>[]
-  /** Publishes messages; their ids. */
+  /** Publishes messages and returns their ids. */
   publish(...messages: Partial<OutgoingMessage>[]): Promise<string[]>
   /** A consumer of the queue, not started. `handle` writes the message's id unless the options say otherwise. */
   make(options?: SceneOptions, store?: InboxStore<unknown>): Consumer

@@ -1,5 +1,5 @@
 /**
- * What cannot be applied now waits in the database or goes into quarantine, with its bytes, until a person sends it back.
+ * A message that cannot be applied now is stored with its bytes: in waiting, or in quarantine until it is redriven.
  */
 import { randomUUID } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -16,7 +16,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
   })
   afterEach(() => scene.close())
 
-  test('R33, SC42: the same id with other content is quarantined and told, not swallowed', async () => {
+  test('R33, SC42: the same id with other content is quarantined and reported', async () => {
     const id = randomUUID()
     await scene.publish({ id, payload: '{"amount":1}' })
     await scene.consume()
@@ -45,7 +45,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     expect(scene.told('quarantined').map((event) => event.id)).toEqual([undefined, undefined, undefined])
   })
 
-  test('R34: a body that does not parse is quarantined at once with its bytes, whatever the handler makes of it', async () => {
+  test('R34: a body that does not parse is quarantined at once with its bytes, even if the handler catches the error', async () => {
     await scene.publish({ id: 'bad', payload: '{"n":' }, { id: 'swallowed', payload: 'x' })
     await scene.consume({
       handle: async ({ tx, message }) => {
@@ -124,7 +124,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     expect(runs).toBe(2)
   })
 
-  test('R44: what the handler calls unprocessable is quarantined without another attempt', async () => {
+  test('R44: an unprocessable message is quarantined without another attempt', async () => {
     let runs = 0
     await scene.publish({ id: 'm' })
     await scene.consume({
@@ -198,7 +198,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     expect(await scene.applied('m')).toBe(1)
   })
 
-  test('R45: a message that typeOf has refused gets its type when it is redriven to a mended one', async () => {
+  test('R45: a message that typeOf has refused gets its type when it is redriven after a fix', async () => {
     const [id = ''] = await scene.publish({ payload: '{"kind":7}' })
     const handlers = {
       'kind 7': ({ tx, message }: { tx: unknown; message: { id: string } }) => scene.write(tx, message.id),
@@ -219,7 +219,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     await scene.settled()
     const [about] = scene.told('applied')
     expect(about?.id).toBe('m')
-    // Parked by somebody after it had been applied: its copy lies in quarantine for 30 days.
+    // A copy of the applied message stays in quarantine for 30 days.
     await scene.publish({ id: 'm', payload: '{"other":true}' })
     await scene.settled()
     const [mismatch] = await scene.inbox.listQuarantine({ limit: 1 })

@@ -46,12 +46,12 @@ describe('options of a consumer', () => {
     ['stopTimeoutMs', { stopTimeoutMs: -1 }],
     ['onEvent', { onEvent: 'log' }],
     ['prefech', { prefech: 5 }],
-  ])('R39: a wrong %s is told by name', (option, options) => {
+  ])('R39: an invalid %s is named in the error', (option, options) => {
     expect(() => settings(options)).toThrow(TypeError)
     expect(() => settings(options)).toThrow(option)
   })
 
-  test('B81, R39: retention below the longest way a message can take is refused', () => {
+  test('B81, R39: retention shorter than the horizon and all retries is refused', () => {
     const tooShort = () => settings({ retentionMs: 7 * DAY_MS })
     expect(tooShort).toThrow(OnceError)
     expect(tooShort).toThrow('HORIZON_TOO_SHORT')
@@ -79,7 +79,7 @@ describe('options of a consumer', () => {
     expect([batch.batch?.max, batch.concurrency, batch.prefetch]).toEqual([250, 2, 1_000])
   })
 
-  test('I8: a key stops behind a waiting message when order is asked for, unless told otherwise', () => {
+  test('I8: with orderBy, a waiting message stops its key by default', () => {
     expect(settings({ orderBy: true }).stopKeyOnWaiting).toBe(true)
     expect(settings({ orderBy: () => 'k', stopKeyOnWaiting: false }).stopKeyOnWaiting).toBe(false)
   })

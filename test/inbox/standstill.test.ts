@@ -1,4 +1,4 @@
-/** What could make a consumer stand still, or a message wait longer than it has to. */
+/** Situations that could stall a consumer or delay a message. */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -7,7 +7,7 @@ import { markId } from '../../src/domain/inbox/identity.ts'
 import { eventually } from '../eventually.ts'
 import { openScene, type Scene, STORES, wrapped } from './scene.ts'
 
-/** So rarely does a consumer look by itself that what comes sooner was woken. */
+/** Polls are so rare that a message which runs sooner proves a wake-up. */
 const NEVER_MS = 60_000
 
 const appliedIds = (scene: Scene) => scene.told('applied').map(({ id }) => id)
@@ -28,7 +28,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
       await eventually('the others are applied', () => appliedIds(scene).length === 2)
       expect(appliedIds(scene).sort()).toEqual(['good 1', 'good 2'])
       await scene.settled()
-      // Told again whenever they are due and still worked on.
+      // Reported again each time that they are due and still worked on.
       const waiting = scene.told('waiting').map(({ id, reason }) => `${id}, ${reason}`)
       expect([...new Set(waiting)].sort()).toEqual(['held 1, behind', 'held 2, behind'])
       for (const open of frozen.splice(0)) await open.rollback()
@@ -40,7 +40,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
     }
   })
 
-  test('I8: what stands behind a message is next when it is applied, also during a look for what is due', async () => {
+  test('I8: the next message of a key starts after the previous one, even if that commits during a poll', async () => {
     const scene = await openScene(harness)
     try {
       const keyed = { delivery: deliveryOf({ orderingKey: 'k' }) }
@@ -67,7 +67,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
     }
   })
 
-  test('I8, I15: what stands behind a message that a dead consumer had claimed is next when that one is applied', async () => {
+  test('I8, I15: the next message of a key starts after the one that a dead consumer had claimed', async () => {
     const scene = await openScene(harness)
     try {
       const keyed = { delivery: deliveryOf({ orderingKey: 'k' }) }

@@ -55,7 +55,7 @@ test('R34: the delivery comes back whole, marked as redelivered', () => {
   expect(retoStored(toStored(delivery, about))).toEqual({ ...delivery, redelivered: true })
 })
 
-test('R34: a time that no calendar has does not stop the message from being kept', () => {
+test('R34: a message with a timestamp out of range can still be stored', () => {
   for (const sentAtMs of [Number.NaN, Number.POSITIVE_INFINITY, -1, 1e300]) {
     expect(toStored(delivered({ sentAtMs }), about).sentAtMs).toBeUndefined()
   }
@@ -66,7 +66,7 @@ test('R34: routing facts that a database cannot hold are made storable; body and
   expect([kept.topic, kept.queue, kept.type]).toEqual(['a\ufffdb', 'q\ufffd', 't\ufffd'])
 })
 
-test('R34: a kept delivery that was damaged comes back without headers instead of ending its consumer', () => {
+test('R34: a damaged stored delivery comes back without headers instead of ending its consumer', () => {
   const kept = toStored(delivered({ headers: { a: 1 } }), about)
   for (const transport of ['', 'null', '{', '{"headers":{"a":1}}', '{"headers":{"$":"bigint","v":"x"}}']) {
     expect(retoStored({ ...kept, transport })).toMatchObject({ headers: {}, body: kept.body, topic: kept.topic })

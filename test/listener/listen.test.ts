@@ -222,7 +222,7 @@ describe('deployments', () => {
   })
 })
 
-describe('beside a broker', () => {
+describe('with a broker', () => {
   async function billing() {
     const broker = memoryBroker()
     broker.queue('billing', { topics: ['placed', 'paid'] })
@@ -265,7 +265,7 @@ describe('beside a broker', () => {
     await relay.stop()
   })
 
-  test('a relay and listeners without its broker refuse to start beside each other', async () => {
+  test('a relay and listeners without its broker refuse to run at the same time', async () => {
     const { relay } = await billing()
     await relay.start()
     await eventually('a lane', async () => (await relay.health()).lanes.length > 0)

@@ -78,7 +78,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a pool with $pipeline'
     },
   )
 
-  test('I9: going back to a savepoint is no ending', async () => {
+  test('I9: going back to a savepoint does not end the transaction', async () => {
     const { mark, opened } = await open()
     await opened.tx.query('savepoint a')
     await opened.tx.query('insert into work values ($1)', [mark.id])

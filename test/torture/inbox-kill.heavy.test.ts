@@ -1,5 +1,5 @@
 /**
- * A consumer process dies in front of every acknowledgement and every statement that others can see: SIGKILL, on a real
+ * A consumer process dies before every acknowledgement and every statement that others can see: SIGKILL, on a real
  * database and a real broker. Another one takes over, and afterwards every message has been applied once.
  *
  * KILL_ONLY=<part of a boundary's name> runs the boundaries with that name only.
@@ -217,7 +217,7 @@ const CASES: readonly (readonly [shape: Shape, pool: string, deliveries: string,
 ]
 
 describe.skipIf(amqpUrl === null).each(CASES)('%s, %s pool, %s deliveries', (_shape, _pool, _deliveries, one) => {
-  test('I8, I9, SC43, SC44, R48: dying in front of each statement and acknowledgement loses and repeats nothing', {
+  test('I8, I9, SC43, SC44, R48: dying before each statement and acknowledgement loses and repeats nothing', {
     timeout: 300_000,
   }, async () => {
     const steps = await trace(one)

@@ -1,10 +1,10 @@
 /**
- * Store contract, inbox half: one transaction around a message (mark, work, outputs), and the durable places for
- * messages that cannot be applied now: waiting and quarantine.
+ * Store contract of the inbox: the transaction of a message (mark, work, outputs), and the two places for messages that
+ * cannot be applied now, waiting and quarantine.
  *
- * Expected races are named results. Everything that decides is database time and the store's unique constraint; a
- * process only schedules. A method throws `OnceError` STORE_UNAVAILABLE, REPLICA_REFUSED or SCHEMA_MISSING when the
- * store cannot be asked: then nothing was decided and nothing may be acknowledged. (I9, I14, I15)
+ * Expected races are return values. The store's clock and its unique constraint decide; a process only schedules. If the
+ * store is unavailable, a method throws `OnceError` STORE_UNAVAILABLE, REPLICA_REFUSED or SCHEMA_MISSING, and the message
+ * must not be acknowledged. (I9, I14, I15)
  *
  * @module
  */
@@ -15,7 +15,7 @@ import type { Isolation, WorkFailure } from './operation.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
 import type { InboxTransaction } from './transaction.ts'
 
-/** What names a message to one consumer, and what it contains. */
+/** Identifies a message and its content for one consumer. */
 export interface InboxMark {
   /** First 16 bytes of SHA-256 over length-prefixed consumer, source and message id, as a UUID string. */
   readonly id: string
@@ -39,11 +39,11 @@ export interface WaitingClaim {
 /** One message about to be applied. */
 export interface InboxRun {
   readonly mark: InboxMark
-  /** Set when the message is a claimed waiting row: the row goes in the same transaction, or nothing commits. */
+  /** Set for a claimed waiting row. The transaction commits only if it can delete that row. */
   readonly claim?: WaitingClaim | undefined
   /** Set to refuse the message (`behind`) while an earlier one of this key waits. */
   readonly stopKey?: string | undefined
-  /** The operator's word that a mark past its retention does not stop it. */
+  /** An operator has allowed it to run although its mark has expired. */
   readonly override?: boolean | undefined
 }
 
@@ -53,10 +53,9 @@ export interface InboxOpenOptions {
   /** Milliseconds after which the store ends a transaction whose owner is silent. */
   readonly idleTimeoutMs: number
   /**
-   * true = the caller awaits `ask` before it uses `tx`; false = a refusal aborts the transaction, so that a first
-   * statement of the work sent in the same trip does nothing. Of several runs without it either all are `new` or all
-   * are `busy`: then one of them may be anything else, and asking with marks first tells. Runs with `stopKey` or
-   * `override` need it.
+   * True: the caller awaits `ask` before it uses `tx`. Required for runs with `stopKey` or `override`.
+   * False: a refusal aborts the transaction, so a statement that was sent in the same round trip has no effect. The runs
+   * of a batch are then all `new` or all `busy`; ask again with `marksFirst` for their own verdicts.
    */
   readonly marksFirst: boolean
   readonly isolation?: Isolation | undefined
@@ -80,7 +79,7 @@ export interface KeptDelivery {
 export type WaitingReason = 'failed' | 'no-handler' | 'behind' | 'claimed' | 'redriven'
 export type InboxQuarantineReason = 'no-identity' | 'undecodable' | 'mismatch' | 'expired' | 'exhausted' | 'refused'
 
-/** A message going to wait, straight from the broker. */
+/** A message from the broker that has to wait. */
 export interface NewWaiting {
   readonly mark: InboxMark
   readonly delivery: KeptDelivery
@@ -120,7 +119,7 @@ export interface NewQuarantine {
   readonly redelivered: boolean
 }
 
-/** Answer to `claimDelivery`; `stored` = it already waits, `quarantined` = it already lies there: both may be acknowledged. */
+/** Result of `claimDelivery`. After `stored` and `quarantined` the store has the message, so it may be acknowledged. */
 export type DeliveryClaim =
   | { readonly kind: 'claimed'; readonly claim: WaitingClaim }
   | { readonly kind: 'duplicate' | 'mismatch' | 'expired' | 'stored' | 'quarantined' | 'busy' }
@@ -130,7 +129,7 @@ export interface ClaimDueOptions {
   readonly owner: string
   readonly limit: number
   readonly leaseMs: number
-  /** Types that have a handler; undefined = all have. Rows that wait for a handler are claimed when theirs is here. */
+  /** Types that have a handler; undefined if all have one. A `no-handler` row is only claimed if its type is listed. */
   readonly types?: readonly string[] | undefined
   /** Only the earliest waiting message of a key may be claimed. */
   readonly headsOnly: boolean
@@ -177,7 +176,7 @@ export interface InboxQuarantineEntry {
 export interface RedriveOptions {
   /** Run it although its mark is past its retention (B81). */
   readonly override: boolean
-  /** Who does it and why, for the audit row in the same transaction. (I16) */
+  /** Actor and reason, for the audit row in the same transaction. (I16) */
   readonly actor: string
   readonly reason: string
 }
@@ -185,38 +184,35 @@ export interface RedriveOptions {
 /**
  * How a redrive ended for one entry.
  * - `redriven`: it waits again under its own id and is due now.
- * - `no-identity`: it cannot be redriven, because nothing names it.
+ * - `no-identity`: it cannot be redriven, because it has no message id.
  * - `waiting`: a message with this id already waits.
  * - `absent`: no such entry.
  */
 export type RedriveResult = 'redriven' | 'no-identity' | 'waiting' | 'absent'
 
 export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOptions, InboxTransaction<Tx>> {
-  /** What an error thrown by a handler means for its transaction. */
+  /** Classifies an error that a handler has thrown. */
   failureOf(error: unknown): WorkFailure
   /** `openGuarded` in the words of release 0.1.0 (./legacy.ts). */
   open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<Tx>>
-  /** One verdict per mark from the primary, without taking anything; `new` = no mark is there. */
+  /** Reads one verdict for each mark from the primary, and writes nothing. `new` if the mark does not exist. */
   lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | 'duplicate' | 'mismatch' | 'expired')[]>
-  /**
-   * Writes down that a redelivered message is about to run, before it runs. (I15)
-   * Attempt 1, claimed by `owner`, until `leaseMs` from now.
-   */
+  /** Stores a redelivered message before it runs: as attempt 1, claimed by `owner` for `leaseMs`. (I15) */
   claimDelivery(
     mark: InboxMark,
     delivery: KeptDelivery,
     claim: { readonly owner: string; readonly leaseMs: number },
   ): Promise<DeliveryClaim>
-  /** Puts messages into waiting, all or none. `stored` = it waits already; `mismatch` = with other content. */
+  /** Puts messages into waiting, all or none. `stored`: it waits already. `mismatch`: it waits with other content. */
   wait(rows: readonly NewWaiting[]): Promise<readonly ('waiting' | 'stored' | 'mismatch')[]>
-  /** Claims due rows; each claim is committed and counted before anything of them runs. (I15, B77) */
+  /** Claims due rows; each claim is committed and counted before its message runs. (I15, B77) */
   claimDue(options: ClaimDueOptions): Promise<ClaimedDue>
   /**
-   * Claims one due row whose last claim was never given back: it may have ended its consumer's process, so it is claimed
-   * when it is about to run alone, and no other message is counted with it. (SC38)
+   * Claims one due row whose last claim was never given back. It may have crashed its consumer, so it is claimed just
+   * before it runs alone, and another crash costs no other message an attempt. (SC38)
    */
   claimSuspect(options: Omit<ClaimDueOptions, 'limit'>): Promise<ClaimedWaiting | undefined>
-  /** Lengthens claims; returns the ids that are still ours. */
+  /** Extends claims; returns the ids that are still ours. */
   renew(claims: readonly WaitingClaim[], leaseMs: number): Promise<readonly string[]>
   /** A claimed message failed: it is due again later. */
   postpone(
@@ -227,7 +223,7 @@ export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOpti
       readonly error?: string | undefined
     },
   ): Promise<'waiting' | 'fenced'>
-  /** Gives claims back uncounted (shutdown, store trouble): due in `dueInMs`. */
+  /** Gives claims back without counting their attempts, for example at shutdown. The rows are due in `dueInMs`. */
   release(claims: readonly WaitingClaim[], dueInMs: number): Promise<void>
   /** A claimed message is settled without running: it was applied before. */
   discard(claim: WaitingClaim): Promise<'discarded' | 'fenced'>
@@ -240,13 +236,12 @@ export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOpti
   quarantine(rows: readonly NewQuarantine[]): Promise<void>
   /**
    * Moves quarantined messages back to waiting, ids kept (R45); with `override` past an expired mark (B81).
-   * `busy` = somebody else has held them for long, and nothing was changed or will be.
+   * `busy`: another transaction held them for too long, and the call has no effect, now or later.
    */
   redrive(ids: readonly string[], options: RedriveOptions): Promise<readonly RedriveResult[] | 'busy'>
   /**
-   * Removes quarantined messages for good, each with an audit row in the same transaction (I16). What was never applied
-   * has no mark, so a delivery that comes later is handled like any other. Returns the ids that were removed,
-   * or `busy` as above.
+   * Deletes quarantined messages, each with an audit row in the same transaction (I16). A message that was never applied
+   * has no mark, so a later delivery of it is new. Returns the deleted ids, or `busy` as above.
    */
   discardQuarantined(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>
   /** Makes waiting messages due now. Returns how many. */
@@ -270,6 +265,6 @@ export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOpti
    * that waits or is quarantined (I13, B81).
    */
   purgeMarks(batch: PurgeBatch): Promise<Purged>
-  /** Milliseconds for which the oldest mark that `purgeMarks` would take has been due; 0 = there is none. */
+  /** Milliseconds for which the oldest mark that `purgeMarks` would take has been due; 0 without such a mark. */
   overdueMarksMs(graceMs: number): Promise<number>
 }

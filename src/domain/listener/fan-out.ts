@@ -21,7 +21,7 @@ import { waitingRows } from './waiting-rows.ts'
 export interface FanOutHost<Tx> {
   readonly engine: Engine<Tx>
   readonly hasBroker: boolean
-  /** Topics that a listener of this process has retired. Their messages are not parked if nothing takes them. */
+  /** Topics that a listener of this process has retired. Their messages are not parked if no listener or queue takes them. */
   readonly retired: readonly string[]
   /** Called for each consumer that has new rows. */
   readonly wake: (consumer: string) => void

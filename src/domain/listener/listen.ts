@@ -1,8 +1,8 @@
 /**
  * Listen: starts, drains and stops one relay and the listeners of this process.
  *
- * Reading order: ./subscriptions.ts (who gets a message), ./fan-out.ts (from the outbox to the inbox), ./listener.ts (from
- * the inbox to the handler), ./routing.ts (beside a broker).
+ * Reading order: ./subscriptions.ts (topics by listener), ./fan-out.ts (from the outbox to the inbox), ./listener.ts (from
+ * the inbox to the handler), ./routing.ts (together with a broker).
  *
  * @module
  */

@@ -1,9 +1,8 @@
 /**
- * Quarantine, from the seat of a person: what lies there, of both kinds, sending it back under its own id, and
- * removing it.
+ * Quarantine for operators: lists, redrives and discards the quarantined messages of outbox and inbox.
  *
- * The stores write the audit row in the transaction of the act (R45, R46, I16); here it is seen to that an act has an
- * author and a reason, and that what names a message is a name.
+ * This module checks the actor, the reason and the ids. The stores write the audit row in the transaction of the act.
+ * (R45, R46, I16)
  *
  * @module
  */
@@ -105,7 +104,7 @@ export async function redriveMessages(
   })
 }
 
-/** Nothing else removes a quarantined message, whatever its age. */
+/** The only way to delete a quarantined message: retention never does. */
 export async function discardMessages(
   store: Store<unknown>,
   reference: DiscardReference,
@@ -127,7 +126,7 @@ function answersOf<Done extends string>(ids: readonly string[], changed: readonl
   return ids.map((id) => ({ id, answer: those.has(id) ? done : other }))
 }
 
-/** Each once, in the order given. */
+/** Removes repeated ids, and keeps the order. */
 function checkIds(who: string, ids: unknown, check: (id: unknown) => string): readonly string[] {
   if (!Array.isArray(ids) || ids.length > MAX) {
     throw new TypeError(`${who} takes the ids of messages of the outbox or of the inbox, a list of at most ${MAX}`)

@@ -50,7 +50,7 @@ class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined
   readonly #runs: readonly InboxRun[]
   readonly #options: InboxOpenOptions
   readonly #versions: Map<string, bigint> = new Map()
-  /** Ends the waiting of others for the entities that were looked at. */
+  /** Unlocks the entities that `ifNewer` has locked. */
   readonly #unlocks: (() => void)[] = []
   #verdicts: readonly InboxVerdict[] | undefined
 
@@ -102,7 +102,7 @@ class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined
     return this.#runs.filter((_, index) => this.#verdicts?.[index] === 'new')
   }
 
-  /** Others that look at the entity wait until this transaction is over. */
+  /** Other transactions that use the entity wait until this one ends. */
   async #lock(name: string): Promise<void> {
     const before = this.#store.locks.get(name)
     let unlock = () => {}

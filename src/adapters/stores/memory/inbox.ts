@@ -1,5 +1,5 @@
 /**
- * Inbox in memory: the same marks, waiting and quarantine as on a database, readable in one go.
+ * Inbox in memory: the same marks, waiting and quarantine as on a database.
  *
  * @module
  */
@@ -67,7 +67,7 @@ interface Quarantined {
   readonly quarantinedAtMs: number
 }
 
-/** Writes down an act of an operator. */
+/** Adds an operator's act to the audit. */
 type Audit = (act: string, subject: string, by: { readonly actor: string; readonly reason: string }) => void
 
 const expiresAtMs = (mark: Mark): number => mark.expiresAtMs
@@ -348,7 +348,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
     return new Map([...this.marks].filter(([id]) => !needed.has(id)))
   }
 
-  /** What is known of a message that was applied before. */
+  /** The verdict on a message that was applied before. */
   known(mark: InboxMark): 'duplicate' | 'mismatch' | 'expired' | undefined {
     const there = this.marks.get(mark.id)
     if (there === undefined) return undefined

@@ -1,5 +1,5 @@
 /**
- * What inbox cases begin with: a store, marks and deliveries, and short ways to apply, hold and claim a message.
+ * Set-up of the inbox cases: a store, marks, deliveries, and shortcuts that apply, hold and claim a message.
  *
  * @module
  */
@@ -28,7 +28,7 @@ export const CONSUMER = 'billing'
 export const ACT = { actor: 'ops@example.com', reason: 'the handler is mended' }
 export const OPTIONS: InboxOpenOptions = { retentionMs: 14 * DAY_MS, idleTimeoutMs: 30_000, marksFirst: true }
 
-/** A mark of its own; `content` stands for the message's content. */
+/** A mark with a new id; `content` stands for the message's content. */
 export function markOf(content = 'a', parts: Partial<InboxMark> = {}): InboxMark {
   return {
     id: randomUUID(),
@@ -70,11 +70,11 @@ export function quarantineOf(mark: NewQuarantine['mark'], parts: Partial<NewQuar
 export interface InboxBench {
   readonly opened: OpenStore<unknown>
   readonly inbox: InboxStore<unknown>
-  /** Applies messages in one transaction, each with a write of its message id; the verdicts. */
+  /** Applies messages in one transaction, each with a write of its message id. Returns the verdicts. */
   readonly apply: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<readonly InboxVerdict[]>
   /** Takes the marks and leaves the transaction open. */
   readonly hold: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<InboxTransaction<unknown>>
-  /** The verdict on one run, without leaving anything. */
+  /** The verdict on one run. Rolls back. */
   readonly verdictOn: (run: InboxRun) => Promise<InboxVerdict | undefined>
   readonly claimDue: (options?: Partial<ClaimDueOptions>) => Promise<readonly ClaimedWaiting[]>
   readonly claimSuspect: () => Promise<ClaimedWaiting | undefined>

@@ -20,8 +20,8 @@ import {
 
 const idsOf = (claimed: readonly ClaimedWaiting[]): string[] => claimed.map(({ mark }) => mark.messageId)
 
-/** What a history says, without times. */
-function told(history: readonly unknown[]): unknown[] {
+/** The events of a history, without times. */
+function eventsOf(history: readonly unknown[]): unknown[] {
   return history.map((entry) => {
     assert.ok(typeof entry === 'object' && entry !== null && 'at' in entry && 'event' in entry)
     return 'attempt' in entry ? [entry.event, entry.attempt] : [entry.event]
@@ -73,7 +73,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B77, SC38: a message that somebody works on is not claimed again; once its claim ran out it is suspect',
+    name: 'B77, SC38: a claimed message is not claimed again, and is a suspect after its lease',
     needs: 'clock',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, claimDue, claimSuspect }) => {
@@ -91,14 +91,14 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal(second?.suspect, true)
         assert.equal(second?.claim.attempts, claim.attempts + 1)
         const [entry] = await inbox.listWaiting({ limit: 10 })
-        assert.deepEqual(told(entry?.history ?? []), [
+        assert.deepEqual(eventsOf(entry?.history ?? []), [
           ['failed', 1],
           ['vanished', 2],
         ])
       }),
   },
   {
-    name: 'SC38: suspects are claimed one by one, and only they; a look at what is due tells that there are some',
+    name: 'SC38: claimDue reports suspects, and claimSuspect claims only those, one by one',
     needs: 'clock',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, claimDue, claimSuspect }) => {
@@ -172,7 +172,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I15: a failure keeps its count; standing behind, lacking a handler or being given back costs none',
+    name: 'I15: a failure uses up an attempt; waiting for a key or a handler, or a release, does not',
     run: (harness) =>
       withInbox(harness, async ({ inbox, claimDue }) => {
         await inbox.wait([waitingOf(markOf())])
@@ -189,7 +189,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         const [entry] = await inbox.listWaiting({ limit: 1 })
         assert.equal(entry?.lastError, 'again')
         assert.equal(entry?.claimed, false)
-        assert.deepEqual(told(entry?.history ?? []), [
+        assert.deepEqual(eventsOf(entry?.history ?? []), [
           ['failed', 1],
           ['failed', 2],
         ])
@@ -237,7 +237,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B77: what is in hand is left out, and so is what belongs to another consumer',
+    name: 'B77: claimDue skips the excepted ids and the rows of other consumers',
     run: (harness) =>
       withInbox(harness, async ({ inbox, claimDue }) => {
         const [mine, other] = [markOf(), markOf('a', { consumer: 'other' })]
@@ -247,7 +247,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'R33: storing a message twice keeps one, and other content under its id is told',
+    name: 'R33: storing a message twice keeps one, and other content under its id is a mismatch',
     run: (harness) =>
       withInbox(harness, async ({ inbox }) => {
         const mark = markOf()
@@ -260,7 +260,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'I15: a redelivered message is written down as claimed before it runs, once',
+    name: 'I15: a redelivered message is stored as claimed before it runs, once',
     run: (harness) =>
       withInbox(harness, async ({ inbox, apply, claimDue, hold }) => {
         const mark = markOf()
@@ -308,7 +308,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal(entry.reason, 'exhausted')
         assert.equal(entry.attempts, 3)
         assert.equal(entry.lastError, 'third')
-        assert.deepEqual(told(entry.history), [
+        assert.deepEqual(eventsOf(entry.history), [
           ['failed', 1],
           ['failed', 2],
           ['quarantined', 3],
@@ -379,7 +379,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.equal(entry?.messageId, mark.messageId)
         assert.equal(entry?.attempts, 0)
         assert.equal(entry?.reason, 'redriven')
-        assert.deepEqual(told(entry?.history ?? []), [['quarantined', 10], ['redriven']])
+        assert.deepEqual(eventsOf(entry?.history ?? []), [['quarantined', 10], ['redriven']])
         const claimed = single(await claimDue())
         assert.equal(claimed.claim.attempts, 1)
         assert.equal(claimed.override, false)
@@ -444,7 +444,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         const rest = await inbox.purgeMarks({ graceMs: DAY_MS, limit: 10, after })
         assert.deepEqual([rest.removed, rest.after], [1, undefined])
         assert.equal(await removed(DAY_MS, 10), 0)
-        // Those of kept messages are not overdue.
+        // Marks of waiting and quarantined messages are not overdue.
         assert.equal(await inbox.overdueMarksMs(DAY_MS), 0)
         assert.deepEqual(await inbox.lookup([quarantined, waiting, old, live]), [
           'expired',

@@ -21,7 +21,7 @@ import { MESSAGE } from './transaction-kinds.ts'
 export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   ...transactionCases(MESSAGE),
   {
-    name: 'I9: of many without waiting for the marks all run, or none when one was applied before',
+    name: 'I9: without marksFirst a batch runs whole, or not at all if it has a duplicate',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, apply, applied, verdictOn }) => {
         const marks = [markOf(), markOf(), markOf()]
@@ -102,7 +102,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B81: a mark past its retention is told as expired, and only the operator runs the message again',
+    name: 'B81: a mark past its retention is reported as expired, and only the operator runs the message again',
     needs: 'clock',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, apply, verdictOn, applied }) => {
@@ -121,7 +121,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B79: a message that is being worked on is busy elsewhere, and free when that ends without a trace',
+    name: 'B79: a message that is being worked on is busy elsewhere, and free after a rollback',
     run: (harness) =>
       withInbox(harness, async ({ inbox, hold, verdictOn }) => {
         const mark = markOf()
@@ -134,13 +134,13 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'B83, R30: of many at once one is new, and the others are never left without an answer',
+    name: 'B83, R30: one of many concurrent deliveries is new, and all get a verdict',
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, applied }) => {
         for (const isolation of ['read committed', 'repeatable read'] as const) {
           const mark = markOf()
           const attempts = Array.from({ length: 8 }, async (_, index) => {
-            // Batches wait for the other transaction's row, single messages are told that it is busy.
+            // Batches wait for the other transaction's row, single messages get the verdict `busy`.
             const runs = index % 2 === 0 ? [{ mark }] : [{ mark }, { mark: markOf() }]
             for (;;) {
               const open = await openInbox(inbox, runs, { ...OPTIONS, isolation })
@@ -229,7 +229,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
-    name: 'R35: a message is behind while an earlier one of its key waits, in its consumer only',
+    name: 'R35: a message is refused while an earlier one of its key waits, in its consumer only',
     run: (harness) =>
       withInbox(harness, async ({ inbox, apply, verdictOn, claimDue, hold }) => {
         const delivery = deliveryOf({ orderingKey: 'order-1' })

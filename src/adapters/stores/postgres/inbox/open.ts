@@ -1,17 +1,22 @@
 /**
- * The guard of messages: the gate writes their marks, and a message that waited gives up its row before COMMIT.
+ * Opens the transaction of messages. The gate writes their marks, and a claimed message deletes its waiting row before
+ * COMMIT.
  *
  * @module
  */
 
 import { hash } from 'node:crypto'
-import type { InboxRun, InboxVerdict } from '../../../../contracts/store/inbox.ts'
+import type { InboxMark, InboxOpenOptions, InboxRun, InboxVerdict } from '../../../../contracts/store/inbox.ts'
+import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
 import { sqlState } from '../connection/classify.ts'
-import type { PgResult, PgStatement } from '../connection/handle.ts'
+import type { Connections } from '../connection/connections.ts'
+import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
+import { SchemaLocks } from '../connection/locks.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { PgArray } from '../connection/wire/array.ts'
 import { failureOf } from '../transaction/failure.ts'
-import type { GuardSession, PostgresGuard } from '../transaction/transaction.ts'
-import type { Statements } from './marks.sql.ts'
+import { type GuardSession, type PostgresGuard, PostgresTransaction } from '../transaction/transaction.ts'
+import { type Statements, statements } from './marks.sql.ts'
 
 /** Letters of the statement `verdicts`. */
 const LETTERS: Readonly<Record<string, InboxVerdict>> = {
@@ -30,16 +35,91 @@ const DOING = { ask: 'looking for earlier deliveries', commit: 'committing a mes
 
 type Verdicts = readonly InboxVerdict[]
 
+type Lookup = (marks: readonly InboxMark[]) => Promise<Verdicts>
+
+/** How long the gate waits for a message that another transaction is working on. */
+const LOCK_TIMEOUT_MS = '2000'
+
+export class InboxOpener<C extends PgClient> {
+  readonly #connections: Connections<C>
+  readonly #settings: PostgresSettings
+  readonly #lookup: Lookup
+  readonly #locks: SchemaLocks
+  readonly #sql: Statements
+
+  constructor(connections: Connections<C>, settings: PostgresSettings, lookup: Lookup) {
+    this.#connections = connections
+    this.#settings = settings
+    this.#lookup = lookup
+    this.#locks = new SchemaLocks(settings.schema)
+    this.#sql = statements(settings.schema)
+  }
+
+  async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<C>> {
+    const [only] = runs
+    if (only === undefined) throw new TypeError('an inbox transaction needs at least one run')
+    if (!options.marksFirst && runs.some((run) => run.stopKey !== undefined || run.override === true)) {
+      throw new TypeError('only messages without conditions may start before their verdicts')
+    }
+    if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
+      throw new TypeError('a claimed message runs in a transaction of its own')
+    }
+    // Without `marksFirst`, a mark that occurs twice fails the gate like an existing one.
+    const distinct = options.marksFirst ? distinctRuns(runs) : runs
+    const gate = distinct.length === 1 ? this.#gateOfOne(only, options) : this.#gateOfBatch(distinct, options)
+    const guard = new InboxGuard({ runs, distinct, lookup: () => this.#lookup([only.mark]) }, this.#sql, this.#settings)
+    const question = { gate, isolation: options.isolation }
+    const client = await this.#connections.acquire('', options.idleTimeoutMs)
+    const transaction = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
+    return Object.assign(transaction, { ifNewer: guard.ifNewer.bind(guard, transaction) })
+  }
+
+  #gateOfOne({ mark, stopKey, override }: InboxRun, options: InboxOpenOptions): PgStatement {
+    const [lockHigh, lockLow] = this.#locks.ofMark(mark.id)
+    const values = {
+      id: mark.id,
+      consumer: mark.consumer,
+      source: mark.source,
+      messageId: mark.messageId,
+      fingerprint: mark.fingerprint,
+      lockHigh,
+      lockLow,
+      stopKey: stopKey ?? null,
+      retentionMs: options.retentionMs,
+      idleTimeoutMs: String(options.idleTimeoutMs),
+      lockTimeoutMs: LOCK_TIMEOUT_MS,
+    }
+    if (!options.marksFirst) return this.#sql.mark(values)
+    return override === true ? this.#sql.markOverride(values) : this.#sql.markFirst(values)
+  }
+
+  #gateOfBatch(runs: readonly InboxRun[], options: InboxOpenOptions): PgStatement {
+    const column = (name: keyof InboxMark) => runs.map((run) => run.mark[name])
+    const values = {
+      ids: new PgArray('uuid', column('id')),
+      consumer: runs[0]?.mark.consumer ?? '',
+      sources: new PgArray('text', column('source')),
+      messageIds: new PgArray('text', column('messageId')),
+      fingerprints: new PgArray('bytea', column('fingerprint')),
+      retentionMs: options.retentionMs,
+      idleTimeoutMs: String(options.idleTimeoutMs),
+      lockTimeoutMs: LOCK_TIMEOUT_MS,
+    }
+    if (!options.marksFirst) return this.#sql.markMany(values)
+    return this.#sql.markManyFirst({ ...values, stopKeys: runs.map((run) => run.stopKey ?? null) })
+  }
+}
+
 /** The messages of one transaction. */
-export interface InboxWork {
+interface InboxWork {
   readonly runs: readonly InboxRun[]
   /** The first run of each mark. */
   readonly distinct: readonly InboxRun[]
-  /** The verdict on a single run, from outside. */
+  /** The verdict on a single run, read on another connection. */
   readonly lookup: () => Promise<readonly InboxVerdict[]>
 }
 
-export class InboxGuard implements PostgresGuard<Verdicts, undefined> {
+class InboxGuard implements PostgresGuard<Verdicts, undefined> {
   readonly doing: PostgresGuard<Verdicts, undefined>['doing'] = DOING
   readonly asksBeforeCommit = true
   readonly #work: InboxWork
@@ -118,6 +198,13 @@ export class InboxGuard implements PostgresGuard<Verdicts, undefined> {
       return known.verdict === 'new' ? 'duplicate' : known.verdict
     })
   }
+}
+
+/** The first run of each mark. */
+function distinctRuns(runs: readonly InboxRun[]): readonly InboxRun[] {
+  const byId = new Map<string, InboxRun>()
+  for (const run of runs) if (!byId.has(run.mark.id)) byId.set(run.mark.id, run)
+  return byId.size === runs.length ? runs : [...byId.values()]
 }
 
 /** First 16 bytes of SHA-256 over length-prefixed consumer and entity. */

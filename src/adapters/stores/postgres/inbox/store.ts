@@ -1,5 +1,5 @@
 /**
- * Inbox on PostgreSQL: marks as the gate of the work's transaction, waiting and quarantine as plain tables.
+ * Inbox on PostgreSQL: the statements that run outside the transaction of a message. That transaction is in ./open.ts.
  *
  * @module
  */
@@ -28,7 +28,6 @@ import type {
 import { asLegacyInbox } from '../../../../contracts/store/legacy.ts'
 import type { WorkFailure } from '../../../../contracts/store/operation.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
-import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
 import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
 import { actError, readOnly, toOnceError } from '../connection/errors.ts'
@@ -37,20 +36,16 @@ import { unlessBusy } from '../connection/lock-limit.ts'
 import { SchemaLocks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
-import { PgArray } from '../connection/wire/array.ts'
 import { PostgresRetention } from '../retention/batch.ts'
 import { failureOf } from '../transaction/failure.ts'
-import { PostgresTransaction } from '../transaction/transaction.ts'
 import * as marksSql from './marks.sql.ts'
-import { InboxGuard, sameBytes } from './open.ts'
+import { InboxOpener, sameBytes } from './open.ts'
 import * as quarantineSql from './quarantine.sql.ts'
 import { claimColumns, messageColumns, toClaimed, toKeptDelivery, toQuarantineEntry, toWaitingEntry } from './rows.ts'
 import * as waitingSql from './waiting.sql.ts'
 
-/** How long the gate waits for a message that another transaction is working on. */
-const LOCK_TIMEOUT_MS = '2000'
-
 export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
+  readonly openGuarded: InboxOpener<C>['openGuarded']
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
   readonly #locks: SchemaLocks
@@ -67,73 +62,17 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     this.#waiting = waitingSql.statements(settings.schema)
     this.#quarantine = quarantineSql.statements(settings.schema)
     this.#retention = new PostgresRetention(connections, settings)
+    const opener = new InboxOpener(connections, settings, (marks) => this.lookup(marks))
+    this.openGuarded = opener.openGuarded.bind(opener)
   }
 
   failureOf(error: unknown): WorkFailure {
     return failureOf(error, this.#settings)
   }
 
-  async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<C>> {
-    const [only] = runs
-    if (only === undefined) throw new TypeError('an inbox transaction needs at least one run')
-    if (!options.marksFirst && runs.some((run) => run.stopKey !== undefined || run.override === true)) {
-      throw new TypeError('only messages without conditions may start before their verdicts')
-    }
-    if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
-      throw new TypeError('a claimed message runs in a transaction of its own')
-    }
-    // Without marks first, the same mark twice is a mark that is there.
-    const distinct = options.marksFirst ? distinctRuns(runs) : runs
-    const gate = distinct.length === 1 ? this.#gateOfOne(only, options) : this.#gateOfBatch(distinct, options)
-    const guard = new InboxGuard(
-      { runs, distinct, lookup: () => this.lookup([only.mark]) },
-      this.#marks,
-      this.#settings,
-    )
-    const question = { gate, isolation: options.isolation }
-    const client = await this.#connections.acquire('', options.idleTimeoutMs)
-    const transaction = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
-    return Object.assign(transaction, { ifNewer: guard.ifNewer.bind(guard, transaction) })
-  }
-
   readonly ownOpen: unknown = Reflect.get(this, 'open')
   open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<C>> {
     return this.openGuarded(runs, options).then(asLegacyInbox)
-  }
-
-  #gateOfOne({ mark, stopKey, override }: InboxRun, options: InboxOpenOptions): PgStatement {
-    const [lockHigh, lockLow] = this.#locks.ofMark(mark.id)
-    const values = {
-      id: mark.id,
-      consumer: mark.consumer,
-      source: mark.source,
-      messageId: mark.messageId,
-      fingerprint: mark.fingerprint,
-      lockHigh,
-      lockLow,
-      stopKey: stopKey ?? null,
-      retentionMs: options.retentionMs,
-      idleTimeoutMs: String(options.idleTimeoutMs),
-      lockTimeoutMs: LOCK_TIMEOUT_MS,
-    }
-    if (!options.marksFirst) return this.#marks.mark(values)
-    return override === true ? this.#marks.markOverride(values) : this.#marks.markFirst(values)
-  }
-
-  #gateOfBatch(runs: readonly InboxRun[], options: InboxOpenOptions): PgStatement {
-    const column = (name: keyof InboxMark) => runs.map((run) => run.mark[name])
-    const values = {
-      ids: new PgArray('uuid', column('id')),
-      consumer: runs[0]?.mark.consumer ?? '',
-      sources: new PgArray('text', column('source')),
-      messageIds: new PgArray('text', column('messageId')),
-      fingerprints: new PgArray('bytea', column('fingerprint')),
-      retentionMs: options.retentionMs,
-      idleTimeoutMs: String(options.idleTimeoutMs),
-      lockTimeoutMs: LOCK_TIMEOUT_MS,
-    }
-    if (!options.marksFirst) return this.#marks.markMany(values)
-    return this.#marks.markManyFirst({ ...values, stopKeys: runs.map((run) => run.stopKey ?? null) })
   }
 
   async lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | 'duplicate' | 'mismatch' | 'expired')[]> {
@@ -300,7 +239,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     return this.#retention.overdueMs('marks', graceMs)
   }
 
-  /** One statement of ours on a connection of its own, with a bound. */
+  /** Runs one statement on a connection of its own, with a time limit. */
   async #ask(statement: PgStatement, doing: string): Promise<PgResult> {
     try {
       return await this.#send(statement)
@@ -309,7 +248,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     }
   }
 
-  /** The same for an act of a person, which may have been done when its answer is lost. */
+  /** The same for an operator's act, which may have taken effect if its answer is lost. */
   async #act(statement: PgStatement, doing: string): Promise<PgResult> {
     try {
       return await this.#send(statement)
@@ -319,7 +258,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   }
 
   async #send(statement: PgStatement): Promise<PgResult> {
-    // As it is sent: another one may have switched it off by the time of the answer.
+    // Read now, because another statement may switch `prepare` off before this one fails.
     const { prepare, answerTimeoutMs } = this.#settings
     try {
       return await this.#connections.use(answerTimeoutMs, (client) =>
@@ -333,13 +272,6 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
       throw error
     }
   }
-}
-
-/** The first run of each mark. */
-function distinctRuns(runs: readonly InboxRun[]): readonly InboxRun[] {
-  const byId = new Map<string, InboxRun>()
-  for (const run of runs) if (!byId.has(run.mark.id)) byId.set(run.mark.id, run)
-  return byId.size === runs.length ? runs : [...byId.values()]
 }
 
 function wholeMs(ms: number): number {
