@@ -30,10 +30,13 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
       const fresh = Array.from({ length: 30 }, (_, n) => `good ${n}`)
       await scene.publish(...fresh.map((id) => ({ id, orderingKey: key ?? null })))
       const all = [...failing, ...fresh]
-      await eventually('all are applied', () => new Set(scene.told('applied').map(({ id }) => id)).size === all.length)
+      await eventually(
+        'all are applied',
+        () => new Set(scene.reported('applied').map(({ id }) => id)).size === all.length,
+      )
       await scene.settled()
       for (const id of all) expect(await scene.applied(id), id).toBe(1)
-      expect(scene.told('state').filter(({ state }) => state === 'paused')).toEqual([])
+      expect(scene.reported('state').filter(({ state }) => state === 'paused')).toEqual([])
     } finally {
       await scene.close()
     }
@@ -64,12 +67,39 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
         store,
       )
       await scene.publish({ id: 'odd' }, ...good.map((id) => ({ id })))
-      await eventually('the others are applied', () => scene.told('applied').length === good.length)
-      await eventually('it is told', () => scene.told('error').length > 0)
-      expect(scene.told('error')[0]).toMatchObject({ id: 'odd', error: 'TypeError' })
+      await eventually('the others are applied', () => scene.reported('applied').length === good.length)
+      await eventually('it is reported', () => scene.reported('error').length > 0)
+      expect(scene.reported('error')[0]).toMatchObject({ id: 'odd', error: 'TypeError' })
       for (const id of good) expect(await scene.applied(id), id).toBe(1)
       await eventually('all but it are acknowledged', () => scene.queue.length === 1)
-      expect(scene.told('state').filter(({ state }) => state === 'paused')).toEqual([])
+      expect(scene.reported('state').filter(({ state }) => state === 'paused')).toEqual([])
+    } finally {
+      await scene.close()
+    }
+  })
+
+  test('B47, I12: a delivery that the store will not quarantine takes one slot at most', async () => {
+    const scene = await openScene(harness)
+    try {
+      let calls = 0
+      let answer = () => {}
+      const answered = new Promise<void>((resolve) => {
+        answer = resolve
+      })
+      const store = wrapped(scene.inbox, {
+        async quarantine() {
+          calls += 1
+          await answered
+          throw new TypeError('not this one')
+        },
+      })
+      await scene.consume({ concurrency: 2 }, store)
+      await scene.publish({ id: ' ' })
+      await eventually('the store is asked', () => calls === 1)
+      await scene.publish({ id: ' ' }, { id: 'good' })
+      await eventually('the good message is applied', () => scene.reported('applied').length === 1)
+      answer()
+      await eventually('only the good message is acknowledged', () => calls > 1 && scene.queue.length === 2)
     } finally {
       await scene.close()
     }

@@ -27,8 +27,8 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
       },
     })
     await eventually('it is applied', async () => (await scene.applied('m')) === 1)
-    await eventually('the first run was told', () => aborted)
-    expect(scene.told('waiting')).toMatchObject([{ reason: 'failed', attempt: 1, error: 'TOO_BUSY' }])
+    await eventually('the first run was reported', () => aborted)
+    expect(scene.reported('waiting')).toMatchObject([{ reason: 'failed', attempt: 1, error: 'TOO_BUSY' }])
     expect(runs).toBe(2)
   })
 
@@ -142,6 +142,6 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
     await expect(started.start()).rejects.toThrow(TypeError)
     await Promise.all([started.stop(), started.stop()])
     expect(started.health().state).toBe('stopped')
-    expect(scene.told('state').map((event) => event.state)).toEqual(['starting', 'running', 'stopping', 'stopped'])
+    expect(scene.reported('state').map((event) => event.state)).toEqual(['starting', 'running', 'stopping', 'stopped'])
   })
 })

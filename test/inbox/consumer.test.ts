@@ -18,7 +18,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await scene.consume()
     await scene.settled()
     for (const id of ids) expect(await scene.applied(id)).toBe(1)
-    expect(scene.told('applied').length).toBe(30)
+    expect(scene.reported('applied').length).toBe(30)
   })
 
   test('R31, SC43: nothing is acknowledged before the commit', async () => {
@@ -46,7 +46,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await scene.publish({ id })
     await scene.settled()
     expect(await scene.applied(id)).toBe(1)
-    expect(scene.told('duplicate').map((event) => event.id)).toEqual([id])
+    expect(scene.reported('duplicate').map((event) => event.id)).toEqual([id])
   })
 
   test('R30: the same message at the same moment, ten times, is applied once', async () => {
@@ -55,7 +55,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await scene.consume({ concurrency: 10 })
     await scene.settled()
     expect(await scene.applied(id)).toBe(1)
-    expect(scene.told('duplicate').length).toBe(9)
+    expect(scene.reported('duplicate').length).toBe(9)
   })
 
   test('SC41: each consumer deduplicates for itself', async () => {
@@ -79,10 +79,10 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
         if (runs === 1) throw new Error('no')
       },
     })
-    await eventually('it is applied', () => scene.told('applied').length === 1)
+    await eventually('it is applied', () => scene.reported('applied').length === 1)
     const { rows } = await scene.opened.store.outbox.read(0, [], 10, 10_000)
     expect(rows.map((row) => row.payload)).toEqual(['{"run":2}'])
-    expect(scene.told('applied')).toMatchObject([{ outputs: 1, attempt: 2 }])
+    expect(scene.reported('applied')).toMatchObject([{ outputs: 1, attempt: 2 }])
   })
 
   test('R35: a stale version is settled without being applied', async () => {
@@ -104,13 +104,13 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     expect([await scene.applied('v1'), await scene.applied('v2'), await scene.applied('v3')]).toEqual([0, 1, 1])
     expect(
       scene
-        .told('applied')
+        .reported('applied')
         .filter((event) => event.stale)
         .map((event) => event.id),
     ).toEqual(['v1'])
     await scene.publish({ id: 'v1', payload: '{"version":1}' })
     await scene.settled()
-    expect(scene.told('duplicate').map((event) => event.id)).toEqual(['v1'])
+    expect(scene.reported('duplicate').map((event) => event.id)).toEqual(['v1'])
   })
 
   test('R35: wrong versions and entities fail the handler, not the consumer', async () => {
@@ -154,8 +154,8 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await eventually('two run', () => started.length === 2)
     await eventually('the others are in hand', () => scene.queue.length === 6)
     scene.broker.disconnect()
-    await eventually('the loss was told', () => scene.told('lost').length === 1)
-    expect(scene.told('lost')).toMatchObject([{ count: 6, started: 2 }])
+    await eventually('the loss was reported', () => scene.reported('lost').length === 1)
+    expect(scene.reported('lost')).toMatchObject([{ count: 6, started: 2 }])
     release()
     await scene.settled()
     for (const id of ids) expect(await scene.applied(id)).toBe(1)
@@ -163,7 +163,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     expect(started.length).toBe(6)
     expect(
       scene
-        .told('duplicate')
+        .reported('duplicate')
         .map((event) => event.id)
         .toSorted(),
     ).toEqual(started.slice(0, 2).toSorted())
@@ -193,8 +193,8 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await scene.settled()
     expect(consumer.health().state).toBe('running')
     expect(await scene.applied('m')).toBe(1)
-    expect(scene.told('duplicate').length).toBe(1)
-    expect(scene.told('waiting')).toEqual([])
+    expect(scene.reported('duplicate').length).toBe(1)
+    expect(scene.reported('waiting')).toEqual([])
   })
 
   test('I15: redelivered messages run alone, each claimed before it runs', async () => {
@@ -220,7 +220,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await scene.settled()
     for (const id of ['m0', 'm1', 'm2', 'm3', 'm4', 'fresh']) expect(await scene.applied(id)).toBe(1)
     expect(await scene.inbox.listWaiting({ limit: 10 })).toEqual([])
-    expect(scene.told('waiting')).toEqual([])
+    expect(scene.reported('waiting')).toEqual([])
   })
 
   test('I9: an eager consumer does not call its handler for a duplicate', async () => {
@@ -236,7 +236,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
     await scene.publish({ id: 'm' })
     await scene.settled()
     expect(calls).toBe(1)
-    expect(scene.told('duplicate').length).toBe(1)
+    expect(scene.reported('duplicate').length).toBe(1)
   })
 
   test('T7: events carry no body, no header and no key', async () => {

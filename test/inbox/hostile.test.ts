@@ -29,9 +29,9 @@ describe('B47, R34: a message whose handler ends its connection every time', () 
   test('is counted and quarantined, and the others are applied', async () => {
     await scene.publish({ id: 'ends' }, ...Array.from({ length: 20 }, (_, n) => ({ id: `good ${n}` })))
     await scene.consume({ attemptsMax: 2, handle: ({ tx, message }) => handleOne(tx, message) })
-    await eventually('it is quarantined', () => scene.told('quarantined').length > 0, 30_000)
+    await eventually('it is quarantined', () => scene.reported('quarantined').length > 0, 30_000)
     await scene.settled()
-    expect(scene.told('quarantined')).toMatchObject([{ id: 'ends', reason: 'exhausted', attempts: 2 }])
+    expect(scene.reported('quarantined')).toMatchObject([{ id: 'ends', reason: 'exhausted', attempts: 2 }])
     expect(await scene.applied('ends')).toBe(0)
     for (let n = 0; n < 20; n += 1) expect(await scene.applied(`good ${n}`)).toBe(1)
   })
@@ -45,9 +45,9 @@ describe('B47, R34: a message whose handler ends its connection every time', () 
         for (const message of messages) await handleOne(tx, message)
       },
     })
-    await eventually('it is quarantined', () => scene.told('quarantined').length > 0, 30_000)
+    await eventually('it is quarantined', () => scene.reported('quarantined').length > 0, 30_000)
     await scene.settled()
-    expect(scene.told('quarantined')).toMatchObject([{ id: 'ends', reason: 'exhausted' }])
+    expect(scene.reported('quarantined')).toMatchObject([{ id: 'ends', reason: 'exhausted' }])
     for (let n = 0; n < 20; n += 1) expect(await scene.applied(`good ${n}`)).toBe(1)
   })
 
@@ -57,8 +57,8 @@ describe('B47, R34: a message whose handler ends its connection every time', () 
       attemptsMax: 1,
       handle: ({ tx, message }) => handleOne(tx, message).catch(() => {}),
     })
-    await eventually('it is quarantined', () => scene.told('quarantined').length > 0, 30_000)
-    expect(scene.told('quarantined')).toMatchObject([{ id: 'ends', reason: 'exhausted' }])
+    await eventually('it is quarantined', () => scene.reported('quarantined').length > 0, 30_000)
+    expect(scene.reported('quarantined')).toMatchObject([{ id: 'ends', reason: 'exhausted' }])
     expect(await scene.applied('ends')).toBe(0)
     await scene.settled()
   })
@@ -89,15 +89,19 @@ test('R34: a handler may throw any value, even one that throws when it is read',
       if (message.id in thrown) throw thrown[message.id]
     },
   })
-  await eventually('all are quarantined', () => scene.told('quarantined').length === Object.keys(thrown).length, 30_000)
+  await eventually(
+    'all are quarantined',
+    () => scene.reported('quarantined').length === Object.keys(thrown).length,
+    30_000,
+  )
   await scene.settled()
-  expect(scene.told('quarantined').map(({ id, reason, attempts }) => ({ id, reason, attempts }))).toEqual(
+  expect(scene.reported('quarantined').map(({ id, reason, attempts }) => ({ id, reason, attempts }))).toEqual(
     expect.arrayContaining(Object.keys(thrown).map((id) => ({ id, reason: 'exhausted', attempts: 2 }))),
   )
   expect(await scene.applied('good')).toBe(1)
   for (const id of Object.keys(thrown)) expect(await scene.applied(id)).toBe(0)
 })
 
-function raise(what: string): never {
-  throw new Error(`${what} must not be asked`)
+function raise(member: string): never {
+  throw new Error(`${member} must not be asked`)
 }

@@ -335,7 +335,7 @@ describe('R34: a callback that fails affects only its own message', () => {
   const accessor = Object.defineProperty(new Error('none'), 'message', { get: raise })
 
   test.each(['identify', 'typeOf', 'contentOf', 'orderBy'] as const)(
-    'when %s throws what cannot be looked at',
+    'when %s throws an unreadable value',
     (name) => {
       for (const thrown of [trap, accessor, Object.assign(new Error('none'), { message: Symbol('none') })]) {
         const refusal = refused({ messageId: 'm-1' }, { [name]: () => throwing(thrown) })

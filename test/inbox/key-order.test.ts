@@ -69,7 +69,7 @@ describe.each(Object.entries(STORES))('order of a key on %s', (name, harness) =>
     broken = false
     await eventually('all are applied', () => log.length === 4)
     expect(log).toEqual(['other', 'k1', 'k2', 'k3'])
-    expect(scene.told('waiting').filter((event) => event.reason === 'behind').length).toBeGreaterThanOrEqual(2)
+    expect(scene.reported('waiting').filter((event) => event.reason === 'behind').length).toBeGreaterThanOrEqual(2)
   })
 
   test('SC46, I8: with stopKeyOnWaiting off, later messages of the key pass', async () => {

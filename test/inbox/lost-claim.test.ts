@@ -130,7 +130,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
         store,
       )
       await scene.publish({ id: 'waits-1' }, { id: 'waits-2' }, { id: 'blocks-1' }, { id: 'blocks-2' })
-      await eventually('both wait behind what runs', () => claims.length === 2 && consumer.health().running === 2)
+      await eventually('both wait for a free slot', () => claims.length === 2 && consumer.health().running === 2)
       for (const claim of claims) expect(await scene.inbox.discard(claim)).toBe('discarded')
       await eventually('their renewal has found nothing', () => lost)
       go.open()

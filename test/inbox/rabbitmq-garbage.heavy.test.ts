@@ -97,7 +97,7 @@ test.skipIf(amqpUrl === null).each([
       orderBy: true,
       pollMs: 10,
       backoff: { minMs: 1, maxMs: 5 },
-      onEvent: (told) => events.push(told),
+      onEvent: (reported) => events.push(reported),
       ...(batches
         ? { handleBatch: ({ messages }) => messages.forEach(look), batchMax: 10 }
         : { handle: ({ message: received }) => look(received) }),

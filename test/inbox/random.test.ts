@@ -117,19 +117,19 @@ async function carryOut(scene: Scene, { pieces, faults, ...made }: Plan): Promis
       await old.stop()
     }
   }
-  const told = (kind: 'applied' | 'quarantined') => new Set(scene.told(kind).map(({ id }) => id))
+  const reported = (kind: 'applied' | 'quarantined') => new Set(scene.reported(kind).map(({ id }) => id))
   await eventually('all are settled', () => {
-    return told('applied').size === readable.length && told('quarantined').size === unreadable.length
+    return reported('applied').size === readable.length && reported('quarantined').size === unreadable.length
   })
   await scene.settled()
   for (const id of readable) expect(await scene.applied(id), id).toBe(1)
   for (const id of unreadable) expect(await scene.applied(id), id).toBe(0)
-  expect(told('quarantined')).toEqual(new Set(unreadable))
-  expect(scene.told('state').filter(({ state }) => state === 'paused')).toEqual([])
+  expect(reported('quarantined')).toEqual(new Set(unreadable))
+  expect(scene.reported('state').filter(({ state }) => state === 'paused')).toEqual([])
   const alone = pieces.every((_, index) => faults[index] === 'none' || faults[index] === 'disconnect')
   // Without it later messages of a key overtake its waiting ones.
   if (!made.stopKeyOnWaiting || !alone) return
-  const applied = scene.told('applied').map(({ id }) => id)
+  const applied = scene.reported('applied').map(({ id }) => id)
   for (const ids of Object.values(order)) expect(applied.filter((id) => ids.includes(id))).toEqual(ids)
 }
 

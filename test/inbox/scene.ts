@@ -30,7 +30,7 @@ export interface Scene {
   readonly queue: MemoryQueue
   readonly events: ConsumerEvent[]
   /** Events of one kind, in order. */
-  told<K extends ConsumerEvent['event']>(kind: K): Extract<ConsumerEvent, { event: K }>[]
+  reported<K extends ConsumerEvent['event']>(kind: K): Extract<ConsumerEvent, { event: K }>[]
   /** Publishes messages and returns their ids. */
   publish(...messages: Partial<OutgoingMessage>[]): Promise<string[]>
   /** A consumer of the queue, not started. `handle` writes the message's id unless the options say otherwise. */
@@ -71,7 +71,7 @@ export async function openScene(harness: StoreHarness): Promise<Scene> {
     broker,
     queue,
     events,
-    told: (kind) =>
+    reported: (kind) =>
       events.filter((event): event is Extract<ConsumerEvent, { event: typeof kind }> => event.event === kind),
     async publish(...messages) {
       const all = messages.map((parts): OutgoingMessage => {

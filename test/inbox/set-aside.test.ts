@@ -24,7 +24,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     await scene.publish({ id, payload: '{"amount":2}' })
     await scene.settled()
     expect(await scene.applied(id)).toBe(1)
-    expect(scene.told('mismatch').map((event) => event.id)).toEqual([id])
+    expect(scene.reported('mismatch').map((event) => event.id)).toEqual([id])
     const [entry] = await scene.inbox.listQuarantine({ limit: 10 })
     expect(entry).toMatchObject({ messageId: id, reason: 'mismatch' })
     const kept = await scene.inbox.readQuarantined(entry?.id ?? '')
@@ -41,8 +41,8 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     await scene.settled()
     const entries = await scene.inbox.listQuarantine({ limit: 10 })
     expect(entries.map((entry) => entry.reason)).toEqual(['no-identity', 'no-identity', 'no-identity'])
-    expect(scene.told('duplicate')).toEqual([])
-    expect(scene.told('quarantined').map((event) => event.id)).toEqual([undefined, undefined, undefined])
+    expect(scene.reported('duplicate')).toEqual([])
+    expect(scene.reported('quarantined').map((event) => event.id)).toEqual([undefined, undefined, undefined])
   })
 
   test('R34: a body that does not parse is quarantined at once with its bytes, even if the handler catches the error', async () => {
@@ -63,7 +63,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     const bad = entries.find((entry) => entry.messageId === 'bad')
     expect(Buffer.from((await scene.inbox.readQuarantined(bad?.id ?? ''))?.body ?? []).toString()).toBe('{"n":')
     expect(await scene.applied('bad')).toBe(0)
-    expect(scene.told('waiting')).toEqual([])
+    expect(scene.reported('waiting')).toEqual([])
   })
 
   test('R34, R38, B73: a CloudEvent whose id is a number and that has no source is quarantined with its bytes', async () => {
@@ -101,7 +101,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     expect(entry?.history.length).toBe(4)
     expect(runs).toBe(4)
     expect(await scene.applied('bad')).toBe(0)
-    expect(scene.told('waiting').map((event) => [event.reason, event.attempt])).toEqual([
+    expect(scene.reported('waiting').map((event) => [event.reason, event.attempt])).toEqual([
       ['failed', 1],
       ['failed', 2],
       ['failed', 3],
@@ -217,7 +217,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     await scene.publish({ id: 'm' })
     const consumer = await scene.consume({ retentionMs: 8 * 86_400_000 })
     await scene.settled()
-    const [about] = scene.told('applied')
+    const [about] = scene.reported('applied')
     expect(about?.id).toBe('m')
     // A copy of the applied message stays in quarantine for 30 days.
     await scene.publish({ id: 'm', payload: '{"other":true}' })

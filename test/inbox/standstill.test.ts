@@ -10,7 +10,7 @@ import { openScene, type Scene, STORES, wrapped } from './scene.ts'
 /** Polls are so rare that a message which runs sooner proves a wake-up. */
 const NEVER_MS = 60_000
 
-const appliedIds = (scene: Scene) => scene.told('applied').map(({ id }) => id)
+const appliedIds = (scene: Scene) => scene.reported('applied').map(({ id }) => id)
 
 describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
   test('B79, R34: messages that a frozen consumer works on do not take the place of others', async () => {
@@ -29,10 +29,10 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
       expect(appliedIds(scene).sort()).toEqual(['good 1', 'good 2'])
       await scene.settled()
       // Reported again each time that they are due and still worked on.
-      const waiting = scene.told('waiting').map(({ id, reason }) => `${id}, ${reason}`)
+      const waiting = scene.reported('waiting').map(({ id, reason }) => `${id}, ${reason}`)
       expect([...new Set(waiting)].sort()).toEqual(['held 1, behind', 'held 2, behind'])
       for (const open of frozen.splice(0)) await open.rollback()
-      await eventually('they are applied when nobody works on them', () => appliedIds(scene).length === 4)
+      await eventually('they are applied after the other owner is gone', () => appliedIds(scene).length === 4)
       for (const id of appliedIds(scene)) expect(await scene.applied(id), id).toBe(1)
     } finally {
       for (const open of frozen) await open.rollback()
@@ -101,7 +101,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
       })
       await eventually('all are applied', () => appliedIds(scene).length === 3)
       expect(appliedIds(scene).filter((id) => id !== 'c')).toEqual(['a', 'b'])
-      expect(scene.told('error')).toEqual([])
+      expect(scene.reported('error')).toEqual([])
     } finally {
       await scene.close()
     }

@@ -11,7 +11,7 @@ import { markId } from '../inbox/identity.ts'
 import { toStored } from '../inbox/stored-delivery.ts'
 import { consumerOf } from './subscriptions.ts'
 
-/** One row for each listener, due at once. The id and the topic of the outbox decide, whatever the headers say. */
+/** One row for each listener, due at once. Id and topic come from the outbox, never from the headers. */
 export function waitingRows(message: OutgoingMessage, listeners: readonly string[]): readonly NewWaiting[] {
   if (listeners.length === 0) return []
   const { id, topic, payload } = message

@@ -156,7 +156,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
         const claim = (await claimSuspect())?.claim
         assert.ok(claim !== undefined)
         const forged: WaitingClaim = { ...claim, owner: randomUUID() }
-        for (const stale of [late, forged]) {
+        for (const stale of [late, forged, { ...claim, attempts: late.attempts }]) {
           assert.deepEqual(await inbox.renew([stale], LEASE_MS), [])
           assert.equal(await inbox.postpone(stale, { reason: 'failed', dueInMs: 0, error: 'late' }), 'fenced')
           assert.equal(await inbox.discard(stale), 'fenced')
