@@ -21,7 +21,6 @@ import { runStatement } from './domain/operation/statement.ts'
 import { runTransaction } from './domain/operation/transaction.ts'
 import { createRelay } from './domain/outbox/create-relay.ts'
 import { type OutboxOptions, outboxLimits } from './domain/outbox/options.ts'
-import { readCheckpoint, runChunk } from './domain/progress/chunk.ts'
 import { createScheduler } from './domain/schedule/index.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { Once } from './once.ts'
@@ -61,6 +60,7 @@ export const ONCE_OPTIONS: OptionTable<
   quiet: boolean(false),
 }))
 
+const chunks = new FirstUse(() => import('./domain/progress/chunk.ts'))
 const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
 
 /**
@@ -88,8 +88,8 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     define: (name, kindOptions) => defineKind(engine, workers, name, kindOptions),
     worker: (workerOptions) => createWorker(engine, wakes, workerOptions),
     schedule: (name, scheduleOptions) => createScheduler(engine, workers, name, scheduleOptions),
-    chunk: (chunkOptions, work) => runChunk(engine, chunkOptions, work),
-    checkpoint: (stream) => readCheckpoint(engine, stream),
+    chunk: async (chunkOptions, work) => await (await chunks.get()).runChunk(engine, chunkOptions, work),
+    checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
     relay: (relayOptions) =>
       createRelay({ ...relayOptions, store: store.outbox }, async () =>

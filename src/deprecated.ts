@@ -29,6 +29,8 @@ export interface DeprecatedMembers {
   purge: OnceAdmin['purge']
 }
 
-export function deprecatedMembers({ routeCounts: _, ...moved }: OnceAdmin): DeprecatedMembers {
+export function deprecatedMembers(admin: OnceAdmin): DeprecatedMembers {
+  const moved: DeprecatedMembers & Partial<OnceAdmin> = { ...admin }
+  delete moved.routeCounts
   return moved
 }

@@ -23,7 +23,7 @@ beforeAll(async () => {
   await writeFile(
     join(folder, 'effectively-once.config.mjs'),
     `import { createRequire } from 'node:module'
-import { createOnce } from '${pathToFileURL(resolve('src/once.ts')).href}'
+import { createOnce } from '${pathToFileURL(resolve('src/index.ts')).href}'
 import { postgres } from '${pathToFileURL(resolve('src/adapters/stores/postgres/index.ts')).href}'
 const pg = createRequire('${resolve('package.json')}')('pg')
 export const once = createOnce({ store: postgres(new pg.Pool({ connectionString: '${database.url}', max: 1, allowExitOnIdle: true, idleTimeoutMillis: 100 })) })

@@ -52,8 +52,8 @@ test('onEvent of a relay, a listener and createOnce gets kind, and the listener 
   const handle = () => Promise.reject(new RangeError('no'))
   const listeners = await once.listen({ mail: { topics: ['placed'], handle, onEvent } }, { relay: { onEvent } })
   try {
-    await once.transaction(OPERATION, ({ outbox }) => {
-      for (const topic of ['placed', 'unheard']) outbox.add({ topic, payload: 1 })
+    await once.transaction(OPERATION, async ({ outbox }) => {
+      for (const topic of ['placed', 'unheard']) await outbox.add({ topic, payload: 1 })
     })
     await eventually('both messages wait', () => events.filter(({ event }) => event === 'waiting').length >= 2)
     await listeners.drain()

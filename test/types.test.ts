@@ -5,6 +5,7 @@ const using = (statement: string): string => `
 import pg from 'pg'
 import { createOnce, rejected } from '../src/index.ts'
 import { postgres } from '../src/adapters/stores/postgres/index.ts'
+import { type AtomicHandlerContext, onceOf, type RunHandlerContext } from '../src/adapters/frameworks/express/index.ts'
 const once = createOnce({ store: postgres(new pg.Pool({ max: 2 })) })
 export const result = ${statement}
 `
@@ -31,6 +32,8 @@ describe('types', () => {
       `once.run({ scope: 'a', key: 'k', payload: 1 }, async () => ({ id: 1 })).then((outcome) => outcome.state === 'rejected' ? outcome.rejection.codes : outcome.value.id)`,
     ),
     unknownOption: using(`createOnce({ store: postgres(new pg.Pool(), { shema: 'x' }) })`),
+    atomicRoute: using('(({ tx, op }: AtomicHandlerContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
+    runRoute: using('(({ tx, op }: RunHandlerContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
     once: using('once'),
     transaction: using(
       `await once.transaction(${order}, async () => Math.random() < 0.5 ? rejected({ code: 'NO' }) : { id: 1 })`,
@@ -66,6 +69,11 @@ describe('types', () => {
       expect(errors[name]?.join('\n')).toMatch(/outcome.value' is possibly 'undefined'/)
     }
     expect(errors['judgedRun']).toEqual([])
+  })
+
+  test('the context type of a mode lacks the member that throws in that mode', () => {
+    expect(errors['atomicRoute']).toEqual([expect.stringContaining("'op' does not exist")])
+    expect(errors['runRoute']).toEqual([expect.stringContaining("'tx' does not exist")])
   })
 
   test('a misspelt option does not compile', () => {

@@ -11,7 +11,7 @@ import type { HeaderList, Produced, WholeResponse } from './response/response.ts
 
 /**
  * The context of a guarded handler. With `mode: 'run'` it has `op`, and `tx`, `outbox` and `now` throw; otherwise `op`
- * throws.
+ * throws. Declare it as `AtomicHandlerContext` or `RunHandlerContext` to have the compiler check that.
  */
 export interface HandlerContext<Tx> extends WorkContext<Tx> {
   /** Steps and calls to other services, with `mode: 'run'`. */
@@ -21,6 +21,12 @@ export interface HandlerContext<Tx> extends WorkContext<Tx> {
   /** The id of the operation in status URLs; undefined without a key. */
   readonly operationRef: string | undefined
 }
+
+/** The context of a route in the default mode, `atomic`. */
+export type AtomicHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'op'>
+
+/** The context of a route with `mode: 'run'`. */
+export type RunHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'tx' | 'outbox' | 'now'>
 
 /** The body of a request: its bytes if they are still available, otherwise the parsed value. */
 export type RequestBody =

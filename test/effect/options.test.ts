@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { effectSettings } from '../../src/domain/effect/options.ts'
+import { effectSettings } from '../../src/domain/effect/settings.ts'
 import { notApplied } from '../../src/index.ts'
 
 const options = { request: null, call: () => null, reconcile: () => notApplied(), delivery: 'reconciled' } as const

@@ -40,7 +40,7 @@ test('B45, I12: a message that ends every connection is set aside, and later one
   await until('the others leave', () => new Set(ids()).size === free.length, 30_000)
   expect(new Set(ids())).toEqual(new Set(free))
   expect(bench.events).toContainEqual(
-    expect.objectContaining({ kind: 'parked', messageId: bad, reason: 'unconfirmed' }),
+    expect.objectContaining({ event: 'waiting', messageId: bad, reason: 'unconfirmed' }),
   )
   ends = false
   await until('it leaves when nothing is wrong with it any more', () => new Set(ids()).size === free.length + 2, 60_000)

@@ -7,8 +7,9 @@
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
 import { refuseFailed } from './fetched.ts'
-import { type CallContext, type EffectSettings, isReconciled } from './options.ts'
+import { type CallContext, isReconciled } from './options.ts'
 import { type Classified, classifyFailure, isAnswerKind } from './provider/index.ts'
+import type { EffectSettings } from './settings.ts'
 
 export type CallEnd =
   | { readonly kind: 'result'; readonly value: unknown }

@@ -4,12 +4,7 @@
  * @module
  */
 
-import { canonicalJson } from '../../fingerprint/canonical-value.ts'
-import { hash } from '../../shared/crypto.ts'
-import { AS_GIVEN, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
-import { describe } from '../../shared/options.ts'
-import type { AnswerKind } from './provider/index.ts'
-import { checkProfile, keyLifetimeOf, type ProviderName, type ProviderProfile, providers } from './provider/index.ts'
+import type { AnswerKind, ProviderName, ProviderProfile } from './provider/index.ts'
 
 /**
  * What happens if a call gets no clear answer, so that it may or may not have taken effect. There is no default.
@@ -101,97 +96,4 @@ export interface EffectOptions<Request, Result> {
   readonly classify?: ((error: unknown) => AnswerKind | undefined) | undefined
   /** Selects the part of the answer to store. Default: the whole answer as JSON. */
   readonly keep?: ((result: Result) => unknown) | undefined
-}
-
-type Unset = 'reconcile' | 'provider' | 'keyLifetimeMs' | 'classify' | 'keep'
-
-const KEY_LIFETIME = /* @__PURE__ */ integer(1_000, 3_650 * 86_400_000, undefined)
-
-export const EFFECT_OPTIONS: OptionTable<EffectOptions<unknown, unknown>, Unset> = /* @__PURE__ */ new OptionTable(
-  () => ({
-    request: AS_GIVEN,
-    call: AS_GIVEN,
-    delivery: AS_GIVEN,
-    reconcile: AS_GIVEN,
-    provider: AS_GIVEN,
-    keyLifetimeMs: {
-      ...KEY_LIFETIME,
-      check: (name, value) => (value === null ? null : KEY_LIFETIME.check(name, value)),
-    },
-    // A long time limit means that the provider is expected to be slow.
-    settleAfterMs: ({ timeoutMs }) => integer(0, 30 * 86_400_000, Math.max(120_000, timeoutMs)),
-    looks: integer(1, 5, 1),
-    timeoutMs: integer(1, 3_600_000, 30_000),
-    patienceMs: integer(0, 600_000, 10_000),
-    classify: AS_GIVEN,
-    keep: AS_GIVEN,
-  }),
-)
-
-export interface EffectSettings<Request, Result>
-  extends Settings<Omit<EffectOptions<Request, Result>, 'request' | 'provider' | 'keyLifetimeMs' | 'keep'>, Unset> {
-  /** Canonical JSON. */
-  readonly request: string
-  readonly requestHash: string
-  readonly profile: ProviderProfile
-  /** null if the provider never forgets a key. */
-  readonly keyAgeMaxMs: number | null
-  readonly keep: (result: Result) => unknown
-}
-
-const DELIVERIES: readonly Delivery[] = ['keyed', 'reconciled', 'at-most-once', 'at-least-once']
-/** A key is not sent again in the last tenth of its life, and at least this long before its end. */
-const KEY_MARGIN_MIN_MS = 60_000
-
-/** @throws {TypeError} naming the option. */
-export function effectSettings<Request, Result>(
-  name: string,
-  options: EffectOptions<Request, Result>,
-): EffectSettings<Request, Result> {
-  const where = `op.effect("${name}")`
-  const checked = EFFECT_OPTIONS.read<typeof options>(where, options, `${where} `)
-  if (typeof options.call !== 'function') throw new TypeError(`${where} needs call, a function`)
-  const { delivery } = options
-  if (!DELIVERIES.includes(delivery)) {
-    throw new TypeError(`${where} needs delivery: ${DELIVERIES.join(' | ')}, got ${describe(delivery)}`)
-  }
-  if (options.delivery === 'reconciled' && typeof options.reconcile !== 'function') {
-    throw new TypeError(`${where}: delivery "reconciled" needs reconcile, a function`)
-  }
-  const profile = profileOf(where, options.provider)
-  if (options.delivery === 'keyed' && profile.key.in === 'none') {
-    throw new TypeError(`${where}: delivery "keyed" needs a provider that takes keys, and ${profile.name} takes none`)
-  }
-  const request = canonicalJson(options.request === undefined ? null : options.request)
-  const { call, reconcile, settleAfterMs, looks, timeoutMs, patienceMs, classify } = checked
-  return {
-    call,
-    delivery,
-    reconcile,
-    settleAfterMs,
-    looks,
-    timeoutMs,
-    patienceMs,
-    classify,
-    request,
-    requestHash: hash('sha256', request, 'hex'),
-    profile,
-    keyAgeMaxMs: keyAgeMax(checked.keyLifetimeMs === undefined ? keyLifetimeOf(profile) : checked.keyLifetimeMs),
-    keep: options.keep ?? ((result) => result),
-  }
-}
-
-function profileOf(where: string, given: ProviderName | ProviderProfile | undefined): ProviderProfile {
-  if (given === undefined) return providers.generic
-  const profile = typeof given === 'string' && Object.hasOwn(providers, given) ? providers[given] : given
-  if (typeof profile === 'string') {
-    throw new TypeError(`${where} provider takes ${Object.keys(providers).join(' | ')} or a profile`)
-  }
-  return checkProfile(profile)
-}
-
-/** How long a repeat with the same key is safe. The margin covers network delay and clock differences. */
-function keyAgeMax(lifetimeMs: number | null): number | null {
-  if (lifetimeMs === null) return null
-  return Math.max(0, lifetimeMs - Math.min(lifetimeMs / 2, Math.max(KEY_MARGIN_MIN_MS, lifetimeMs / 10)))
 }

@@ -16,12 +16,12 @@ import { judgeNotApplied, nextAct } from './decide.ts'
 import { EffectRefused, Suspended } from './failure.ts'
 import { downstreamKey } from './key.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
-import type { EffectSettings } from './options.ts'
 import { askAgainInMs, failureReason, Patience } from './patience.ts'
 import { type Classified, providerKey } from './provider/index.ts'
 import { changeEffect, type EffectPort, readAgain, readStep, submitAnswer, submitProof, writeStep } from './record.ts'
 import { repeatEffect } from './repeat.ts'
 import { findResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import type { EffectSettings } from './settings.ts'
 
 const NOT_APPLIED = { state: 'notApplied' } as const
 

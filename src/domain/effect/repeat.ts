@@ -9,11 +9,11 @@ import type { NewStep } from '../../contracts/store/job.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { attemptCall } from './call.ts'
 import { EffectRefused, Suspended } from './failure.ts'
-import type { EffectSettings } from './options.ts'
 import { failureReason, Patience } from './patience.ts'
 import type { AnswerKind } from './provider/index.ts'
 import { type EffectPort, readAgain, writeStep } from './record.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import type { EffectSettings } from './settings.ts'
 
 const SPOILS_KEY: ReadonlySet<AnswerKind> = new Set(['storedFailure', 'mismatch'])
 

@@ -14,10 +14,10 @@ import { decodeOutcome, type EncodedOutcome, encodeDone, encodeOutcome } from '.
 import { askReconcile } from './call.ts'
 import { EffectRefused, type Refusal, Suspended } from './failure.ts'
 import { isFetched } from './fetched.ts'
-import type { EffectSettings } from './options.ts'
 import { askAgainInMs } from './patience.ts'
 import type { Classified } from './provider/index.ts'
 import type { EffectPort } from './record.ts'
+import type { EffectSettings } from './settings.ts'
 
 /** A result on its way into the store. */
 export interface Result {

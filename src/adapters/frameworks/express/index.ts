@@ -16,7 +16,7 @@ import type { Once } from '../../../once.ts'
 import { templateOf } from './template.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { HandlerContext } from '../../../http/exchange.ts'
+export type { AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
 export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'

@@ -17,7 +17,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { HandlerContext } from '../../../http/exchange.ts'
+export type { AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
 export { onceOf } from '../../../http/handler/context.ts'
 export type { FastifyReply } from '../../../http/node/fastify-reply.ts'
 export type * from '../../../http/options.ts'

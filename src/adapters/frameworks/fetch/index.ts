@@ -13,7 +13,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { HandlerContext } from '../../../http/exchange.ts'
+export type { AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
