@@ -16,6 +16,8 @@ test.each([
   ['update only jobs set state = $1', 'update jobs'],
   ['with made as (insert into a values (1) returning b) update c set d = 1', 'insert into a'],
   ['begin; select 1', 'BEGIN; select 1'],
+  ['/* effectively-once:operation.gate */ select case when a then 1 end', 'select operation.gate'],
+  ['/* shop:orders.gate */ select case when a then 1 end', 'select case when a'],
   ['', 'empty statement'],
 ])('the name of %j is %j', (text, label) => {
   expect(statementLabel(text)).toBe(label)

@@ -5,6 +5,7 @@
  */
 
 const LABEL_CHARS = 60
+const OUR_NAME = /^effectively-once:(.+)/
 
 /** The statement without its values: `insert into orders`, `select from users for update`, `COMMIT`. */
 export function statementLabel(text: string): string {
@@ -14,7 +15,9 @@ export function statementLabel(text: string): string {
     .split(';')
     .map((statement) => statement.replaceAll('"', '').replaceAll(/\s+/g, ' ').trim())
     .filter((statement) => statement !== '')
-  return statements.slice(0, 3).map(oneLabel).join('; ').slice(0, LABEL_CHARS) || 'empty statement'
+  const ours = statements.length === 1 ? OUR_NAME.exec(ownName(text) ?? '')?.[1] : undefined
+  const labels = statements.slice(0, 3).map((statement) => oneLabel(statement, ours))
+  return labels.join('; ').slice(0, LABEL_CHARS) || 'empty statement'
 }
 
 /** The first comment of a statement that is a single word. */
@@ -36,7 +39,8 @@ const VERBS: readonly (readonly [RegExp, string])[] = [
 /** A `from` that no table follows: `extract(epoch from at)`, `a is distinct from b`. */
 const NO_TABLE = /\((?![^()]*\bselect\b)[^()]*\bfrom\b|\bdistinct from\b/g
 
-function oneLabel(statement: string): string {
+/** @param ours - The name of a statement of this package; used for a select that shows neither a table nor a function. */
+function oneLabel(statement: string, ours: string | undefined): string {
   const lower = statement.toLowerCase()
   for (const [pattern, label] of VERBS) {
     if (pattern.test(lower)) return label === '' ? lower.split(' ').slice(0, 2).join(' ') : label
@@ -50,6 +54,7 @@ function oneLabel(statement: string): string {
   // A function that is called for its side effect.
   const call = /^select ([\w$.]+)\s*\(/.exec(lower)
   if (call !== null) return `select ${call[1]}`
+  if (ours !== undefined && lower.startsWith('select ')) return `select ${ours}`
   return lower.split(' ').slice(0, 4).join(' ')
 }
 
