@@ -13,19 +13,25 @@ import { type HandlerProcess, type ProcessKind, spawnHandler } from './handler-p
 export interface Spares {
   /** Returns the oldest spare and starts another. */
   take(): Promise<HandlerProcess>
+  /** Starts no further spares, because the last runs have begun. */
+  stopRefilling(): void
   close(): Promise<void>
 }
 
 export function spareProcesses(kind: ProcessKind, count: number): Spares {
   const spawn = (): Promise<HandlerProcess> => handled(spawnHandler(kind))
   const spares = Array.from({ length: count }, spawn)
+  let refills = true
   return {
     take() {
-      const oldest = spares.shift()
-      if (oldest !== undefined) spares.push(spawn())
-      return oldest ?? spawn()
+      if (refills) spares.push(spawn())
+      return spares.shift() ?? spawn()
+    },
+    stopRefilling() {
+      refills = false
     },
     async close() {
+      refills = false
       await Promise.allSettled(spares.splice(0).map(async (spare) => (await spare).close()))
     },
   }

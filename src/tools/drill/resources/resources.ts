@@ -6,8 +6,8 @@
 
 import type { Drill } from '../file/checked.ts'
 import type { Compiled } from '../file/compile.ts'
-import { type HandlerProcess, processEntry } from '../process/handler-process.ts'
-import { spareProcesses } from '../process/spares.ts'
+import { processEntry } from '../process/handler-process.ts'
+import { type Spares, spareProcesses } from '../process/spares.ts'
 import { type Baseline, NO_BASELINE } from '../run/baseline.ts'
 import type { Restarts } from '../run/faults.ts'
 import { openBroker } from './broker.ts'
@@ -33,7 +33,7 @@ export interface Resources {
   readonly restarts: Restarts
   readonly versions: Readonly<Record<string, string>>
   openSandbox(): Promise<Sandbox>
-  spawn(): Promise<HandlerProcess>
+  readonly processes: Spares
   close(): Promise<void>
 }
 
@@ -77,7 +77,7 @@ export async function openResources(drill: Drill, compiled: Compiled, options: R
       restarts: { restart: databases.restart, 'broker-restart': broker?.restart },
       versions: { node: process.version, postgres: databases.version },
       openSandbox: async () => openSandbox({ drill, databases, broker }, await databases.create()),
-      spawn: () => processes.take(),
+      processes,
       close,
     }
   } catch (error) {

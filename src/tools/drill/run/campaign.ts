@@ -63,13 +63,16 @@ export async function isolateDeliveries(
 async function runAll(
   resources: Resources,
   found: readonly FoundWindow[],
-  { first, endsAt, signal, onResult }: CampaignOptions,
+  { first, pairs, endsAt, signal, onResult }: CampaignOptions,
   before: number,
 ): Promise<readonly WindowResult[]> {
   const results = new Map<string, WindowResult>()
+  const phases = phasesOf(found, first)
+  const pairsFollow = pairs && before === 0
   let done = before
   const runOne = async (next: FoundWindow): Promise<void> => {
     if (signal?.aborted === true || performance.now() > endsAt) return
+    if (next === phases.at(-1)?.at(-1) && !pairsFollow) resources.processes.stopRefilling()
     let run = await execute(resources, next.window)
     for (let tries = 1; tries < TRIES && !run.reached; tries += 1) run = await execute(resources, next.window)
     const own = resultOf(next, run)
@@ -80,7 +83,7 @@ async function runAll(
       onResult(result, done, before + found.length)
     }
   }
-  for (const phase of phasesOf(found, first)) await inPool(phase, resources.runs, runOne)
+  for (const phase of phases) await inPool(phase, resources.runs, runOne)
   return found.map((one) => results.get(one.name) ?? { ...one, reached: false, passed: false })
 }
 

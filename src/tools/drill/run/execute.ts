@@ -122,7 +122,7 @@ async function runWindow(
     sandbox,
     settleMs: drill.settleMs + resources.baseline.settledMs,
     baseline: resources.baseline,
-    spawn: () => resources.spawn(),
+    spawn: () => resources.processes.take(),
     onActor(actor) {
       const context = { run, drill, restarts }
       if (actor.number === 1 && at !== undefined) arm({ fault: fault as BoundaryFault, at }, actor, context)
