@@ -202,7 +202,7 @@ test('a claim does not walk over due jobs of other kinds', async () => {
   const client = await database.admin.connect()
   try {
     await client.query('begin')
-    const { text, values = [] } = sql.claimDue({ ...kinds, kind: ['no', 'such', 'kind'], limit: 5 })
+    const { text, values } = sql.claimDue({ ...kinds, kind: ['no', 'such', 'kind'], limit: 5 })
     const { rows } = await client.query<{ 'QUERY PLAN': unknown }>(`explain (analyze, format json) ${text}`, values)
     const plan = JSON.stringify(rows[0]?.['QUERY PLAN'])
     expect(plan).toContain('operation_due')
