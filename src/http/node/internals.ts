@@ -10,7 +10,7 @@
  * @module
  */
 
-import { IncomingMessage, type ServerResponse } from 'node:http'
+import { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 
 /**
@@ -35,9 +35,12 @@ export function setSocket(response: { socket: Socket | null }, socket: Socket | 
   response.socket = socket
 }
 
-/** `socket` is an own member in HTTP/1. In HTTP/2 it is an inherited getter for a connection that all streams share. */
+/**
+ * In HTTP/1 `socket` is an own member, except that Node.js 24 makes it an accessor of `ServerResponse`. In HTTP/2 it is a
+ * getter of other classes, for a connection that all streams share.
+ */
 export function ownsSocket(message: IncomingMessage | ServerResponse): boolean {
-  return Object.hasOwn(message, 'socket')
+  return message instanceof ServerResponse || Object.hasOwn(message, 'socket')
 }
 
 /**
