@@ -74,7 +74,7 @@ export const messageMutants: readonly Mutant[] = [
       '(lane.system_identifier is null or lane.system_identifier = control.system_identifier)',
       'true',
       OUTBOX,
-      outbox('rows of another database cluster are refused until somebody adopts them'),
+      outbox('rows of another database cluster are refused until an operator adopts them'),
     ],
   }),
   ...inFile('src/adapters/stores/postgres/outbox/aside.sql', {
