@@ -106,8 +106,8 @@ export const tenureMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/transaction/gated-transaction.ts', {
     'heir-waits-for-a-forgotten-statement': [
-      'isIdle && status',
-      'status',
+      'isIdle && (status',
+      '(status',
       TEST,
       'a client is not passed on at COMMIT while a statement of the work is unanswered',
     ],

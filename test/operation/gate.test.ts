@@ -1,6 +1,7 @@
 /** The gate's own statements, and attempts whose transaction was rolled back without an error. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { wireOf } from '../../src/adapters/stores/postgres/connection/wire/strategies.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { newAttempt } from '../../src/domain/operation/operation.ts'
 import { createOnce, type Once, rejected } from '../../src/index.ts'
@@ -108,6 +109,8 @@ describe.each(POOLS)('%s pool', (name, config) => {
       })
       await insertOrder(opened.tx, `tag ${name}`)
       await opened.tx.query('select 1 / 0').catch(() => {})
+      // Once the driver knows the status, COMMIT is sent alone and only its tag shows the failure.
+      await until(() => wireOf(opened.tx as never).status === 'E')
       await expect(opened.finish(undefined, [])).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
       expect(await guard.count(`tag ${name}`)).toBe(0)
     } finally {

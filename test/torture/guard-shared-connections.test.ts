@@ -76,7 +76,7 @@ test.each([
   const surprises: unknown[] = []
   const failed = ({ kind }: Call, error: { code: string }) => {
     const expected = [OWN_CODES[kind], 'OPERATION_IN_PROGRESS', ...(killShare > 0 ? LOST_CODES : [])]
-    if (error.code === undefined || !expected.includes(error.code)) surprises.push([kind, error.code, String(error)])
+    if (error.code === undefined || !expected.includes(error.code)) surprises.push([kind, error])
   }
   const queue = calls.values()
   const caller = async () => {

@@ -83,7 +83,7 @@ export class GatedTransaction<C extends PgClient> implements Sender {
   /** True if the answers so far prove that the open transaction is still the one that the gate passed. */
   get isIntact(): boolean {
     const { isIdle, status, boundaries } = this.#tenure.wire
-    return isIdle && status === 'T' && boundaries > 0 && boundaries === this.#boundariesAtGate
+    return isIdle && (status === 'T' || status === 'E') && boundaries > 0 && boundaries === this.#boundariesAtGate
   }
 
   /** Sends the opening unless it was sent, and waits at most `answerTimeoutMs` for the gate. */
@@ -238,7 +238,7 @@ export class GatedTransaction<C extends PgClient> implements Sender {
       this.#release()
     } catch (error) {
       // A listener of the pool has thrown. Inside the socket's handler that would end the process.
-      return Promise.reject(error as Error)
+      return Promise.reject(error instanceof Error ? error : new Error('release failed', { cause: error }))
     }
     return this.handle.isCommitted ? { kind: 'committed', results } : { kind: 'rolledBack', error: undefined }
   }
