@@ -46,7 +46,9 @@ test('a statement that waits for its own transaction is refused with the reason'
   client.release()
 })
 
-const sample = [inboxCases, outboxCases, retentionCases].flatMap((cases) => cases.slice(0, 2))
+const sample = [inboxCases, outboxCases, retentionCases].flatMap((cases) =>
+  cases.filter(({ name }) => !name.includes('transaction of a message')).slice(0, 2),
+)
 
 test.each(sample)('embedded, a sample of the conformance cases: $name', async (one) => {
   expect(await holds(one, pgliteHarness(pool))).toBe(true)
