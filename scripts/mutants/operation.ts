@@ -233,7 +233,7 @@ export const operationMutants: readonly Mutant[] = [
       'no transaction of the application notifies',
     ],
   }),
-  ...inFile('src/contracts/store/legacy.ts', {
+  ...inFile('src/contracts/store/open.ts', {
     'replaced-open-is-skipped': [
       'store.openStep === store.ownOpen && ',
       '',

@@ -10,7 +10,8 @@
  */
 
 import type { Act } from './act.ts'
-import type { LegacyInbox, Opens } from './legacy.ts'
+import type { LegacyInbox } from './legacy.ts'
+import type { Opens } from './open.ts'
 import type { Isolation, WorkFailure } from './operation.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
 import type { InboxTransaction } from './transaction.ts'

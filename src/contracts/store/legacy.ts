@@ -1,5 +1,5 @@
 /**
- * COMPATIBILITY ONLY. Skip this file when you follow a transaction: for our own stores it just calls `openGuarded`.
+ * COMPATIBILITY ONLY. Skip this file when you follow a transaction.
  *
  * Release 0.1.0 had three transaction contracts, each with its own words, returned by `open` and `openStep`. A user's
  * store may implement them, and a user's wrapper may call them on our stores. This file translates in both directions.
@@ -64,69 +64,36 @@ export interface LegacyStep<Tx, R> extends Unchanged<Tx> {
   ): Promise<'stored' | 'exists' | 'fenced' | 'ended' | 'retry' | 'unresolved'>
 }
 
-/** The part of a store that opens guarded transactions for a `Subject`: an attempt, messages or a lease. */
-export interface Opens<Subject, Options, Transaction> {
-  /** Takes a connection, within a time limit, and prepares the transaction. Absent in stores written for release 0.1.0. */
-  openGuarded?(subject: Subject, options: Options): Promise<Transaction>
-  /** Set with `openGuarded` to the store's own `open` or `openStep`. If a wrapper replaces that method, it is called instead. */
-  readonly ownOpen?: unknown
-}
-
-export function openOperation<Tx, R, S, O>(
-  store: Opens<S, O, GuardedTransaction<Tx, OperationVerdict, R>> & {
-    open: (attempt: S, options: O) => Promise<LegacyOperation<Tx, R>>
-  },
-  attempt: NoInfer<S>,
-  options: NoInfer<O>,
-): Promise<GuardedTransaction<Tx, OperationVerdict, R>> {
-  if (store.open === store.ownOpen && store.openGuarded) return store.openGuarded(attempt, options)
-  return store.open(attempt, options).then((old) =>
-    fromLegacy(
-      old,
-      OPERATION,
-      () => old.verdict(),
-      () => old.decide(),
-      (record, rows) => old.finish(record, rows),
-    ),
+export function fromLegacyOperation<Tx, R>(old: LegacyOperation<Tx, R>): GuardedTransaction<Tx, OperationVerdict, R> {
+  return fromLegacy(
+    old,
+    OPERATION,
+    () => old.verdict(),
+    () => old.decide(),
+    (record, rows) => old.finish(record, rows),
   )
 }
 
-export function openInbox<Tx, S, O>(
-  store: Opens<S, O, InboxTransaction<Tx>> & { open: (runs: S, options: O) => Promise<LegacyInbox<Tx>> },
-  runs: NoInfer<S>,
-  options: NoInfer<O>,
-): Promise<InboxTransaction<Tx>> {
-  if (store.open === store.ownOpen && store.openGuarded) return store.openGuarded(runs, options)
-  return store.open(runs, options).then((old) => {
-    const transaction = fromLegacy(
-      old,
-      INBOX,
-      () => old.verdicts(),
-      () => old.begin(),
-      (_, rows) => old.finish(rows),
-    )
-    return Object.assign(transaction, { ifNewer: old.ifNewer.bind(old) })
-  })
+export function fromLegacyInbox<Tx>(old: LegacyInbox<Tx>): InboxTransaction<Tx> {
+  const transaction = fromLegacy(
+    old,
+    INBOX,
+    () => old.verdicts(),
+    () => old.begin(),
+    (_, rows) => old.finish(rows),
+  )
+  return Object.assign(transaction, { ifNewer: old.ifNewer.bind(old) })
 }
 
-export function openStep<Tx, R, S, O>(
-  store: Opens<S, O, GuardedTransaction<Tx, StepVerdict, R>> & {
-    openStep: (lease: S, options: O) => Promise<LegacyStep<Tx, R>>
-  },
-  lease: NoInfer<S>,
-  options: NoInfer<O>,
-): Promise<GuardedTransaction<Tx, StepVerdict, R>> {
-  if (store.openStep === store.ownOpen && store.openGuarded) return store.openGuarded(lease, options)
-  return store.openStep(lease, options).then((old) => {
-    const asked = () => old.held()?.then((held): StepVerdict => (held ? 'held' : 'fenced'))
-    // The old step could only be asked by a statement, which fails if the lease is lost.
-    const ask = () =>
-      old
-        .now()
-        .then(asked, asked)
-        .then((verdict) => verdict ?? 'fenced')
-    return fromLegacy(old, STEP, asked, ask, (step, rows) => old.finish(step, rows))
-  })
+export function fromLegacyStep<Tx, R>(old: LegacyStep<Tx, R>): GuardedTransaction<Tx, StepVerdict, R> {
+  const asked = () => old.held()?.then((held): StepVerdict => (held ? 'held' : 'fenced'))
+  // The old step could only be asked by a statement, which fails if the lease is lost.
+  const ask = () =>
+    old
+      .now()
+      .then(asked, asked)
+      .then((verdict) => verdict ?? 'fenced')
+  return fromLegacy(old, STEP, asked, ask, (step, rows) => old.finish(step, rows))
 }
 
 type Words = Readonly<Record<string, CommitEnd>>

@@ -9,7 +9,8 @@
 
 import type { Fingerprint } from '../../fingerprint/fingerprint.ts'
 import type { StoredFingerprint } from '../../fingerprint/stored.ts'
-import type { LegacyOperation, Opens, OTHER_TRANSACTION } from './legacy.ts'
+import type { LegacyOperation, OTHER_TRANSACTION } from './legacy.ts'
+import type { Opens } from './open.ts'
 import type { OutboxRow } from './outbox.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
 import type { GuardedTransaction, OperationVerdict } from './transaction.ts'

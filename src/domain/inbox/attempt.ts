@@ -7,7 +7,7 @@
  */
 
 import type { InboxOpenOptions } from '../../contracts/store/inbox.ts'
-import { openInbox } from '../../contracts/store/legacy.ts'
+import { openInbox } from '../../contracts/store/open.ts'
 import type { InboxTransaction, InboxVerdict } from '../../contracts/store/transaction.ts'
 import { type ErrorCode, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'

@@ -9,7 +9,7 @@
  */
 
 import { ENCRYPTED, type JobStore, type NewStep, NO_RESULT, type StepRecord } from '../../contracts/store/job.ts'
-import { openStep } from '../../contracts/store/legacy.ts'
+import { openStep } from '../../contracts/store/open.ts'
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'

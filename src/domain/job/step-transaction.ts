@@ -7,7 +7,7 @@
  */
 
 import type { NewStep, StepRecord } from '../../contracts/store/job.ts'
-import { openStep } from '../../contracts/store/legacy.ts'
+import { openStep } from '../../contracts/store/open.ts'
 import type { StepVerdict } from '../../contracts/store/transaction.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { openOperation } from '../../contracts/store/legacy.ts'
+import { openOperation } from '../../contracts/store/open.ts'
 import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operation.ts'
 import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction.ts'
 import type { WorkContext } from '../transaction/context.ts'

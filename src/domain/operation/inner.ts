@@ -7,7 +7,6 @@
  * @module
  */
 
-import { OTHER_TRANSACTION } from '../../contracts/store/legacy.ts'
 import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
 import type { Attempt, CommitVerdict } from '../../contracts/store/operation.ts'
 import { OnceError } from '../../shared/errors.ts'
@@ -113,14 +112,10 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
       const { secrets, outcomeBytesMax } = engine
       const record = newRecord(claim.attempt, 'succeeded', value, { secrets, retentionMs, bytesMax: outcomeBytesMax })
       await operations.assertTransaction(tx)
-      switch (await operations.succeedIn(tx, record, claim.transactionId)) {
-        case 'stored':
-          return ownOutcome<T, never>(record)
-        case 'lost':
-          throw new OnceError('OPERATION_IN_PROGRESS', 'Another process stored its outcome first')
-        case OTHER_TRANSACTION:
-          throw new OnceError('NOT_A_TRANSACTION', 'Another transaction claimed this operation')
-      }
+      const answer = await operations.succeedIn(tx, record, claim.transactionId)
+      if (answer === 'stored') return ownOutcome<T, never>(record)
+      if (answer === 'lost') throw new OnceError('OPERATION_IN_PROGRESS', 'Another process stored its outcome first')
+      throw new OnceError('NOT_A_TRANSACTION', 'Another transaction claimed this operation')
     },
     outbox: { add: ((messages: Message) => addNow(engine, tx, messages)) as Outbox['add'] },
     async verifyCommit(claim, options = {}) {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { openOperation } from '../../contracts/store/legacy.ts'
+import { openOperation } from '../../contracts/store/open.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'

@@ -1,3 +1,12 @@
+/**
+ * Context: the argument of a work.
+ *
+ * A class with `signal` on its prototype. An accessor in an object literal gets its own hidden class and closure at each
+ * evaluation. V8 allocates those in the old generation, where they keep the transaction alive until the next full collection.
+ *
+ * @module
+ */
+
 import { handled } from '../../shared/forgotten.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 

@@ -18,7 +18,7 @@ import type {
   NewQuarantine,
   NewWaiting,
 } from '../inbox.ts'
-import { openInbox } from '../legacy.ts'
+import { openInbox } from '../open.ts'
 import type { InboxTransaction } from '../transaction.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

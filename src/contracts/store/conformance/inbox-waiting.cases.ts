@@ -1,3 +1,9 @@
+/**
+ * Waiting and quarantine: the cases for messages that cannot be applied now.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ConformanceCase } from '../../../shared/conformance.ts'

@@ -1,8 +1,14 @@
+/**
+ * Marks: the cases for the transaction of one message or one batch.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
 import type { InboxMark, InboxRun, InboxVerdict } from '../inbox.ts'
-import { openInbox } from '../legacy.ts'
+import { openInbox } from '../open.ts'
 import type { StoreHarness } from './harness.ts'
 import {
   CONSUMER,

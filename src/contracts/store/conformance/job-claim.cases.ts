@@ -8,7 +8,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
-import { openOperation } from '../legacy.ts'
+import { openOperation } from '../open.ts'
 import { type Attempt, isFinished } from '../operation.ts'
 import type { StoreHarness } from './harness.ts'
 import {

@@ -1,3 +1,9 @@
+/**
+ * Jobs that wait: stored without an owner, due at their time, claimed by workers, given back, parked at a limit.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'

@@ -19,7 +19,7 @@ import type {
   Release,
   StepRecord,
 } from '../job.ts'
-import { openStep } from '../legacy.ts'
+import { openStep } from '../open.ts'
 import type { NewRecord } from '../operation.ts'
 import type { OutboxRow } from '../outbox.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'

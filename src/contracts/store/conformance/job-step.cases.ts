@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
-import { openStep } from '../legacy.ts'
+import { openStep } from '../open.ts'
 import type { StoreHarness } from './harness.ts'
 import { effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
 import { transactionCases } from './transaction.cases.ts'

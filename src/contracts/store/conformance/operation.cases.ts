@@ -1,8 +1,14 @@
+/**
+ * The cases that every operation store must pass.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
-import { openOperation } from '../legacy.ts'
+import { openOperation } from '../open.ts'
 import {
   type Attempt,
   isFinished,

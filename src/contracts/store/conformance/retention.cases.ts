@@ -1,8 +1,14 @@
+/**
+ * The cases for purging expired records and responses.
+ *
+ * @module
+ */
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
 import type { ConformanceCase } from '../../../shared/conformance.ts'
-import { openOperation } from '../legacy.ts'
+import { openOperation } from '../open.ts'
 import { type Attempt, isFinished, type NewRecord, type OpenOptions, type PurgedOperations } from '../operation.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

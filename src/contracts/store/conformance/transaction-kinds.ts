@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../fingerprint/fingerprint.ts'
-import { openInbox, openOperation, openStep } from '../legacy.ts'
+import { openInbox, openOperation, openStep } from '../open.ts'
 import { isFinished } from '../operation.ts'
 import type { Store } from '../store.ts'
 import type { AnyVerdict, GuardedTransaction } from '../transaction.ts'
