@@ -5,8 +5,7 @@
  *   - text written in place, constants of the module (no caller's value can be in them) and constants made of such text,
  *   - a function of the same file that only puts together text, when every call of it gets such text,
  *   - `schema` or `#schema`, by convention the name that went through `quoted()` of src/shared/identifier.ts,
- *   - calls of `quoted()`,
- *   - `LOCKS_LIMITED`, a constant text that several files import.
+ *   - calls of `quoted()`.
  * Everything else is bound as a parameter. Where that is impossible the line above says why: `// sql-built: reason`.
  * In sql/, every file has its header and every object it makes is in `:schema`.
  */
@@ -28,7 +27,7 @@ const SQL = new RegExp(
   ].join('|'),
   'is',
 )
-const SAFE_NAMES = new Set(['schema', '#schema', 'LOCKS_LIMITED'])
+const SAFE_NAMES = new Set(['schema', '#schema'])
 const SAFE_CALLS = new Set(['quoted'])
 const WAIVER = /\/\/ sql-built: \S/
 const SAFE_METHODS = new Set(['replace', 'replaceAll'])

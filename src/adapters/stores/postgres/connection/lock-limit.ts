@@ -10,12 +10,6 @@
 import { isOnceError } from '../../../../shared/errors.ts'
 import { sqlState } from './classify.ts'
 
-/**
- * A condition that always holds and ends the statement (55P03) once it has waited for a lock for two seconds. The server
- * evaluates it before the first row: it depends on none.
- */
-export const LOCKS_LIMITED = `(select pg_catalog.set_config('lock_timeout', '2s', true)) is not null`
-
 /** `busy`: a lock was not had in time, and nothing was changed. */
 export async function unlessBusy<T>(act: Promise<T>): Promise<T | 'busy'> {
   try {
