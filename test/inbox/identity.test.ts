@@ -334,15 +334,12 @@ describe('R34: a callback that fails affects only its own message', () => {
   const trap = new Proxy({}, { get: raise, has: raise, getPrototypeOf: raise })
   const accessor = Object.defineProperty(new Error('none'), 'message', { get: raise })
 
-  test.each(['identify', 'typeOf', 'contentOf', 'orderBy'] as const)(
-    'when %s throws an unreadable value',
-    (name) => {
-      for (const thrown of [trap, accessor, Object.assign(new Error('none'), { message: Symbol('none') })]) {
-        const refusal = refused({ messageId: 'm-1' }, { [name]: () => throwing(thrown) })
-        expect(refusal.error).toBe('Error: an object was thrown that cannot be read')
-      }
-    },
-  )
+  test.each(['identify', 'typeOf', 'contentOf', 'orderBy'] as const)('when %s throws an unreadable value', (name) => {
+    for (const thrown of [trap, accessor, Object.assign(new Error('none'), { message: Symbol('none') })]) {
+      const refusal = refused({ messageId: 'm-1' }, { [name]: () => throwing(thrown) })
+      expect(refusal.error).toBe('Error: an object was thrown that cannot be read')
+    }
+  })
 
   test.each(['typeOf', 'orderBy'] as const)('when %s gives no text', (name) => {
     for (const given of [7, {}, ['a'], Symbol('s'), Promise.resolve('late')]) {
