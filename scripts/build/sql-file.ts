@@ -2,6 +2,7 @@
  * Reads a `.sql` file of src: named statements with named parameters, written so that psql runs them as they stand.
  * CONTRIBUTING.md describes the format.
  */
+import { hash } from 'node:crypto'
 
 export interface Parameter {
   readonly name: string
@@ -12,6 +13,8 @@ export interface Parameter {
 export interface Statement {
   /** `place.name`, as the server's logs show it. */
   readonly label: string
+  /** Its part of the prepared name. It changes with the text, because two releases may share a connection. */
+  readonly name: string
   /** The name of its function in the generated module. */
   readonly member: string
   /** The comment lines above the statement. */
@@ -62,6 +65,7 @@ function statementOf(path: string, source: string): Statement {
   })
   return {
     label,
+    name: `${label.replace('.', '_')}_${hash('sha256', text).slice(0, 6)}`,
     member: label.replace(/^\w+\./, '').replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase()),
     about: comments
       .filter((line) => !HEADER.test(line))

@@ -70,10 +70,10 @@ function typeOf(type: string): string {
   return { boolean: 'boolean', bytea: 'Uint8Array', timestamptz: 'Date | string' }[type] ?? 'string'
 }
 
-function constantsOf({ label, text, prepared, columns }: Statement): [key: string, code: string][] {
+function constantsOf({ label, name, text, prepared, columns }: Statement): [key: string, code: string][] {
   const template = text.replaceAll(/[\\`]|\$\{/g, '\\$&').replaceAll(/:schema\b/g, '${schema}')
   const constants: [string, string][] = [['text', `\`/* effectively-once:${label} */ ${template}\``]]
-  if (prepared) constants.unshift(['name', `statementName(schema, '${label.replace('.', '_')}')`])
+  if (prepared) constants.unshift(['name', `statementName(schema, '${name}')`])
   if (columns !== undefined) constants.push(['columns', JSON.stringify(columns)])
   return constants
 }

@@ -15,8 +15,8 @@ export interface SqlStatement {
   columns?: readonly string[]
 }
 
-/** PostgreSQL compares this many characters of a name. */
-const NAME_CHARS_MAX = 63
+/** PostgreSQL compares 63 characters of a name, and a batch adds two to it. */
+const NAME_CHARS_MAX = 61
 
 /** All schemas that are used on a connection share its prepared statements, so the schema is part of the name. */
 export function statementName(schema: string, statement: string): string {

@@ -7,6 +7,7 @@ import type { Lease, NewJob } from '../../src/contracts/store/job.ts'
 import { createOnce } from '../../src/index.ts'
 import { tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
 import { POOLS } from '../operation/guard.ts'
+import { preparedName } from '../sql/prepared-name.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs, recordOf } from './jobs.ts'
 
 let database: JobsDatabase
@@ -175,7 +176,7 @@ test('statements are sent unprepared if their names are taken', async () => {
   const pool = new pg.Pool({ connectionString: database.url, max: 4, pipeline: true })
   pool.on('connect', (client) => {
     for (const name of ['insert_1', 'insert', 'complete_1', 'find']) {
-      void client.query(`prepare eo_effectively_once_job_${name} as select 1`)
+      void client.query(`prepare ${preparedName(`job.${name}`)} as select 1`)
     }
   })
   const { Connections } = await import('../../src/adapters/stores/postgres/connection/connections.ts')
@@ -200,7 +201,7 @@ test('a step whose opening has been forgotten by its connection, as behind a poo
   const outcome = await once.run({ scope: 'names', key: randomUUID(), payload: null }, async (op) => {
     await op.transaction('first', async ({ tx }) => {
       await tx.query('select 1')
-      await tx.query('deallocate eo_effectively_once_job_gate_b')
+      await tx.query(`deallocate ${preparedName('job.gate')}_b`)
     })
     return await op.transaction('second', async ({ tx }) => {
       runs.push('second')

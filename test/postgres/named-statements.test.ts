@@ -10,6 +10,7 @@ import { statements } from '../../src/adapters/stores/postgres/inbox/marks.sql.t
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { statements as transactionStatements } from '../../src/adapters/stores/postgres/transaction/transaction.sql.ts'
 import { type Guard, openGuard, POOLS } from '../operation/guard.ts'
+import { preparedName } from '../sql/prepared-name.ts'
 
 let guard: Guard
 
@@ -23,10 +24,10 @@ test.each(POOLS)(
   '%s pool: statements under way at once that meet a name of somebody else are all answered',
   async (_name, config) => {
     const pool = new pg.Pool({ connectionString: guard.url, max: 8, ...config })
-    const names = ['inbox_lookup', 'lookup', 'outbox_pending', 'outbox_lanes']
+    const names = ['inbox.lookup', 'operation.lookup', 'outbox.pending', 'outbox.lanes'].map(preparedName)
     pool.on('connect', (client) => {
       // Queued before the pool hands the client out, as if another client had used this server session.
-      for (const name of names) void client.query(`prepare eo_effectively_once_${name} as select 1`)
+      for (const name of names) void client.query(`prepare ${name} as select 1`)
     })
     const { inbox, operations, outbox } = postgres(pool)
     const mark = { id: randomUUID(), consumer: 'c', source: '', messageId: 'm', fingerprint: new Uint8Array(32) }

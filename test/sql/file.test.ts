@@ -46,9 +46,19 @@ test.each([
 })
 
 test('no two statements are prepared under one name, however long the name of the schema is', () => {
-  const labels = [...sqlFiles().values()].flat().map(({ label }) => label.replace('.', '_'))
+  const labels = [...sqlFiles().values()].flat().map(({ name }) => name)
   const names = ['effectively_once', 's'.repeat(63), `${'s'.repeat(62)}t`].flatMap((schema) =>
     labels.map((label) => statementName(schema, label).slice(0, 63)),
   )
   expect(names.filter((name, at) => names.indexOf(name) < at)).toEqual([])
+})
+
+test('a statement gets another prepared name if its text changes', () => {
+  expect(read('-- name: a.b\nselect 1;')[0]?.name).not.toBe(read('-- name: a.b\nselect 2;')[0]?.name)
+})
+
+test('a prepared name leaves room for the suffix of a batch, for every length of the schema', () => {
+  for (let length = 1; length <= 63; length++) {
+    expect(`${statementName('s'.repeat(length), 'job_gate')}_b`.length).toBeLessThanOrEqual(63)
+  }
 })
