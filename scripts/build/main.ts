@@ -19,6 +19,7 @@ import { dirname, relative } from 'node:path'
 import { rolldown } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
 import { doors, manifest, sourceOf } from './doors.ts'
+import { migrations } from './migrations.ts'
 import { writeSqlModules } from './sql-modules.ts'
 
 const CLIENT = 'src/client/'
@@ -36,17 +37,6 @@ const CORE = /\/src\/index\.ts$/
  */
 const SUITES = /\/conformance(\/|\.ts$)/
 const PROVIDER = /\/src\/tools\/testing\/provider\//
-
-/** Puts the text of the migrations into the code, because a bundled application has no folder `sql`. */
-const migrations = {
-  name: 'migrations',
-  load(id: string): string | undefined {
-    if (!id.endsWith('/postgres/schema/shipped.ts')) return undefined
-    const names = readdirSync('sql/postgres').filter((name) => name.endsWith('.sql'))
-    const texts = names.map((name) => [name, readFileSync(`sql/postgres/${name}`, 'utf8')])
-    return `export const SHIPPED = ${JSON.stringify(Object.fromEntries(texts))}`
-  },
-}
 
 async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks: string): Promise<void> {
   const extension = format === 'esm' ? 'js' : 'cjs'

@@ -22,7 +22,7 @@ import { fakeProvider } from '../../src/tools/testing/provider/index.ts'
 import { freePort, startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { startRabbit } from '../../src/tools/testing/services/rabbitmq.ts'
 import { seededRandom } from '../../test/seeded-random.ts'
-
+import { migrations } from '../build/migrations.ts'
 import { mutants } from '../mutants/all.ts'
 import { Tree } from '../mutants/tree.ts'
 import { Callers } from './callers.ts'
@@ -229,8 +229,8 @@ async function bundleChild(mutant: string | undefined): Promise<string> {
       input: join(tree?.root ?? process.cwd(), 'scripts/soak/child.ts'),
       external: (id) => !/^[./]/.test(id),
       platform: 'node',
+      plugins: [migrations],
     })
-    // At this depth, because some modules find files relative to their own URL.
     const file = `${FOLDER}/${process.pid}/child.mjs`
     await build.write({ file, format: 'esm', codeSplitting: false, sourcemap: 'inline' })
     await build.close()

@@ -1,5 +1,5 @@
 /**
- * The migration files of this release, by name. `scripts/build/main.ts` puts their text here, so that a bundle of an application
+ * The migration files of this release, by name. `scripts/build/migrations.ts` puts their text here, so that a bundle of an application
  * has them; run from sources, they are read from `sql/postgres`.
  */
 import { readdirSync, readFileSync } from 'node:fs'
