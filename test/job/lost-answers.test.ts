@@ -35,7 +35,8 @@ describe.each([
     await child.stop()
     // A step is named by all the statements of ours in it; the last of them is the last to be answered.
     const names = (value as readonly { readonly step: string }[]).flatMap(({ step }) => step.split('+').at(-1) ?? [])
-    const statements = [...new Set(names)].filter((name) => /^(job|operation|step)\./.test(name))
+    // Only a slow run renews its lease, so the runs below may never send that statement.
+    const statements = [...new Set(names)].filter((name) => /^(job|operation|step)\.(?!renew)/.test(name))
     expect(statements.length).toBeGreaterThanOrEqual(4)
     for (const statement of statements) {
       const charge: Charge = { reference: randomUUID(), delivery: 'keyed' }

@@ -10,12 +10,14 @@ import { type Guard, insertOrder, openGuard, until } from '../operation/guard.ts
 import { empty } from '../tables.ts'
 
 const HOUR_MS = 3_600_000
+/** Hundreds of calls queue for ten connections, which takes long on a busy machine. */
+const PATIENT = { acquireTimeoutMs: 60_000 }
 let guard: Guard
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
   guard = await openGuard()
-  once = guard.once()
+  once = guard.once({}, PATIENT)
 })
 afterAll(() => guard.close())
 beforeEach(async () => {
@@ -27,7 +29,7 @@ const operationOn = (key: string) => ({ scope: ['acme', 'orders'], key, payload:
 
 const order = (key: string, from = once) => {
   const insert = async ({ tx }: { readonly tx: pg.PoolClient }) => (await insertOrder(tx, key)).rows[0]?.id
-  return from.transaction(operationOn(key), insert, { whenInProgress: 'wait' })
+  return from.transaction(operationOn(key), insert, { whenInProgress: 'wait', waitMs: 60_000 })
 }
 
 /** Ends the retention of all records that are there. */
@@ -45,7 +47,7 @@ describe('a late retry and a purge at once', () => {
     const keys = Array.from({ length: 400 }, (_, at) => `late-${at}`)
     await Promise.all(keys.map((key) => order(key)))
     await expire()
-    const retries = guard.once()
+    const retries = guard.once({}, PATIENT)
     const [purged, outcomes] = await Promise.all([
       Promise.all([
         once.admin.purge({ batchRows: 3, restMs: 0 }),
