@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto'
 import { once as event } from 'node:events'
 import type pg from 'pg'
 import type { Once } from '../src/once.ts'
-import { type BenchDatabase, bareTransaction, startDatabase } from './database.ts'
+import { type BenchDatabase, bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { median, paired, quartiles } from './paired.ts'
 import { dbosPeer, type Peer, redisGuardPeer } from './peers.ts'
@@ -86,7 +86,7 @@ export async function runSuite({ say, pairs = 15, only }: SuiteOptions): Promise
 }
 
 async function insert(tx: pg.PoolClient): Promise<null> {
-  await tx.query('insert into orders (customer, amount_cents) values ($1, $2)', ['c-7', 4_200])
+  await tx.query(orderInsert('c-7'))
   return null
 }
 
