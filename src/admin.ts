@@ -60,7 +60,7 @@ export interface OnceAdmin {
    */
   redriveMessages(reference: QuarantineReference, act: Act): Promise<readonly RedrivenMessage[]>
   /**
-   * Deletes messages in quarantine for good. Messages of the outbox that waited for them are published; a message
+   * Deletes messages in quarantine permanently. Messages of the outbox that waited for them are published; a message
    * that the broker delivers again is treated as new. Written to the audit log.
    *
    * @returns One answer for each id.

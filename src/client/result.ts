@@ -60,7 +60,7 @@ export interface Completed extends Common {
   readonly bodyOmitted: boolean
 }
 
-/** The service refused the operation for good. It is no longer in the storage. */
+/** The service refused the operation permanently. It is no longer in the storage. */
 export interface Refused extends Common {
   readonly state: 'refused'
   readonly status: number

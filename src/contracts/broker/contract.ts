@@ -137,7 +137,7 @@ export interface Subscription {
    */
   pause(): Promise<void>
   resume(): Promise<void>
-  /** Stops new deliveries for good. Earlier ones can still be acknowledged. */
+  /** Stops new deliveries permanently. Earlier ones can still be acknowledged. */
   stop(): Promise<void>
   /** Stops, then closes the connections that the adapter opened. Unacknowledged messages will be delivered again. */
   close(): Promise<void>

@@ -300,7 +300,7 @@ export interface OutboxStore {
    */
   redrive(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>
 
-  /** Deletes quarantined messages for good; later rows of their keys go on. @returns The deleted ids, or `busy`. */
+  /** Deletes quarantined messages permanently; later rows of their keys go on. @returns The deleted ids, or `busy`. */
   discard(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>
 
   /** Accepts that the rows now live in this database cluster (restore, upgrade). Messages in flight may be sent again. */

@@ -8,7 +8,7 @@ const REFUSED = Symbol.for('effectively-once.EffectRefused')
 const SUSPENDED = Symbol.for('effectively-once.Suspended')
 
 /**
- * The provider refused the effect for good. The refusal is stored, and thrown again whenever the operation continues. A
+ * The provider refused the effect permanently. The refusal is stored, and thrown again whenever the operation continues. A
  * handler may catch it and go on. If it leaves the handler, the operation ends as rejected, with a `RefusedEffect`.
  */
 export class EffectRefused extends Error {

@@ -115,7 +115,7 @@ async function untilAnswered<Answer>(
       if (!isTransient(error)) throw error
       failure = error
     }
-    // A process that ends may have closed its pool for good.
+    // A process that ends may have closed its pool permanently.
     const boundMs = isAnswer && !held.isEnding ? Math.max(WRITE_MS, held.leaseMs) : WRITE_MS
     if (performance.now() - startedMs > boundMs) {
       throw new OnceError('STORE_UNAVAILABLE', 'A step could not be stored', { cause: failure })

@@ -53,7 +53,7 @@ export interface Op<Tx> {
    * A call to another service. The request is stored before the call, and the result after it. A later attempt returns
    * the stored result without a call.
    *
-   * @throws {EffectRefused} The provider refused the call for good.
+   * @throws {EffectRefused} The provider refused the call permanently.
    * @throws {OnceError} LEASE_LOST, STEP_CHANGED; NESTED_OPERATION inside a transaction or another step.
    */
   effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result>

@@ -54,7 +54,7 @@ export interface RedrivenMessage {
 export type DiscardReference = { readonly outbox: readonly string[] } | { readonly inbox: readonly string[] }
 
 /**
- * `discarded`: deleted for good; `notFound`: there is no such message; `busy`: another process works on one of the
+ * `discarded`: deleted permanently; `notFound`: there is no such message; `busy`: another process works on one of the
  * messages, and none was changed.
  */
 export interface DiscardedMessage {

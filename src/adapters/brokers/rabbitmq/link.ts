@@ -107,7 +107,7 @@ export class Link<Channel extends AmqpChannel> {
     session.end(reason)
   }
 
-  /** Closes channel and connection for good. Bounded. */
+  /** Closes channel and connection permanently. Bounded. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     const session = this.#session

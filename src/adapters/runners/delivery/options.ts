@@ -24,7 +24,7 @@ export interface IntentOptions<Job> {
   readonly payload?: ((job: Job) => unknown) | undefined
   /**
    * The job's result if the handler returns `rejected()`. `complete` (default): the job is completed with the result `{
-   * rejected }`. `fail`: the job fails for good.
+   * rejected }`. `fail`: the job fails permanently.
    */
   readonly whenRejected?: 'complete' | 'fail' | undefined
 }

@@ -70,7 +70,7 @@ export type GraphileTask<Payload, Helpers> = (payload: Payload, helpers: Helpers
 export interface TaskOptions<Job> extends IntentOptions<Job> {
   /**
    * Called with a job that must not be tried again. After that the job is completed, which deletes it, because Graphile
-   * Worker cannot make a running job fail for good. So store or report the job here.
+   * Worker cannot make a running job fail permanently. So store or report the job here.
    */
   readonly onPoison: OnPoison<Job>
   /**

@@ -7,7 +7,7 @@
  *
  * pg-boss counts a retry whenever it hands a job out again, and has no way to hand one back. A delivery that finds another owner
  * at work takes that from the count (its table is open to others by its documentation) and fails, so pg-boss retries it for as
- * long as that owner works, and neither fails it for good nor puts it into the dead letter queue.
+ * long as that owner works, and neither fails it permanently nor puts it into the dead letter queue.
  *
  * @module
  */

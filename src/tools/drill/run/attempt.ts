@@ -22,7 +22,7 @@ export type Attempt =
       readonly afterMs?: number | undefined
       /**
        * The answer, if it is a 409 without Retry-After. Either another attempt is still running, or the handler has
-       * refused for good; only retries can show which.
+       * refused permanently; only retries can show which.
        */
       readonly conflict?: string | undefined
     }

@@ -23,7 +23,7 @@ export interface Answer {
   /** Command tag or status, for people. */
   readonly text: string
   readonly failed: boolean
-  /** Whether something outside of the process may have changed for good. */
+  /** Whether something outside of the process may have changed permanently. */
   readonly durable: boolean
   /** Whether a database transaction is open after the step. */
   readonly inTransaction: boolean

@@ -72,7 +72,7 @@ const READS = new Set([
   'FETCH',
 ])
 
-/** Whether a statement with this command tag, answered outside of a transaction, may have changed something for good. */
+/** Whether a statement with this command tag, answered outside of a transaction, may have changed something permanently. */
 export function lasts(tag: string, text: string): boolean {
   const [verb = ''] = tag.split(' ')
   if (verb === 'START') return false

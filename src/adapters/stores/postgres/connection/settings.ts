@@ -13,7 +13,7 @@ export interface PostgresSettings {
   readonly pool?: object | undefined
   /** Longest wait for the answer to one of our own round trips, milliseconds. */
   readonly answerTimeoutMs: number
-  /** Use named prepared statements. Switched off for good if a pooler turns out not to support them. */
+  /** Use named prepared statements. Switched off permanently if a pooler turns out not to support them. */
   prepare: boolean
 }
 
