@@ -99,6 +99,22 @@ describe('several relays, and relays that go', () => {
     expect(ids()).toEqual([])
   })
 
+  test('stop does not wait for a database that leaves the start without an answer', async () => {
+    const { broker } = await sink()
+    const relay = createRelay({ broker, store: postgres(bench.pool, { answerTimeoutMs: 300_000 }).outbox })
+    const blocker = await bench.pool.connect()
+    try {
+      await blocker.query('begin; lock table effectively_once.outbox_lane')
+      const starting = relay.start()
+      const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+      await until('the start waits', async () => (await bench.pool.query(waiting)).rowCount === 1)
+      await Promise.all([relay.stop(), starting])
+    } finally {
+      blocker.release(true)
+    }
+    expect((await relay.health()).state).toBe('stopped')
+  })
+
   test('a relay starts while the database is away, and publishes when it is back', async () => {
     const { broker, ids } = await sink()
     const proxy = await tcpProxy({ target: { port: Number(new URL(bench.url).port) } })

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { once } from 'node:events'
 import type { ConnectionState, Publisher } from '../../contracts/broker/contract.ts'
 import type { BellState, PendingView } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
@@ -91,7 +92,9 @@ export class RunningRelay implements Relay {
       this.#started = loop.start(
         async () => {
           await previous.stop()
-          if (!loop.signal.aborted) await this.#refuseUnusableStore()
+          if (loop.signal.aborted) return
+          // The check holds no lane, so `stop` need not wait for a silent database.
+          await Promise.race([this.#refuseUnusableStore(), once(loop.signal, 'abort')])
         },
         () => (loop.signal.aborted ? Promise.resolve() : this.#run(loop)),
       )
