@@ -6,6 +6,7 @@
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { sqlFiles } from '../../scripts/build/sql-modules.ts'
+import { PURGE_BEGIN } from '../../src/adapters/stores/postgres/retention/batch.ts'
 import { migratedDatabase } from '../database.ts'
 import { fillTables, SMALL_TABLES } from './filled-tables.ts'
 
@@ -43,9 +44,11 @@ test('every statement reaches its tables by the recorded indexes', async () => {
 
   const lines: string[] = []
   for (const { label, text } of [...sqlFiles().values()].flat()) {
+    await client.query(label.startsWith('retention.') ? PURGE_BEGIN : 'begin')
     const { rows } = await client
       .query(`explain (generic_plan, format json) ${text.replaceAll(':schema', 'effectively_once')}`)
       .catch((cause: unknown) => Promise.reject(new Error(`${label} cannot be planned`, { cause })))
+    await client.query('rollback')
     lines.push(`${label}: ${[...new Set(shapeOf(rows[0]['QUERY PLAN'][0].Plan))].sort().join(', ') || 'no table'}\n`)
   }
   await expect(lines.sort().join('')).toMatchFileSnapshot('./plans.txt')
