@@ -154,6 +154,8 @@ export const messageMutants: readonly Mutant[] = [
       CONSUMER,
       'R31, SC43: nothing is acknowledged before the commit',
     ],
+  }),
+  ...inFile('src/domain/inbox/suspects.ts', {
     'redelivery-runs-before-it-is-written-down': [
       'if (envelope.claim === undefined) {',
       'if (envelope.claim === null) {',

@@ -18,7 +18,7 @@ export interface BatchHost<Tx> {
 
 type Dispositions = Map<Envelope, Disposition>
 
-/** Adds a disposition for each message to `into`. None of the messages may be claimed. */
+/** Adds a disposition to `into` for each message that was tried. None of the messages may be claimed. */
 export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope[], into: Dispositions): Promise<void> {
   const [first] = batch
   if (first === undefined) return
@@ -26,11 +26,9 @@ export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope
   const result = await host.attempts.run(batch, host.work)
   if (batch.length > 1 && result.kind === 'failed') return await split(host, batch, result.error, into)
   if (batch.length > 1 && isBlockedByOne(result, first.losses)) {
-    for (const envelope of batch) {
-      envelope.marksFirst = true
-      await runBatch(host, [envelope], into)
-    }
-    return
+    for (const envelope of batch) envelope.marksFirst = true
+    const singles = batch.map((envelope) => [envelope])
+    return await runInOrder(host, singles, into)
   }
   if (result.kind !== 'committed' && result.kind !== 'refused') {
     for (const envelope of batch) into.set(envelope, await host.fallback.settle(envelope, result))
@@ -58,7 +56,7 @@ function isBlockedByOne(result: AttemptResult, losses: number): boolean {
   return result.kind === 'unfit' || (result.kind === 'connectionLost' && losses >= LOSSES_MAX)
 }
 
-/** Removes messages with unreadable bodies. Otherwise runs the two halves in order, which keeps the order of each key. */
+/** Removes messages with unreadable bodies. Otherwise runs the two halves. */
 async function split<Tx>(
   host: BatchHost<Tx>,
   batch: readonly Envelope[],
@@ -74,6 +72,15 @@ async function split<Tx>(
   }
   if (readable.length < batch.length) return await runBatch(host, readable, into)
   const middle = Math.ceil(batch.length / 2)
-  await runBatch(host, batch.slice(0, middle), into)
-  await runBatch(host, batch.slice(middle), into)
+  await runInOrder(host, [batch.slice(0, middle), batch.slice(middle)], into)
+}
+
+/** Skips a message if an earlier one of its key is unfinished. That one is only in memory, so the gate cannot see it. (I8) */
+async function runInOrder<Tx>(host: BatchHost<Tx>, parts: readonly Envelope[][], into: Dispositions): Promise<void> {
+  const stoppedKeys = new Set<string | undefined>()
+  for (const part of parts) {
+    const ready = part.filter(({ key }) => key === undefined || !stoppedKeys.has(key))
+    await runBatch(host, ready, into)
+    for (const envelope of ready) if (into.get(envelope)?.kind !== 'done') stoppedKeys.add(envelope.key)
+  }
 }

@@ -10,7 +10,7 @@
 import type { ConnectionState, Delivery, Subscription } from '../../contracts/broker/contract.ts'
 import type { ClaimDueOptions, ClaimedDue, InboxStore, WaitingClaim } from '../../contracts/store/inbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
-import { bounded, pause } from '../../shared/waiting.ts'
+import { bounded } from '../../shared/waiting.ts'
 import { Attempts } from './attempt.ts'
 import { runBatch } from './batch.ts'
 import { type Envelope, envelopeOfClaimed, examine, type Refusal } from './envelope.ts'
@@ -22,6 +22,7 @@ import { type DispatchState, LINGER_MS, next } from './next.ts'
 import type { ConsumerHost } from './options.ts'
 import type { ClaimHolder } from './poller.ts'
 import type { ConsumerSettings } from './settings.ts'
+import { Suspects } from './suspects.ts'
 
 export interface DispatcherHost {
   readonly emit: (event: ConsumerReport) => void
@@ -32,8 +33,6 @@ export interface DispatcherHost {
   readonly stopping: AbortSignal
 }
 
-/** Redelivered messages in one look-up. */
-const LOOKUP_MAX = 500
 /** Unusable deliveries in one write to quarantine. */
 const REFUSE_MAX = 100
 /** Acknowledgements are collected for this long, or until they make up this share of the prefetch. */
@@ -50,14 +49,13 @@ export class Dispatcher<Tx> implements ClaimHolder {
   readonly #attempts: Attempts<Tx>
   readonly #fallback: Fallback<Tx>
   readonly #events: MessageEvents
+  readonly #suspects: Suspects<Tx>
   readonly #queue = new LocalQueue()
   #subscription: Subscription | undefined
   #refusals: Refusal[] = []
   readonly #acks: Delivery[] = []
   #running = 0
   #isRefusing = false
-  #isRunningSuspects = false
-  #storeHasSuspects = false
   #isSuspended = false
   #isScheduled = false
   #lingered = false
@@ -74,6 +72,17 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#attempts = new Attempts(consumer, settings)
     this.#events = new MessageEvents(settings.consumer, settings.onEvent === undefined ? undefined : host.emit)
     this.#fallback = new Fallback(consumer.store, settings, this.#events)
+    this.#suspects = new Suspects(this.#queue, this.#fallback, {
+      mayStart: () => this.#mayStart(),
+      claim: (envelope) => this.#fallback.claim(envelope, this.#owner, settings.leaseMs),
+      claimStored: async () => {
+        const row = await this.#store.claimSuspect(this.claimOptions()).catch(host.storeFailed)
+        return row === undefined ? undefined : envelopeOfClaimed(row, settings)
+      },
+      process: (envelope) => this.#processOne(envelope),
+      finish: (envelopes, disposition) => this.#finish(envelopes, () => disposition),
+      storeFailed: host.storeFailed,
+    })
   }
 
   // ---- from the delivery to the acknowledgement
@@ -118,7 +127,8 @@ export class Dispatcher<Tx> implements ClaimHolder {
           this.#occupySlot(this.#refuse())
           break
         case 'suspects':
-          this.#occupySlot(this.#runSuspects())
+          // The poller claims nothing while suspects run.
+          this.#occupySlot(this.#suspects.run().finally(this.#host.pollSoon))
           break
         case 'linger':
           return this.#linger()
@@ -131,11 +141,11 @@ export class Dispatcher<Tx> implements ClaimHolder {
   #state(): DispatchState {
     const { batch, prefetch, concurrency } = this.#settings
     return {
-      blocked: this.#isRunningSuspects || !this.#mayStart(),
+      blocked: this.#suspects.isRunning || !this.#mayStart(),
       running: this.#running,
       concurrency,
       hasRefusals: this.#refusals.length > 0 && !this.#isRefusing,
-      hasSuspects: this.#queue.hasSuspects || this.#storeHasSuspects,
+      hasSuspects: this.#queue.hasSuspects || this.#suspects.inStore,
       hasResumed: this.#queue.hasResumed,
       queued: this.#queue.queued,
       waitingForKey: this.#queue.waitingForKey,
@@ -185,19 +195,14 @@ export class Dispatcher<Tx> implements ClaimHolder {
   #finish(envelopes: readonly Envelope[], dispositionOf: (envelope: Envelope) => Disposition | undefined): void {
     const done: Envelope[] = []
     const unfinished: Envelope[] = []
-    let storeError: unknown
     for (const envelope of envelopes) {
-      const disposition = dispositionOf(envelope)
-      if (disposition?.kind === 'done') done.push(envelope)
-      else if (disposition?.kind === 'again') this.#tryAgain(envelope, disposition)
+      if (dispositionOf(envelope)?.kind === 'done') done.push(envelope)
       else unfinished.push(envelope)
-      if (disposition?.kind === 'trouble') storeError = disposition.error
     }
     if (done.length > 0) this.#acknowledge(this.#queue.settle(done))
     // The next waiting row of its key may run now.
     if (done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
-    if (unfinished.length > 0) this.#queue.putBack(unfinished)
-    if (storeError !== undefined) this.#host.storeFailed(storeError)
+    if (unfinished.length > 0) this.#keep(unfinished, dispositionOf)
   }
 
   /** Many acknowledgements cost the broker as much as one. A crash during the delay only causes duplicates. */
@@ -237,14 +242,32 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#lingered = false
   }
 
-  #tryAgain(envelope: Envelope, { afterMs, reclaim }: Extract<Disposition, { kind: 'again' }>): void {
-    if (reclaim === true) this.#queue.dropClaim(envelope)
-    this.#queue.pause(envelope)
+  /** Only the first unfinished message of a key may pause. The later ones wait for it in line. (I8) */
+  #keep(unfinished: readonly Envelope[], dispositionOf: (envelope: Envelope) => Disposition | undefined): void {
+    const keys = new Set<string | undefined>()
+    const pausing = new Map<Envelope, Extract<Disposition, { kind: 'again' }>>()
+    let storeError: unknown
+    for (const envelope of unfinished) {
+      const disposition = dispositionOf(envelope)
+      if (disposition?.kind === 'again' && !keys.has(envelope.key)) pausing.set(envelope, disposition)
+      if (disposition?.kind === 'trouble') storeError = disposition.error
+      if (envelope.key !== undefined) keys.add(envelope.key)
+    }
+    this.#queue.putBack(unfinished.filter((envelope) => !pausing.has(envelope)))
+    for (const [envelope, { afterMs, reclaim }] of pausing) {
+      if (reclaim === true) this.#queue.dropClaim(envelope)
+      this.#queue.pause(envelope)
+      this.#afterPause(afterMs, () => this.#queue.resume(envelope))
+    }
+    if (storeError !== undefined) this.#host.storeFailed(storeError)
+  }
+
+  #afterPause(ms: number, resume: () => void): void {
     const timer = setTimeout(() => {
       this.#pauseTimers.delete(timer)
-      this.#queue.resume(envelope)
+      resume()
       this.#schedule()
-    }, afterMs)
+    }, ms)
     this.#pauseTimers.add(timer)
   }
 
@@ -256,7 +279,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#schedule()
   }
 
-  /** Uses one slot at most, so deliveries that the store rejects cannot take the slots of good messages. */
+  /** Uses one slot, and none during its pause, so deliveries that the store rejects cannot block good messages. */
   async #refuse(): Promise<void> {
     this.#isRefusing = true
     let pauseMs = 0
@@ -266,56 +289,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
       if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
       if (disposition.kind === 'again') pauseMs = disposition.afterMs
     }
-    if (pauseMs > 0) await pause(pauseMs, this.#host.stopping)
-    this.#isRefusing = false
-  }
-
-  /** Runs the suspects in memory, then those in the store. Each has its attempt counted before it runs. (I15) */
-  async #runSuspects(): Promise<void> {
-    this.#isRunningSuspects = true
-    try {
-      while (this.#queue.hasSuspects && this.#mayStart()) {
-        await this.#settleDuplicates()
-        for (let count = 0; count < LOOKUP_MAX && this.#mayStart(); count += 1) {
-          const envelope = this.#queue.takeSuspect()
-          if (envelope === undefined) break
-          await this.#runSuspect(envelope)
-        }
-      }
-      while (this.#storeHasSuspects && this.#mayStart()) await this.#runStoredSuspect()
-    } finally {
-      this.#isRunningSuspects = false
-      // The poller has claimed nothing meanwhile.
-      this.#host.pollSoon()
-    }
-  }
-
-  /** Most redelivered messages have only lost their acknowledgement. One look-up finds many of those. */
-  async #settleDuplicates(): Promise<void> {
-    const suspects = this.#queue.peekSuspects(LOOKUP_MAX)
-    if (suspects.length < 2) return
-    try {
-      const duplicates = await this.#fallback.findDuplicates(suspects)
-      this.#queue.removeSuspects(duplicates)
-      this.#finish(duplicates, () => DONE)
-    } catch (error) {
-      this.#host.storeFailed(error)
-    }
-  }
-
-  async #runStoredSuspect(): Promise<void> {
-    const row = await this.#store.claimSuspect(this.claimOptions()).catch(this.#host.storeFailed)
-    if (row === undefined) this.#storeHasSuspects = false
-    else await this.#processOne(this.#queue.startSuspect(envelopeOfClaimed(row, this.#settings)))
-  }
-
-  async #runSuspect(envelope: Envelope): Promise<void> {
-    if (envelope.claim === undefined) {
-      const answer = await this.#fallback.claim(envelope, this.#owner, this.#settings.leaseMs)
-      if (answer.kind !== 'claimed') return this.#finish([envelope], () => answer)
-      this.#queue.setClaim(envelope, answer.claim)
-    }
-    await this.#processOne(envelope)
+    this.#afterPause(pauseMs, () => {
+      this.#isRefusing = false
+    })
   }
 
   // ---- called by the poller
@@ -326,7 +302,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   }
 
   claimRoom(): number {
-    return this.#isRunningSuspects || !this.#mayStart() ? 0 : this.#settings.concurrency - this.claims().length
+    return this.#suspects.isRunning || !this.#mayStart() ? 0 : this.#settings.concurrency - this.claims().length
   }
 
   claims(): readonly WaitingClaim[] {
@@ -335,7 +311,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   addClaimed({ claimed, suspects }: ClaimedDue): void {
     for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings))
-    this.#storeHasSuspects ||= suspects
+    this.#suspects.inStore ||= suspects
     this.#schedule()
   }
 
@@ -348,7 +324,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   /** `lastSettledMs` is monotonic time, and undefined before the first message. */
   load(): { running: number; queued: number; isIdle: boolean; lastSettledMs: number | undefined } {
     const queued = this.#queue.size + this.#refusals.length
-    const isIdle = this.#running === 0 && queued === 0 && !this.#storeHasSuspects
+    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore
     return { running: this.#running, queued, isIdle, lastSettledMs: this.#lastSettledMs }
   }
 

@@ -1,6 +1,6 @@
 /**
  * Local queue: the messages that a consumer holds in memory. It has no I/O, timers or callbacks, and only the dispatcher
- * calls it.
+ * and ./suspects.ts call it.
  *
  * ```text
  * add -> in line, or suspect -> take -> started -> settle
@@ -120,6 +120,8 @@ export class LocalQueue {
   /** The message keeps its key and its id during the pause. */
   pause(envelope: Envelope): void {
     this.#paused.add(envelope)
+    // Another message of its batch may have released the key.
+    if (envelope.key !== undefined && !this.#keys.has(envelope.key)) this.#keys.set(envelope.key, [])
   }
 
   resume(envelope: Envelope): void {

@@ -13,7 +13,7 @@ export interface DispatchState {
   /** Slots in use. A message, a batch and a write to quarantine take one each. */
   readonly running: number
   readonly concurrency: number
-  /** Unusable deliveries wait to be quarantined, and no slot is doing that. */
+  /** Unusable deliveries wait to be quarantined, and that work is neither running nor pausing. */
   readonly hasRefusals: boolean
   /** There are messages that may have crashed a process, in memory or in the store. */
   readonly hasSuspects: boolean
