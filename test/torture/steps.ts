@@ -141,7 +141,7 @@ function postgresReader(): Reader {
         const type = started ? String.fromCharCode(all[at] ?? 0) : 'startup'
         const text = textOf(type, body)
         if (text !== undefined) isOpen = isOpenAfter(text, isOpen)
-        const may = text === undefined ? 'on' : leave(statementName(text), isOpen || ROLLBACK.test(text))
+        const may = text === undefined ? 'on' : leave(statementLabel(text), isOpen || ROLLBACK.test(text))
         if (may === 'nothing') return Math.max(0, stepAt - kept)
         started = true
         at += length
@@ -185,7 +185,7 @@ function isOpenAfter(text: string, isOpen: boolean): boolean {
 }
 
 /** Our statements carry their names; of others the first words. */
-function statementName(text: string): string {
+function statementLabel(text: string): string {
   const names = [...text.matchAll(/effectively-once:([\w.]+)/g)].map((match) => match[1])
   const words = text.trim().split(/[\s(]+/, 3)
   return names.length > 0 ? names.join('+') : words.join(' ').replace(/;.*/, '').toLowerCase()

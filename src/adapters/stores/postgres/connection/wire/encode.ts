@@ -71,7 +71,7 @@ function batch(statements: readonly WireStatement[]): void {
     if (parse !== undefined) encodeParse(name, parse)
     const bind = open(BIND)
     byte(0)
-    statementName(name)
+    suffixedName(name)
     encodeValues(values)
     // No list of result formats: every column comes as text.
     int16(0)
@@ -115,11 +115,11 @@ function encodeParse(name: string, text: string): void {
   if (name !== '') {
     const closing = open(CLOSE)
     byte(STATEMENT)
-    statementName(name)
+    suffixedName(name)
     close(closing)
   }
   const parsing = open(PARSE)
-  statementName(name)
+  suffixedName(name)
   cstring(text)
   int16(0)
   close(parsing)
@@ -292,7 +292,7 @@ function utf8(text: string): void {
  */
 const NAME_SUFFIX = '_b'
 
-function statementName(name: string): void {
+function suffixedName(name: string): void {
   utf8(name)
   if (name !== '') utf8(NAME_SUFFIX)
   byte(0)
