@@ -4,7 +4,6 @@
  * @module
  */
 
-import { hash } from 'node:crypto'
 import type { NewRecord, UserStatement } from '../../../../contracts/store/operation.ts'
 import { statementName } from '../../../../shared/sql-statement.ts'
 import type { PgStatement } from '../connection/handle.ts'
@@ -53,7 +52,8 @@ export class SingleStatements {
     // sql-built: the user's own text without a final semicolon, then ours, whose placeholders follow the user's.
     const text = `/* effectively-once:operation.single */ with w as (${userText.trimEnd().replace(/;$/, '')}\n) ${insert}`
     if (this.#byUserText.size >= PREPARED_MAX) return { name: undefined, text, userValues, usual }
-    const name = statementName(this.#schema, `single_${hash('sha256', text, 'hex').slice(0, 16)}`)
+    // The text is too long for a name, so the name is its hash.
+    const name = statementName(this.#schema, text)
     const combined = { name, text, userValues, usual }
     this.#byUserText.set(userText, combined)
     return combined
