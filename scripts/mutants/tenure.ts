@@ -18,10 +18,10 @@ export const tenureMutants: readonly Mutant[] = [
       'a client is not passed on at COMMIT to a transaction with a short time limit',
     ],
     'heir-about-to-give-up': [
-      'nowMs - next.sinceMs > acquireTimeoutMs / 2',
+      'nowMs - next.sinceMs > acquireTimeoutMs / 4',
       'false',
       TEST,
-      'a client is not passed on at COMMIT to a caller that has used half of its wait',
+      'a client is not passed on at COMMIT to a caller that has used a quarter of its wait',
     ],
     'tenure-without-end': [
       ' && nowMs < this.#endsAtMs',
@@ -118,10 +118,22 @@ export const tenureMutants: readonly Mutant[] = [
       'a client is not passed on at COMMIT if the announced process id is made up, as by a pooler',
     ],
     'heir-waits-without-limit': [
-      'this.#giveUp(error)',
-      'error',
+      'this.#tenure.heir = this',
+      'void 0',
       TEST,
       'an heir that opens with a statement with values T6: gives up if the previous COMMIT hangs, and that COMMIT still gets its answer',
+    ],
+    'heir-leaves-its-opening-in-the-pool': [
+      "this.isAsked ? new Error('an abandoned transaction is open') : undefined",
+      'undefined',
+      TEST,
+      'an heir that opens with a statement with values I1: moves to a free connection if the previous COMMIT hangs, and commits once',
+    ],
+    'heir-trusts-its-abandoned-gate': [
+      'sentIn === this.#tenure',
+      'sentIn',
+      TEST,
+      'an heir that has moved ignores the answer on its first connection',
     ],
     'heir-queues-its-commit': [
       '(this.isAsked || this.#tenure.isShared)',

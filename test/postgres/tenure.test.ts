@@ -1,7 +1,7 @@
 /** The rules for passing a client from one transaction to the next. The process clock stands still unless a test moves it. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { TENURE_MS } from '../../src/adapters/stores/postgres/connection/tenure.ts'
 import { type PostgresOptions, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { NewRecord } from '../../src/contracts/store/operation.ts'
@@ -26,15 +26,15 @@ beforeAll(async () => {
     end $$;
     create constraint trigger at_commit after insert on orders deferrable initially deferred
       for each row execute function at_commit()`)
-  vi.useFakeTimers({ toFake: ['performance'] })
 })
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(async () => {
+  vi.useRealTimers()
   await unblock()
   for (const opened of transactions.splice(0)) opened.abort(new Error('the test is over'))
   for (const pool of pools.splice(0)) if (!pool.ending) await pool.end()
 })
 afterAll(async () => {
-  vi.useRealTimers()
   blocker.release()
   await guard.close()
 })
@@ -77,6 +77,7 @@ async function scene({ config, options, Pool = pg.Pool, onConnect = () => {} }: 
     const write = () => insertOrder(opened.tx, ref)
     return { ref, opened, write, commit: () => opened.finish(record, []), count: () => guard.count(ref) }
   }
+  const other = options?.transactionsMax === 2 ? await open('other') : undefined
   await pool.query('select 1')
   // The first COMMIT with a caller in line finds out whether there is a pooler.
   const warm = await open('warm')
@@ -86,7 +87,7 @@ async function scene({ config, options, Pool = pg.Pool, onConnect = () => {} }: 
   const first = await open('first')
   await first.write()
   await blocker.query('select pg_advisory_lock(1)')
-  return { pool, once, store, open, first }
+  return { pool, once, store, open, first, other }
 }
 
 type Scene = Awaited<ReturnType<typeof scene>>
@@ -118,6 +119,20 @@ async function inherit({ first, open }: Scene) {
   return { heir: await waiting, committed }
 }
 
+/** The same with a second connection, which becomes free after that. The test moves the timers. */
+async function inheritWithFreeClient() {
+  const at = await scene({ config: { max: 2 }, options: { transactionsMax: 2, acquireTimeoutMs: 5_000 } })
+  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] })
+  const inherited = await inherit(at)
+  const other = at.other as Held
+  await other.opened.rollback()
+  return { ...at, ...inherited, free: connectionOf(other) }
+}
+
+const passHalfOfWait = () => void vi.advanceTimersByTime(2_500).useRealTimers()
+const connectionOf = ({ opened }: Held) => Reflect.get(opened.tx, 'connection') as pg.Connection
+const isDestroyed = (held: Held) => connectionOf(held).stream.destroyed
+
 test('a client is passed on at COMMIT to the next transaction of the same scope', async () => {
   const at = await scene()
   expect(await isPassedOn(at, at.open('next'))).toBe(true)
@@ -141,9 +156,9 @@ describe('a client is not passed on at COMMIT', () => {
     'if the application waits at the pool': { meanwhile: ({ pool }) => pool.query('select 1') },
     'if the pool is ending': { meanwhile: ({ pool }) => pool.end() },
     'after the end of its tenure': { meanwhile: () => vi.advanceTimersByTime(TENURE_MS) },
-    'to a caller that has used half of its wait': {
+    'to a caller that has used a quarter of its wait': {
       options: { acquireTimeoutMs: 1_900 },
-      meanwhile: () => vi.advanceTimersByTime(951),
+      meanwhile: () => vi.advanceTimersByTime(476),
     },
     'while a statement of the work is unanswered': { meanwhile: ({ first }) => first.opened.tx.query('select 1') },
   }
@@ -204,8 +219,41 @@ describe.each(Object.entries(OPENINGS))('an heir that opens with %s', (_name, st
     await expect(heir.opened.verdict()).rejects.toMatchObject({ code: 'TOO_BUSY' })
     await unblock()
     expect(await committed).toBe('stored')
-    expect([await at.first.count(), await heir.count(), at.pool.totalCount]).toEqual([1, 0, 0])
+    expect([await at.first.count(), await heir.count(), isDestroyed(at.first)]).toEqual([1, 0, true])
   })
+
+  test('I1: moves to a free connection if the previous COMMIT hangs, and commits once', async () => {
+    const { first, heir, committed } = await inheritWithFreeClient()
+    await Promise.all([start(heir), passHalfOfWait()])
+    expect(await heir.commit()).toBe('stored')
+    await unblock()
+    expect(await committed).toBe('stored')
+    expect([await first.count(), await heir.count(), isDestroyed(first)]).toEqual([1, 1, true])
+  })
+})
+
+test('an heir that has moved ignores the answer on its first connection', async () => {
+  const { first, heir, committed, free } = await inheritWithFreeClient()
+  const written = heir.write()
+  free.stream.pause()
+  passHalfOfWait()
+  await until(async () => free.stream.readableLength > 0)
+  await new Promise((resolve) => connectionOf(first).stream.destroy().once('close', resolve))
+  expect(await committed).toBe('unresolved')
+  await guard.admin.query('select pg_terminate_backend($1, 60000)', [Reflect.get(first.opened.tx, 'processID')])
+  free.stream.resume()
+  await written
+  expect([await heir.commit(), await heir.count()]).toEqual(['stored', 1])
+})
+
+test('an heir that has changed its client does not move', async () => {
+  const { heir, pool } = await inheritWithFreeClient()
+  heir.opened.tx.setTypeParser(pg.types.builtins.INT8, BigInt)
+  const answer = heir.opened.tx.query('select $1::int8 as cents', [1])
+  passHalfOfWait()
+  await Promise.race([answer, new Promise((resolve) => pool.once('release', resolve))])
+  await unblock()
+  expect((await answer).rows).toEqual([{ cents: 1n }])
 })
 
 test('I1: an heir without statements that gives up stores no outcome later', async () => {

@@ -3,7 +3,7 @@
  *
  * At most `limit` of our transactions hold a client at once, so that the pool keeps room for the application's own
  * queries; the others wait in fair turns, without a connection, and no longer than `acquireTimeoutMs`. No path of ours
- * asks for a second client while it holds one (B107).
+ * depends on a second client while it holds one (B107).
  *
  * @module
  */
@@ -27,7 +27,7 @@ export interface ConnectionLimits {
 }
 
 interface Caller<C> extends Waiter, Candidate {
-  /** Fires after `acquireTimeoutMs`. */
+  /** Fires after each half of `acquireTimeoutMs`. */
   readonly timer: NodeJS.Timeout
   /** Set if the caller has become an heir. */
   inherited: Tenure | undefined
@@ -93,7 +93,7 @@ export class Connections<C extends PgClient> {
     const tenure = this.tenureOf(client)
     tenure.broken ??= broken
     if (tenure.isShared) {
-      // An heir that gives up leaves the socket alone, so the COMMIT before it still gets its answer.
+      // An heir that moves or gives up leaves the socket alone, so the COMMIT before it still gets its answer.
       tenure.endSharing()
       return
     }
@@ -208,19 +208,37 @@ export class Connections<C extends PgClient> {
         clearTimeout(timer)
         reject(new OnceError('TOO_BUSY', `${waitersMax} callers are already waiting for a connection (waitersMax)`))
       }
+      const halfMs = Math.ceil(acquireTimeoutMs / 2)
+      let isFirstHalf = true
       const timer = setTimeout(() => {
+        if (isFirstHalf) {
+          isFirstHalf = false
+          timer.refresh()
+          // Without another client the heir keeps waiting.
+          if (caller.inherited !== undefined) this.#moveHeir(caller.inherited).catch(() => {})
+          return
+        }
         const time = `${acquireTimeoutMs} ms (acquireTimeoutMs)`
         if (caller.inherited === undefined) {
           this.#waiting.remove(caller)
           reject(new OnceError('TOO_BUSY', `All ${limit} transactions (transactionsMax) were busy for ${time}`))
         } else {
           const message = `The connection was still committing the previous transaction after ${time}`
-          caller.inherited.onOverdue?.(new OnceError('TOO_BUSY', message))
+          caller.inherited.heir?.giveUp(new OnceError('TOO_BUSY', message))
         }
-      }, acquireTimeoutMs)
+      }, halfMs)
       const caller: Caller<C> = { scope, sinceMs, limitMs, timer, inherited: undefined, admit, refuse }
       this.#waiting.add(caller)
     })
+  }
+
+  /** The heir keeps the shared client until it has another one, because the COMMIT may still end first. */
+  async #moveHeir(shared: Tenure): Promise<void> {
+    const { heir, scope } = shared
+    const client = await this.acquire(scope)
+    // Timers run before sockets are read, so after a pause of this process the answer may have arrived already.
+    await new Promise((resolve) => setImmediate(resolve))
+    if (shared.heir !== heir || heir?.moveTo(client) !== true) this.release(client)
   }
 
   /** Gives the place to the next caller in line, if there is one. */

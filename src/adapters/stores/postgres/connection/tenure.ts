@@ -3,11 +3,13 @@
  *
  * While callers wait, a client goes straight to the next one. A transaction can even pass it on as it sends COMMIT. The
  * opening of that heir then leaves in the same packet, so a transaction under load costs one round trip instead of two.
- * Until that COMMIT is answered, the client has two holders.
+ * Until that COMMIT is answered, the client has two holders. If it hangs, the heir asks for another client after half of
+ * its `acquireTimeoutMs`, and gives up after all of it.
  *
  * @module
  */
 
+import type { PgClient } from './handle.ts'
 import { maySkipPool } from './wire/stock-pool.ts'
 import type { Wire } from './wire/wire.ts'
 
@@ -23,6 +25,13 @@ export interface Candidate {
   readonly limitMs: number
 }
 
+/** A transaction that waits for the answer to the previous holder's COMMIT. */
+export interface Heir {
+  /** Continues on `client` and releases the shared one. False if that is not possible. */
+  moveTo(client: PgClient): boolean
+  giveUp(error: Error): void
+}
+
 export class Tenure {
   readonly wire: Wire
   /** The scope of the latest holder. */
@@ -31,8 +40,8 @@ export class Tenure {
   broken: Error | undefined
   /** Set while the client has two holders: the heir's `acquireTimeoutMs`, which runs until COMMIT is answered. */
   heirTimer: NodeJS.Timeout | undefined
-  /** Set by the heir, which gives up when that timer fires. */
-  onOverdue: ((error: Error) => void) | undefined
+  /** Set by the heir itself. */
+  heir: Heir | undefined
   readonly #pool: object
   readonly #endsAtMs = performance.now() + TENURE_MS
 
@@ -50,7 +59,7 @@ export class Tenure {
   endSharing(): void {
     clearTimeout(this.heirTimer)
     this.heirTimer = undefined
-    this.onOverdue = undefined
+    this.heir = undefined
   }
 
   /** Whether any caller may have the client, now that its holder has finished. */
@@ -65,8 +74,8 @@ export class Tenure {
     // Only a transaction can be taken back if that wait is too long, and the wait must not use up its own time limit.
     if (next.limitMs < 2 * acquireTimeoutMs) return false
     const nowMs = performance.now()
-    // An heir that gives up costs a connection. Under overload, every caller at the front is about to give up.
-    if (nowMs - next.sinceMs > acquireTimeoutMs / 2) return false
+    // An heir that leaves costs a connection, so the COMMIT gets at least a quarter of the wait before that.
+    if (nowMs - next.sinceMs > acquireTimeoutMs / 4) return false
     return !this.isShared && this.#mayGoOn(nowMs)
   }
 

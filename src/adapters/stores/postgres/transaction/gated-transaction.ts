@@ -17,8 +17,8 @@ import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
-import type { Tenure } from '../connection/tenure.ts'
-import { type BatchEnd, isSubmittable } from '../connection/wire/wire.ts'
+import type { Heir, Tenure } from '../connection/tenure.ts'
+import { type BatchEnd, type FirstStatement, isSubmittable } from '../connection/wire/wire.ts'
 import { GateAnswer } from './gate-answer.ts'
 import { statements as sqlOf } from './transaction.sql.ts'
 import { endedBefore, refusedQuery, type Sender, UserHandle } from './user-handle.ts'
@@ -36,11 +36,11 @@ export type CommitResult =
 const COMMIT: PgStatement = { name: 'eo_commit', text: 'commit' }
 const ROLLBACK: PgStatement = { text: 'rollback' }
 
-export class GatedTransaction<C extends PgClient> implements Sender {
+export class GatedTransaction<C extends PgClient> implements Sender, Heir {
   readonly handle: UserHandle<C>
-  readonly #client: C
+  #client: C
   readonly #connections: Connections<C>
-  readonly #tenure: Tenure
+  #tenure: Tenure
   readonly #opening: readonly PgStatement[]
   readonly #settings: PostgresSettings
   /** Undefined until the opening is sent. */
@@ -50,7 +50,8 @@ export class GatedTransaction<C extends PgClient> implements Sender {
   #isEnded = false
   /** Why the connection was given up. */
   #lostBy: Error | undefined
-  #failFirst: ((error: Error) => void) | undefined
+  /** Set if the work's first statement travels with the opening. */
+  #first: FirstStatement | undefined
 
   /** @param opening - BEGIN, the gate, and any further checks. */
   constructor(client: C, connections: Connections<C>, opening: readonly PgStatement[], settings: PostgresSettings) {
@@ -60,7 +61,7 @@ export class GatedTransaction<C extends PgClient> implements Sender {
     this.#opening = opening
     this.#settings = settings
     this.handle = new UserHandle(client, connections.pool, this)
-    if (this.#tenure.isShared) this.#tenure.onOverdue = (error) => this.#giveUp(error)
+    if (this.#tenure.isShared) this.#tenure.heir = this
   }
 
   get isAsked(): boolean {
@@ -159,18 +160,38 @@ export class GatedTransaction<C extends PgClient> implements Sender {
     this.#release(reason)
   }
 
+  /**
+   * The work has seen no answer yet, so the opening can be sent again. The first copy still runs after the hanging COMMIT,
+   * but never commits: its answers are ignored and its connection is destroyed.
+   */
+  moveTo(client: C): boolean {
+    if (this.#isEnded || this.#gate?.undecided === false || !this.handle.moveTo(client)) return false
+    this.#connections.release(this.#client, this.isAsked ? new Error('an abandoned transaction is open') : undefined)
+    this.#client = client
+    this.#tenure = this.#connections.tenureOf(client)
+    if (this.isAsked && this.#first?.repeat?.() !== true) this.#openAlone(false)
+    return true
+  }
+
+  /** The previous holder's COMMIT has taken too long. The gate fails, so the error counts as the store's. */
+  giveUp(error: Error): void {
+    this.#gate ??= new GateAnswer()
+    this.abort(error)
+    this.#first?.fail?.(error)
+  }
+
   /** The gate's answer comes with that of the first statement, so only the work's own time limit applies. */
   #openWith(gate: GateAnswer, args: readonly unknown[], followsCommit: boolean): unknown {
     const lead = {
       statements: this.#opening,
       prepare: this.#settings.prepare,
       followsCommit,
-      end: this.#onGate,
+      end: this.#unlessMoved(this.#onGate),
       observe: this.handle.observe,
       again: () => (gate.undecided ? this.#openWith(gate, args, this.#tenure.isShared) : refusedQuery(args)),
     }
     const first = this.#tenure.wire.open(lead, args)
-    this.#failFirst = first?.fail
+    this.#first = first
     if (first !== undefined) return first.answer
     this.#openAlone(followsCommit)
     this.#expectGate()
@@ -178,11 +199,20 @@ export class GatedTransaction<C extends PgClient> implements Sender {
   }
 
   #openAlone(followsCommit: boolean): void {
-    this.#tenure.wire.send(this.#opening, this.#settings.prepare, (error, results) => {
+    const end = this.#unlessMoved((error, results) => {
       const metFailure = followsCommit && classify(error) === 'aborted'
       if (metFailure && this.#gate?.undecided === true) this.#openAlone(false)
       else this.#onGate(error, results)
     })
+    this.#tenure.wire.send(this.#opening, this.#settings.prepare, end)
+  }
+
+  /** A gate that passes on an abandoned client says nothing about the present transaction. */
+  #unlessMoved(end: BatchEnd): BatchEnd {
+    const sentIn = this.#tenure
+    return (error, results) => {
+      if (sentIn === this.#tenure) end(error, results)
+    }
   }
 
   readonly #onGate: BatchEnd = (error, results) => {
@@ -202,13 +232,6 @@ export class GatedTransaction<C extends PgClient> implements Sender {
     const forgivable = observed(answer, () => {})
     // The driver returns a query object, such as a cursor, at once.
     return isSubmittable(args[0]) ? args[0] : forgivable
-  }
-
-  /** The previous holder's COMMIT has taken too long. The gate fails, so the error counts as the store's. */
-  #giveUp(error: Error): void {
-    this.#gate ??= new GateAnswer()
-    this.abort(error)
-    this.#failFirst?.(error)
   }
 
   #sendCommit(last: readonly PgStatement[], resolve: (result: CommitResult | Promise<CommitResult>) => void): void {

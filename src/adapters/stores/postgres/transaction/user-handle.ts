@@ -68,8 +68,10 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   usedBeside: HandledTransaction['usedBeside']
   isCommitted = false
   doomedBy: OnceError | undefined
-  readonly #client: C
-  readonly #run: PgClient['query']
+  #client: C
+  #run: PgClient['query']
+  /** The work has used more of the client than `query`, for example to add a listener or a type parser. */
+  #isTied = false
   readonly #sender: Sender
   #conflict: unknown
   #keptConflict: unknown
@@ -114,6 +116,14 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
     this.doomedBy ??= reason
   }
 
+  /** Makes `tx` stand for another client of the same pool, unless the work could notice that. */
+  moveTo(client: C): boolean {
+    if (this.#isTied) return false
+    this.#client = client
+    this.#run = Reflect.get(client, 'query')
+    return true
+  }
+
   /** Gives a statement of the work to the driver. */
   run(args: readonly unknown[]): unknown {
     const answer: unknown = Reflect.apply(this.#run, this.#client, args)
@@ -142,13 +152,19 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
     return this.#sender.send(args)
   }
 
-  /** The trap of the proxy. */
-  get(target: C, name: string | symbol): unknown {
+  /** The traps of the proxy. */
+  get(_target: C, name: string | symbol): unknown {
     if (name === 'query') return this.#query
     if (name === 'release' || name === 'end' || name === 'connect') return refusedRelease
     if (name === TRANSACTION) return this
-    const value: unknown = Reflect.get(target, name, target)
-    return typeof value === 'function' ? value.bind(target) : value
+    const value: unknown = Reflect.get(this.#client, name)
+    if (value !== undefined && name !== 'constructor') this.#isTied = true
+    return typeof value === 'function' ? value.bind(this.#client) : value
+  }
+
+  set(_target: C, name: string | symbol, value: unknown): boolean {
+    this.#isTied = true
+    return Reflect.set(this.#client, name, value)
   }
 }
 

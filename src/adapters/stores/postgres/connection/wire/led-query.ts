@@ -104,20 +104,25 @@ function answerOf(query: DriverQuery & LedMembers, lead: Lead, run: object): Fir
     if (answer !== undefined) void handled(answer)
     throw error
   }
+  const repeat = (): true => {
+    isAnswered = true
+    const repeated = lead.again()
+    if (answer !== undefined) resolve(Promise.resolve(repeated).catch(rethrow))
+    return true
+  }
   const settle = (error: Error | null, result?: unknown): void => {
     if (isAnswered) return
     isAnswered = true
-    if (query.metFailure || (!query.taken && wasCopied(error, lead, run))) {
-      const repeated = lead.again()
-      if (answer !== undefined) resolve(Promise.resolve(repeated).catch(rethrow))
-    } else if (typeof callback === 'function') callback(error, result)
+    if (query.metFailure || (!query.taken && wasCopied(error, lead, run))) repeat()
+    else if (typeof callback === 'function') callback(error, result)
     else {
       lead.observe(error)
       resolve(error ? connected().then(() => rethrow(withCallerStack(error))) : result)
     }
   }
   query.callback = settle
-  return { answer, fail: settle }
+  // A statement that has failed already, for a value that cannot be sent, must not be answered twice.
+  return { answer, fail: settle, repeat: () => !isAnswered && repeat() }
 }
 
 /** For a query that the driver has not taken. Only a copy can have reached the server; otherwise the lead fails too. */

@@ -71,6 +71,8 @@ export interface FirstStatement {
   readonly answer: unknown
   /** Fails the statement for its caller at once. Present if the lead follows a COMMIT. */
   readonly fail?: (error: Error) => void
+  /** Answers its caller with the lead's `again`, and ignores the server's answer. False if the caller has its answer. */
+  readonly repeat?: () => boolean
 }
 
 /** A query object of the user's own, such as a cursor. */
