@@ -43,6 +43,12 @@ export const tenureMutants: readonly Mutant[] = [
       TEST,
       'a client is not passed on at COMMIT if a subclass has its own connect',
     ],
+    'tenure-skips-a-proxy': [
+      'types.isProxy(pool)',
+      'false',
+      TEST,
+      'a client is not passed on at COMMIT if the pool is a proxy, which may choose a database for each request',
+    ],
     'tenure-skips-a-wrapper': [
       'pool.connect !== connect || ',
       '',

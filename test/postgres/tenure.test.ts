@@ -130,7 +130,7 @@ async function inheritWithFreeClient() {
 }
 
 const passHalfOfWait = () => void vi.advanceTimersByTime(2_500).useRealTimers()
-const connectionOf = ({ opened }: Held) => Reflect.get(opened.tx, 'connection') as pg.Connection
+const connectionOf = ({ opened }: Held): pg.Connection => Reflect.get(opened.tx, 'connection')
 const isDestroyed = (held: Held) => connectionOf(held).stream.destroyed
 
 test('a client is passed on at COMMIT to the next transaction of the same scope', async () => {
@@ -151,6 +151,9 @@ describe('a client is not passed on at COMMIT', () => {
     },
     'if the pool counts uses': { config: { maxUses: 100 } },
     'if a subclass has its own connect': { Pool: Preparing },
+    'if the pool is a proxy, which may choose a database for each request': {
+      Pool: new Proxy(pg.Pool, { construct: (Pool, [config]) => new Proxy(new Pool(config), {}) }),
+    },
     'if connect is wrapped': { meanwhile: ({ pool }) => vi.spyOn(pool, 'connect') },
     'if the pool has a listener for acquire': { meanwhile: ({ pool }) => pool.on('acquire', () => {}) },
     'if the application waits at the pool': { meanwhile: ({ pool }) => pool.query('select 1') },
@@ -224,7 +227,9 @@ describe.each(Object.entries(OPENINGS))('an heir that opens with %s', (_name, st
 
   test('I1: moves to a free connection if the previous COMMIT hangs, and commits once', async () => {
     const { first, heir, committed } = await inheritWithFreeClient()
-    await Promise.all([start(heir), passHalfOfWait()])
+    const started = start(heir)
+    passHalfOfWait()
+    await started
     expect(await heir.commit()).toBe('stored')
     await unblock()
     expect(await committed).toBe('stored')

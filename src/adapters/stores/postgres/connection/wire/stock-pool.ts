@@ -7,6 +7,8 @@
  * @module
  */
 
+import { types } from 'node:util'
+
 /** The members of pg-pool that this file uses. */
 interface DriverPool {
   readonly connect: unknown
@@ -24,6 +26,8 @@ const pools = new WeakMap<object, { pool: DriverPool; connect: unknown; inherite
  * @param view - The same pool as a store holds it.
  */
 export function noteStockPool(view: object, pool: { readonly connect: unknown }): void {
+  // A proxy may choose another pool for each request, such as that of a tenant's own database.
+  if (types.isProxy(pool)) return
   const inherited = inheritedConnect(pool)
   // Only the text of the method shows that it is pg-pool's own, and not that of a subclass or of a patched class.
   if (String(inherited).includes('this._pendingQueue.push')) {
