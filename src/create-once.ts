@@ -40,8 +40,8 @@ export interface OnceOptions<Tx> {
   /** Largest result of an operation, bytes of JSON. Default 262_144; 1_024 to 16_777_216. */
   readonly outcomeBytesMax?: number | undefined
   /**
-   * Called with warnings about configuration and use, once for each cause. Default: one line each on the console
-   * (stderr).
+   * Called with warnings: mistakes once for each cause, and failures, whose repeats are summed up. Default: one line each
+   * on the console (stderr).
    */
   readonly onEvent?: ((event: Warning) => unknown) | undefined
   /** Turns off warnings on the console. Default false. */

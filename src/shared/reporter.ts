@@ -1,5 +1,5 @@
 /**
- * Reporter: warns about mistakes in the application, once for each cause.
+ * Reporter: warns about mistakes in the application, once for each cause, and about failures, which it sums up.
  *
  * Warnings go to `onEvent` if that is set, otherwise to the console unless `quiet` is set. A line names the cause and
  * the option, line or command that fixes it, never a payload, a key or a secret.
@@ -8,8 +8,9 @@
  */
 
 import { tell } from './listener.ts'
+import { Troubles } from './troubles.ts'
 
-/** A mistake of set-up or use that no error can show, because the call itself went well. */
+/** A mistake or failure that no caller gets as an error, or the end of such a failure (code `recovered`). */
 export interface Warning {
   readonly event: 'warning'
   /** @deprecated Use `event`. */
@@ -18,6 +19,8 @@ export interface Warning {
   readonly code: string
   /** One or two sentences: the cause and the fix. */
   readonly message: string
+  /** In a summary: how often the failure occurred since its last warning. */
+  readonly count?: number
 }
 
 export interface ReporterOptions {
@@ -27,8 +30,8 @@ export interface ReporterOptions {
   readonly quiet?: boolean | undefined
 }
 
-/** Causes that are remembered, so that an endless variety of them neither fills the memory nor the log. */
-const CAUSES_MAX = 1_000
+/** Mistakes of one code that are reported, so that an endless variety of them fills neither the memory nor the log. */
+const CAUSES_MAX = 50
 /** Characters of a line; an error of a driver may quote a whole statement. */
 const LINE_MAX = 1_000
 /** Line breaks and control characters could forge lines of a log. */
@@ -37,7 +40,8 @@ const CONTROL = /[\p{Cc}\u2028\u2029]+/gu
 export class Reporter {
   readonly #onEvent: ReporterOptions['onEvent']
   readonly #quiet: boolean
-  readonly #reported: Set<string> = new Set()
+  readonly #reported: Map<string, Set<string>> = new Map()
+  readonly #troubles: Troubles = new Troubles((code, message, count) => this.#say(code, message, count))
 
   constructor({ onEvent, quiet = false }: ReporterOptions = {}) {
     this.#onEvent = onEvent
@@ -45,15 +49,40 @@ export class Reporter {
   }
 
   /**
-   * Reports `message`, unless this cause was reported before.
+   * Reports a mistake in the program, unless this cause was reported before.
    *
    * @param about - Distinguishes causes with the same code: a route, a consumer's name. Default: the message.
    */
   report(code: string, message: string, about: string = message): void {
-    const cause = `${code} ${about}`
-    if (this.#reported.has(cause) || this.#reported.size >= CAUSES_MAX) return
-    this.#reported.add(cause)
-    if (this.#onEvent !== undefined) tell(this.#onEvent, { event: 'warning', kind: 'warning', code, message })
+    const causes = this.#reported.get(code) ?? new Set()
+    if (causes.has(about) || causes.size >= CAUSES_MAX) return
+    this.#reported.set(code, causes.add(about))
+    this.#say(code, causes.size < CAUSES_MAX ? message : `${message} (further warnings "${code}" are left out)`)
+  }
+
+  /**
+   * Reports a failure that may repeat. Call it at every occurrence: repeats are summed up (./troubles.ts).
+   *
+   * @param about - Distinguishes failures with the same code: a topic, a consumer's name. Never an id.
+   * @param afterMs - Stays silent if `recovered` is called within this time.
+   */
+  trouble(code: string, message: string, about = '', afterMs = 0): void {
+    this.#troubles.occurred(code, about, message, afterMs)
+  }
+
+  /** Reports `message` if the failure was reported. Without a message it only cancels a delayed report, as `stop` must. */
+  recovered(code: string, message: string | undefined, about = ''): void {
+    this.#troubles.recovered(code, about, message)
+  }
+
+  /** The reporter for failures that a part also passes to its own `listener`, which then takes the place of the console. */
+  unlessHeardBy(listener: unknown): Reporter {
+    return listener === undefined || this.#onEvent !== undefined ? this : new Reporter({ quiet: true })
+  }
+
+  #say(code: string, message: string, count?: number): void {
+    const warning = { event: 'warning', kind: 'warning', code, message } as const
+    if (this.#onEvent !== undefined) tell(this.#onEvent, count === undefined ? warning : { ...warning, count })
     else if (!this.#quiet) print(message)
   }
 }

@@ -30,10 +30,14 @@ describe('a reporter', () => {
     expect(lines[0]?.length).toBeLessThan(1_100)
   })
 
-  test('stops after a thousand causes', () => {
+  test('says when it stops reporting a code, and still reports other codes', () => {
     const reporter = new Reporter()
     for (let n = 0; n < 5_000; n++) reporter.report('code', `cause ${n}`)
-    expect(lines).toHaveLength(1_000)
+    reporter.report('other', 'another mistake')
+    expect(lines.slice(49)).toEqual([
+      'effectively-once: cause 49 (further warnings "code" are left out)',
+      'effectively-once: another mistake',
+    ])
   })
 })
 

@@ -1,0 +1,37 @@
+/**
+ * Cause: an error as text for a log. It has the words of the database or the network if those cannot quote data, and the
+ * status and code of a provider's answer. Any other message may quote a payload, so only the error's name and place appear.
+ *
+ * @module
+ */
+
+import { describeError } from './error-name.ts'
+import { isOnceError } from './errors.ts'
+
+const CAUSES_DEPTH_MAX = 4
+/** Classes of SQLSTATE whose messages name objects and settings. A syntax error (42601) quotes the statement. */
+const WITHOUT_DATA = /^(?!42601)(08|23|25|28|3D|3F|40|42|53|54|55|57|58)[0-9A-Z]{3}$/
+const NETWORK_CALLS = /^(connect|getaddrinfo|read|write)$/
+
+/** For example `error 42501: permission denied for table orders`. Never throws. */
+export function causeOf(error: unknown): string {
+  try {
+    if (isOnceError(error)) return error.message
+    const words = wordsOf(error)
+    return words === undefined ? describeError(error) : `${describeError(error)}: ${words}`
+  } catch {
+    return 'an error that cannot be read'
+  }
+}
+
+/** The harmless words of `error` or of an error that it wraps, as `fetch` and database libraries do. */
+export function wordsOf(error: unknown, depth = 0): string | undefined {
+  if (typeof error !== 'object' || error === null || depth > CAUSES_DEPTH_MAX) return undefined
+  const { message, code, routine, syscall, status, statusCode, cause, errors } = error as Record<string, unknown>
+  // A function of the application can raise any text under any SQLSTATE.
+  const isDatabase = typeof routine === 'string' && routine !== 'exec_stmt_raise' && WITHOUT_DATA.test(String(code))
+  if (isDatabase || NETWORK_CALLS.test(String(syscall))) return String(message)
+  const answered = status ?? statusCode
+  if (typeof answered === 'number') return `HTTP ${answered}`
+  return wordsOf(cause ?? (Array.isArray(errors) ? errors[0] : undefined), depth + 1)
+}
