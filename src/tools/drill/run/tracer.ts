@@ -6,7 +6,7 @@
 
 import type { Decide, Decision, Side } from '../process/link.ts'
 import type { Step } from '../wire/codec.ts'
-import { type Boundary, type BoundaryName, sameBoundary } from './boundary.ts'
+import type { Boundary, BoundaryName } from './boundary.ts'
 
 /** The action at an armed boundary. */
 export type Act = () => Decision | Promise<Decision>
@@ -33,7 +33,7 @@ export interface TracerOptions {
 
 export function createTracer({ answered, onStep }: TracerOptions): Tracer {
   const boundaries: Boundary[] = []
-  const ofStep = new WeakMap<Step, Boundary>()
+  const ofStep = new Map<Step, Boundary>()
   const armed = new Set<{ readonly at: BoundaryName; readonly side: Side; readonly act: Act }>()
   let observer: Observer | undefined
   let struckAt: Boundary | undefined
@@ -52,6 +52,10 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
     ofStep.set(step, boundary)
     return boundary
   }
+  const stepAt = ({ kind, label, nth }: BoundaryName): Step | undefined =>
+    [...ofStep.keys()].filter(
+      (step) => step.kind === kind && (step.label === label || step.formerLabels?.includes(label) === true),
+    )[nth - 1]
   return {
     boundaries,
     get met() {
@@ -76,7 +80,7 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
       }
       onStep(boundary, side)
       for (const arm of armed) {
-        if (arm.side !== side || !sameBoundary(arm.at, boundary)) continue
+        if (arm.side !== side || stepAt(arm.at) !== step) continue
         armed.delete(arm)
         struckAt ??= boundary
         return arm.act()

@@ -12,8 +12,12 @@ export interface Step {
   readonly kind: 'sql' | 'amqp' | 'http'
   /** Its name, without values: `insert into orders`, `publish`, `POST /v1/charges`. */
   readonly label: string
+  /** Labels under which tokens of earlier releases name this step. */
+  readonly formerLabels?: readonly string[] | undefined
   /** The name in a statement's comment, which distinguishes statements with the same label. */
   readonly ownName?: string | undefined
+  /** The same for all statements of one connection. */
+  readonly connection?: symbol | undefined
   /** Known once it was answered. */
   answer?: Answer | undefined
 }

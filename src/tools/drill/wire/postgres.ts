@@ -9,6 +9,7 @@
  */
 
 import type { Codec, Piece, Step } from './codec.ts'
+import { formerLabels } from './former-labels.ts'
 import { lasts, ownName, statementLabel } from './statement.ts'
 
 const SSL_REQUEST = 80_877_103
@@ -40,6 +41,7 @@ export function postgresCodec(database: string): Codec {
   const texts = new Map<string, string>()
   const portals = new Map<string, string>()
   const owed: Owed[] = []
+  const connection = Symbol('connection')
 
   const send = (message: Buffer): Buffer => {
     const bytes = Buffer.concat([...group, message])
@@ -49,7 +51,13 @@ export function postgresCodec(database: string): Codec {
   const owe = (kind: Owed['kind'], text = '', step?: Step, hide?: string): void => {
     owed.push({ kind, text, step, tags: [], hide })
   }
-  const stepOf = (text: string): Step => ({ kind: 'sql', label: statementLabel(text), ownName: ownName(text) })
+  const stepOf = (text: string): Step => ({
+    kind: 'sql',
+    label: statementLabel(text),
+    formerLabels: formerLabels(text),
+    ownName: ownName(text),
+    connection,
+  })
 
   function* clientMessage(type: string, message: Buffer, body: Buffer): Generator<Piece> {
     if (dropping) {
