@@ -76,13 +76,13 @@ if (asked.json) console.log(JSON.stringify(report))
 console.log(line)
 process.exitCode = ok && failed === 0 ? 0 : 1
 
-function printPath({ path, moments, windows, passing, broken, tookMs }: PathResult): void {
+function printPath({ path, moments, found, windows, passing, broken, tookMs }: PathResult): void {
   const bad = windows.filter(({ good, reached }) => !good || !reached)
   const state = broken === undefined && bad.length === 0 ? 'ok  ' : 'FAIL'
   const deaths = windows.reduce((sum, { ran }) => sum + ran.length, 0)
   const steps = moments.filter(({ side }) => side === 'after')
   console.log(
-    `${state} ${path.padEnd(48)} ${String(steps.length).padStart(3)} steps ${String(windows.length).padStart(3)} windows ` +
+    `${state} ${path.padEnd(48)} ${String(steps.length).padStart(3)} steps ${String(found.length).padStart(3)} windows ` +
       `${String(deaths).padStart(3)} deaths  ${(tookMs / 1_000).toFixed(1)} s`,
   )
   if (asked.trace) {
@@ -90,6 +90,7 @@ function printPath({ path, moments, windows, passing, broken, tookMs }: PathResu
       const changed = snapshot?.changed.map((table) => table.replace('effectively_once.', '')).join(', ') ?? ''
       console.log(`       ${boundaryText(boundary)} -> ${boundary.answer?.text ?? 'no answer'}  ${changed}`)
     }
+    for (const { between } of found) console.log(`       window: ${between.replaceAll('effectively_once.', '')}`)
   }
   for (const { name } of passing) console.log(`     not in most runs, so not counted: ${name}`)
   if (broken !== undefined) {

@@ -10,6 +10,7 @@ import { type FaultContext, inject } from '../../src/tools/drill/run/faults.ts'
 import type { Actor } from '../../src/tools/drill/run/run.ts'
 import type { Moment, Snapshot } from './moment.ts'
 import { type Death, Trigger } from './states.ts'
+import { Turns } from './turns.ts'
 
 const TABLES = `
   select format('%I.%I', schemaname, tablename) as name from pg_catalog.pg_tables
@@ -26,6 +27,7 @@ export function observe(actor: Actor, context: FaultContext, death?: Death): Obs
   const { place } = context.run.sandbox
   const moments: Moment[] = []
   const trigger = death && new Trigger(death)
+  const turns = new Turns()
   let died = false
   let before: ReadonlyMap<string, string> | undefined
   const beginning = digests(place).then((now) => {
@@ -51,11 +53,13 @@ export function observe(actor: Actor, context: FaultContext, death?: Death): Obs
   actor.tracer.observe(async (step, boundary, side) => {
     // No step may pass before the initial state has been read.
     await beginning
+    if (side === 'before' && step.kind === 'sql') await turns.enter(step)
     // An open transaction has no visible changes, and later steps of the same round trip may already be running.
     const mayHaveChanged = side === 'after' && step.kind === 'sql' && step.answer?.inTransaction !== true
     const reading = mayHaveChanged && !died ? queue.then(read).catch(unlessOver) : undefined
     if (reading !== undefined) queue = reading.catch(() => {})
     const moment = { step: step.ownName ?? step.label, boundary, side, snapshot: await reading }
+    if (side === 'after') turns.leave(step)
     if (died) return 'reset'
     moments.push(moment)
     died = trigger?.firesAt(moment) === true
