@@ -8,6 +8,7 @@ import type { Act } from './contracts/store/act.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 import type { Reconciled } from './domain/effect/options.ts'
+import type { FinishAnswer, FinishingJob } from './domain/job/finish/hand-over.ts'
 import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
@@ -41,6 +42,11 @@ export interface OnceAdmin {
   resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: Act): Promise<ResolveAnswer>
   /** Lets a parked operation run again, with new limits for crashes and failures. Written to the audit log. */
   redrive(reference: OperationReference, act: Act): Promise<'redriven' | 'notFound' | 'busy'>
+  /**
+   * Lets a job finish a request or an operation of `run` whose caller does not come back. A worker continues after the
+   * stored steps. Call it again to correct the job or its payload. Written to the audit log.
+   */
+  finish(reference: OperationReference, job: FinishingJob, act: Act): Promise<FinishAnswer>
   /**
    * Calls to providers that took effect in addition to the recorded result, or may have: for example a card that was
    * charged twice, or a payment that arrived after its refusal. Oldest first. Each one stays in the list until
@@ -91,6 +97,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     history: async (reference) => await (await upkeep.get()).history(engine, reference),
     resolve: async (...given) => waking(workers, await (await upkeep.get()).resolve(engine, ...given)),
     redrive: async (...given) => waking(workers, await (await upkeep.get()).redrive(engine, ...given)),
+    finish: async (...given) => waking(workers, await (await upkeep.get()).finish(engine, ...given)),
     unaccounted: async (filter) => await (await upkeep.get()).unaccounted(engine, filter),
     accountFor: async (effect, act) => await (await upkeep.get()).accountFor(engine, effect, act),
     quarantined: async (filter) => await (await upkeep.get()).quarantined(store, filter),

@@ -60,6 +60,7 @@ export type {
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
 export type { WorkerEvent } from './domain/job/events.ts'
+export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/job/finish/hand-over.ts'
 export type { Job, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
 export type { Op } from './domain/job/op.ts'
 export type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'

@@ -4,6 +4,7 @@
  * @module
  */
 
+export { finish } from './domain/job/finish/hand-over.ts'
 export { accountFor, history, redrive, resolve, unaccounted, unfinished } from './domain/job/resolve.ts'
 export { discardMessages, quarantined, redriveMessages } from './domain/repair/quarantine.ts'
 export { purge } from './domain/retention/purge.ts'

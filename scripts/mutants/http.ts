@@ -69,14 +69,6 @@ export const httpMutants: readonly Mutant[] = [
       'T6: answers that wait to be stored are bounded',
     ],
   }),
-  ...inFile('src/http/response/response.ts', {
-    'set-cookie-replayed': [
-      'const KEPT: ReadonlySet<string> = new Set([',
-      "const KEPT: ReadonlySet<string> = new Set([\n  'set-cookie',",
-      SCENARIOS,
-      on('SC15, T2: cookies and headers of one moment are sent once and not replayed'),
-    ],
-  }),
   ...inFile('src/http/response/replay.ts', {
     'decrypted-before-authorised': [
       "  if (decision !== true) return { kind: 'forbidden' }",
@@ -91,18 +83,26 @@ export const httpMutants: readonly Mutant[] = [
       on('R03, I4, SC10: the key with another body, query or path parameter is refused'),
     ],
   }),
-  ...inFile('src/http/response/outcome.ts', {
-    'server-error-stored-for-ever': [
-      'if (status >= 500 || RELEASED.has(status)) return',
-      'if (RELEASED.has(status)) return',
+  ...inFile('src/domain/operation/response.ts', {
+    'set-cookie-replayed': [
+      'const KEPT: ReadonlySet<string> = new Set([',
+      "const KEPT: ReadonlySet<string> = new Set([\n  'set-cookie',",
       SCENARIOS,
-      on('R13, T5, B06: 500 releases the key'),
+      on('SC15, T2: cookies and headers of one moment are sent once and not replayed'),
     ],
     'too-many-requests-stored': [
       '401, 403, 407, 408, 425, 429]',
       '401, 403, 407, 408, 425]',
       SCENARIOS,
       on('R13, T5, B06: 429 releases the key'),
+    ],
+  }),
+  ...inFile('src/http/response/outcome.ts', {
+    'server-error-stored-for-ever': [
+      'if (!isFinalStatus(status)) return',
+      'if (status < 500 && !isFinalStatus(status)) return',
+      SCENARIOS,
+      on('R13, T5, B06: 500 releases the key'),
     ],
     'writes-of-a-refusal-kept': [
       "policy.storeIf(status) ? 'reject' : 'release'",
@@ -165,7 +165,7 @@ export const httpMutants: readonly Mutant[] = [
       'cannot write what its retry writes',
     ],
   }),
-  ...inFile('src/http/response/stored.ts', {
+  ...inFile('src/domain/operation/stored-response.ts', {
     'unknown-format-guessed-at': [
       'READERS.get(buffer[0] ?? 0)',
       'READERS.get(1)',

@@ -92,7 +92,7 @@ export class Guard<Tx, Req> {
 
     const share = this.#shares.enter(tenant, policy.inProgressMax, attempt.id)
     try {
-      return await this.#flow.answer(exchange, attempt, key, references)
+      return await this.#flow.answer(exchange, attempt, key, references, body)
     } finally {
       this.#shares.leave(share)
     }

@@ -22,7 +22,7 @@ const HOOK: Rule<undefined> = { default: undefined, check: hook }
 const SYNCHRONOUS_HOOK: Rule<undefined> = { default: undefined, check: synchronousHook }
 
 type Hook = 'formatRefusal' | 'storeIf' | 'commitOn' | 'fingerprint' | 'reference' | 'reconstruct' | 'authorizeReplay'
-type Off = 'run' | 'doubleSubmitMs' | 'statusPath' | 'encryption' | 'describedBy' | 'writes'
+type Off = 'run' | 'finish' | 'doubleSubmitMs' | 'statusPath' | 'encryption' | 'describedBy' | 'writes'
 type Unset = Hook | Off | 'operation' | 'isolation' | 'onError'
 
 export type RouteSettings<Req> = Settings<RouteOptions<Req>, Unset>
@@ -31,6 +31,7 @@ export const ROUTE_OPTIONS: OptionTable<RouteOptions<unknown>, Unset> = /* @__PU
   scope: AS_GIVEN,
   mode: choice(['atomic', 'run'], 'atomic'),
   run: AS_GIVEN,
+  finish: AS_GIVEN,
   operation: { default: undefined, check: operationName },
   uniqueWithin: choice(['operation', 'tenant'], 'operation'),
   methods: { default: ['POST', 'PATCH'], check: guardedMethods },

@@ -16,7 +16,7 @@ import type { WholeResponse } from './response/response.ts'
  */
 export type RequestScope<Req> = ((request: Req) => ScopeInput | Promise<ScopeInput>) | { readonly anonymous: string }
 
-/** The body of the request, for the option `fingerprint`. */
+/** The body of the request, for the options `fingerprint` and `finish`. */
 export interface FingerprintBody {
   /** The body as received; undefined if the framework only keeps the parsed body. */
   readonly bytes: Uint8Array | undefined
@@ -54,6 +54,16 @@ export interface RouteRefusal extends Error {
   readonly headers: Readonly<Record<string, string>>
 }
 
+/** The job that finishes the requests of a route. */
+export interface FinishOptions<Req> {
+  /** A kind from `once.define` with the steps, the version and the encryption of the route. A worker must have it too. */
+  readonly job: { readonly name: string; readonly version: number }
+  /** Returns the job's payload, plain JSON data, or a promise of it. It is stored until the operation is finished. */
+  readonly payload: (request: Req, body: FingerprintBody) => unknown
+  /** Status of the response that has the job's result as its JSON body. Default 200; 200 to 299. */
+  readonly status?: number | undefined
+}
+
 /** A first route only needs `scope`. Add `mode: 'run'` if its handler calls other services. */
 export interface RouteOptions<Req> {
   /** The tenant or user that the key belongs to. */
@@ -65,6 +75,11 @@ export interface RouteOptions<Req> {
   readonly mode?: 'atomic' | 'run' | undefined
   /** Lease, version and limits of a route with `mode: 'run'`. */
   readonly run?: Omit<LeaseOptions, 'retentionMs' | 'timeoutMs'> | undefined
+  /**
+   * With `mode: 'run'`: the job that finishes a request after a crash or a failure, even if its caller never comes back.
+   * Default: none.
+   */
+  readonly finish?: FinishOptions<Req> | undefined
   /**
    * Name of the operation, for example `POST /orders/:id`. Default: method and path of the route, where the framework
    * reveals them; otherwise required. The names of parameters make no difference. 1 to 255 bytes.

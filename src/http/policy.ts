@@ -110,6 +110,7 @@ function runOf<Req>(
 function refuseWrongMode<Req>(where: string, options: RouteOptions<Req>): void {
   if (options.mode !== 'run') {
     if (options.run !== undefined) throw new TypeError(`${where}: the option run needs mode: 'run'`)
+    if (options.finish !== undefined) throw new TypeError(`${where}: the option finish needs mode: 'run'`)
     return
   }
   // Without a key there is nothing that a later request could resume.

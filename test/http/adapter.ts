@@ -65,11 +65,13 @@ export function optionsFor<Req>(
   tenantOf: (request: Req) => string | undefined,
 ): RouteOptions<Req> {
   const seen = (request: Req): ScenarioRequest => ({ tenant: tenantOf(request) })
-  const { fingerprint, reconstruct, authorizeReplay, formatRefusal, onError, ...rest } = options as ScenarioOptions
+  const { finish, fingerprint, reconstruct, authorizeReplay, formatRefusal, onError, ...rest } =
+    options as ScenarioOptions
   return {
     ...rest,
     // The header may be missing despite the type, and the request is refused then.
     scope: (request) => tenantOf(request) as string,
+    ...(finish && { finish: { ...finish, payload: (request: Req, body) => finish.payload(seen(request), body) } }),
     ...(fingerprint && { fingerprint: (request: Req, body) => fingerprint(seen(request), body) }),
     ...(reconstruct && { reconstruct: (meta, request: Req) => reconstruct(meta, seen(request)) }),
     ...(authorizeReplay && { authorizeReplay: (request: Req, meta) => authorizeReplay(seen(request), meta) }),

@@ -4,6 +4,7 @@
  */
 
 import { endingScenarios } from './run-mode/endings.cases.ts'
+import { finishScenarios } from './run-mode/finish.cases.ts'
 import { busyScenarios } from './run-mode/in-progress.cases.ts'
 import { requestScenarios } from './run-mode/requests.cases.ts'
 import { unknownScenarios } from './run-mode/unknown.cases.ts'
@@ -11,7 +12,7 @@ import type { ScenarioTable } from './scenario-table.ts'
 
 export const runRoutes: ScenarioTable = {
   name: 'routes of mode run',
-  cases: [...endingScenarios, ...unknownScenarios, ...busyScenarios, ...requestScenarios],
-  ofFrameworks: endingScenarios,
+  cases: [...endingScenarios, ...unknownScenarios, ...busyScenarios, ...requestScenarios, ...finishScenarios],
+  ofFrameworks: [...endingScenarios, ...finishScenarios],
   gates: [undefined],
 }

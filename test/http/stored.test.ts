@@ -1,9 +1,9 @@
 /** Stored answers are read back unchanged, and are unreadable if they were changed, moved or truncated. */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
+import { decodeResponse, encodeResponse, lacksKey } from '../../src/domain/operation/stored-response.ts'
 import { keyRing } from '../../src/encryption/key-ring.ts'
 import type { WholeResponse } from '../../src/http/response/response.ts'
-import { decodeResponse, encodeResponse, lacksKey } from '../../src/http/response/stored.ts'
 import { fc } from '../seeded-fast-check.ts'
 
 const key = (fill: number) => new Uint8Array(32).fill(fill)

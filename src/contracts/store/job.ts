@@ -14,6 +14,7 @@
 
 import type { StoredFingerprint } from '../../fingerprint/stored.ts'
 import type { Act } from './act.ts'
+import type { HandsOver } from './hand-over.ts'
 import type { JobReplacing } from './job-replace.ts'
 import type { LegacyStep } from './legacy.ts'
 import type { NewJob } from './new-job.ts'
@@ -288,7 +289,7 @@ export interface UnknownEffect {
 
 /** An unfinished operation in a list. Without its payload and results. */
 export interface JobSummary extends Omit<JobRecord, 'payload' | 'fingerprint' | 'token'> {
-  /** Key of the job; null for `once.run` and HTTP requests, whose keys are only stored as hashes. */
+  /** Null if it is encrypted, or if an earlier release stored this request or operation of `once.run`. */
   readonly key: string | null
   /** Calls without a known result, including those that a crashed process left open. */
   readonly unknownEffects: readonly UnknownEffect[]
@@ -323,6 +324,7 @@ export interface JobEvent {
 
 export interface JobStore<Tx>
   extends Opens<Lease, StepOpenOptions, StepTransaction<Tx>>,
+    HandsOver,
     JobReplacing<Tx>,
     Unaccounted,
     Overdue {

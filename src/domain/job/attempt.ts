@@ -19,6 +19,7 @@ import type { Engine } from '../operation/engine.ts'
 import { recordWith } from '../operation/operation.ts'
 import { encodeDone } from '../operation/outcome.ts'
 import { type OwnerEngine, ownerEngine, refuseEncrypted } from './encrypted.ts'
+import { finisherOf, LeftToCaller } from './finish/caller.ts'
 import { StepHistory } from './history.ts'
 import { saveLate } from './late-save.ts'
 import type { HeldLease, LeaseKeeper } from './lease.ts'
@@ -109,10 +110,12 @@ class JobAttempt<Tx> {
   /** Runs the handler to its end, to the end of its time, or to the loss of its lease. */
   async #handle(handler: (op: Op<Tx>) => unknown): Promise<Ending | { readonly cause: unknown }> {
     const { job, lease, key } = this.#claimed
-    const { version, unordered, timeoutMs } = this.#settings
+    const { version, unordered, timeoutMs, finishes = false } = this.#settings
     const steps = job === undefined ? [] : await this.#engine.store.jobs.steps(lease.id)
     refuseEncrypted(steps)
-    const history = new StepHistory(steps, !unordered)
+    // Without an order, a retry would not notice the steps that a finishing job has stored under other names.
+    const isShared = finishes || (unordered && finisherOf(job?.kind) !== undefined)
+    const history = new StepHistory(steps, !unordered, isShared)
     const run = new OpRun(this.#engine, this.#held, history, { key, version: job?.version ?? version })
     try {
       const value: unknown = await this.#inTime(() => handler(run.op), timeoutMs)
@@ -255,10 +258,18 @@ class JobAttempt<Tx> {
       if (job?.kind) this.#engine.reporter.report('secret-missing', `job ${job.kind}: ${cause.message}`, job.kind)
       return { state: 'processing', dueInMs: UNREADABLE_MS, failed: false, reason: cause.code }
     }
+    if (this.#settings.finishes === true && (cause instanceof LeftToCaller || isOnceError(cause, 'STEP_CHANGED'))) {
+      // Another attempt would end the same way, and parking would lock the caller out.
+      return { state: 'processing', dueInMs: null, failed: false, reason: nameOfError(cause) }
+    }
     const failures = (job?.failures ?? 0) + 1
     const reason = cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
     if (failures >= this.#settings.failuresMax) {
       return { state: 'parked', dueInMs: null, failed: true, reason }
+    }
+    // A refused request starts no finishing job. A refused retry does not cancel one.
+    if (cause instanceof LeftToCaller && (job?.dueInMs ?? null) === null) {
+      return { state: 'processing', dueInMs: null, failed: true, reason }
     }
     const wait = backoffMs(failures, FAILED)
     const dueInMs = cause instanceof Suspended ? Math.max(cause.dueInMs ?? 0, wait) : wait

@@ -34,9 +34,12 @@ export class StepHistory {
   readonly #byPosition: ReadonlyMap<number, StepRecord>
   readonly #started: Set<string> = new Set()
   readonly #ordered: boolean
+  /** Another handler may have stored the steps, under other names. */
+  readonly isShared: boolean
 
   /** @param ordered - Whether places are compared too; false if steps run concurrently. */
-  constructor(stored: readonly StepRecord[], ordered: boolean) {
+  constructor(stored: readonly StepRecord[], ordered: boolean, isShared = false) {
+    this.isShared = isShared
     this.#ordered = ordered
     // A first attempt has none.
     this.#byName = stored.length === 0 ? NO_NAMES : new Map(stored.map((step) => [step.name, step]))
@@ -69,6 +72,19 @@ export class StepHistory {
       throw changed(`step "${name}" is stored at place ${stored.position}, and the code takes it at ${position}`)
     }
     return { name, position, stored }
+  }
+
+  /**
+   * Lets a new step begin only after the handler has taken all stored ones: it could be one of them under another name.
+   *
+   * @throws {OnceError} STEP_CHANGED.
+   */
+  async admit({ name, stored }: StartedStep): Promise<void> {
+    if (stored !== undefined) return
+    // Parallel branches pass their stored steps within this turn of the event loop.
+    await new Promise((resolve) => setImmediate(resolve))
+    const skipped = [...this.#byName.keys()].find((one) => !this.#started.has(one))
+    if (skipped !== undefined) throw changed(`step "${skipped}" is stored, and the code takes "${name}" without it`)
   }
 
   /** The handler has returned. @throws {OnceError} STEP_CHANGED when it has left out a stored step. */

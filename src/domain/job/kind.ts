@@ -115,16 +115,16 @@ export interface DefinedKind<Tx> {
   readonly handlers: ReadonlyMap<number, KindHandler<Tx, unknown, unknown>>
 }
 
-const NAME = /^[a-z][\w.-]{0,99}$/i
+export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 const START = { minMs: 20, maxMs: 1_000 }
 const STARTS_MAX = 5
 
 const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
 
 /** The kind inside a result of `once.define`. @throws {TypeError} for anything else. */
-export function definedKind<Tx>(given: object): DefinedKind<Tx> {
+export function definedKind<Tx>(given: object, takes = 'once.worker takes kinds'): DefinedKind<Tx> {
   const kind = typeof given === 'object' && given !== null ? kinds.get(given) : undefined
-  if (kind === undefined) throw new TypeError('once.worker takes kinds from once.define()')
+  if (kind === undefined) throw new TypeError(`${takes} from once.define()`)
   return kind
 }
 
@@ -134,7 +134,7 @@ export function defineKind<Tx, Payload, Result>(
   name: string,
   options: KindOptions<Tx, Payload, unknown>,
 ): Kind<Tx, Payload, Result> {
-  if (typeof name !== 'string' || !NAME.test(name)) {
+  if (typeof name !== 'string' || !KIND_NAME.test(name)) {
     throw new TypeError('once.define: the name of a kind takes 1 to 100 of letters, digits and . _ -')
   }
   const checked = KIND_OPTIONS.read<typeof options>('once.define', options)

@@ -14,10 +14,10 @@ const known = /* @__PURE__ */ processWide('rings', () => new WeakMap<object, Key
 export function rememberRing<Tx>(engine: Engine<Tx>, ring: KeyRing): void {
   const rings = known.get(engine) ?? []
   // A route may be made anew for each request.
-  if (!rings.some((other) => isSame(ring, other))) known.set(engine, [...rings, ring])
+  if (!rings.some((other) => isSameRing(ring, other))) known.set(engine, [...rings, ring])
 }
 
-function isSame(ring: KeyRing, other: KeyRing): boolean {
+export function isSameRing(ring: KeyRing, other: KeyRing): boolean {
   if (ring.current !== other.current || ring.keys.size !== other.keys.size) return false
   return [...ring.keys].every(([id, key]) => Buffer.compare(key, other.keys.get(id) ?? Buffer.alloc(0)) === 0)
 }

@@ -184,6 +184,7 @@ export class OpRun<Tx> {
   ): Promise<T> {
     if (typeof work !== 'function') throw new TypeError('op.transaction takes a name and a work function')
     const started = this.#start(name, 'transaction')
+    if (this.#history.isShared) await this.#admit(started)
     if (started.stored !== undefined) return decoded(started.stored) as T
     try {
       return decoded(await runStepTransaction(this.#engine, this.#held, started, work, options)) as T
@@ -197,6 +198,7 @@ export class OpRun<Tx> {
   async #effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result> {
     const settings = effectSettings(name, options)
     const started = this.#start(name, 'effect')
+    if (this.#history.isShared) await this.#admit(started)
     const { stored } = started
     const { reconcile } = settings
     try {
@@ -218,6 +220,7 @@ export class OpRun<Tx> {
   async #memo<T>(name: string, compute: () => unknown): Promise<T> {
     if (typeof compute !== 'function') throw new TypeError('op.memo takes a name and a function')
     const started = this.#start(name, 'memo')
+    if (this.#history.isShared) await this.#admit(started)
     if (started.stored !== undefined) return decoded(started.stored) as T
     const value: unknown = await runStep(this, compute)
     const result = encodeOutcome(value, this.#engine.outcomeBytesMax)
@@ -240,7 +243,20 @@ export class OpRun<Tx> {
     if (this.#held.stopped !== undefined) throw this.#held.stopped
     // An operation that is to be given back does nothing more, even if its handler caught the error.
     if (this.#suspended !== undefined) throw this.#suspended
-    return this.#history.start(name, type)
+    try {
+      return this.#history.start(name, type)
+    } catch (error) {
+      if (this.#history.isShared && isOnceError(error)) this.#suspended = error
+      throw error
+    }
+  }
+
+  /** A handler that catches the refusal must not go on, for example to a second provider. */
+  async #admit(started: StartedStep): Promise<void> {
+    await this.#history.admit(started).catch((error: Error) => {
+      this.#suspended ??= error
+    })
+    if (this.#suspended !== undefined) throw this.#suspended
   }
 }
 

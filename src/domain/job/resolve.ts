@@ -148,7 +148,7 @@ function isName(option: string, name: unknown): boolean {
   return name !== '' && !name.includes('\0') && name.isWellFormed()
 }
 
-function idOf(reference: OperationReference): string {
+export function idOf(reference: OperationReference): string {
   checkReference(reference)
   return 'id' in reference ? checkId(reference.id) : identify(reference.scope, reference.key).id
 }

@@ -22,6 +22,7 @@ import {
 import type { Rejected } from '../operation/rejected.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import type { Attempted } from './attempt.ts'
+import type { StoredCaller } from './finish/caller.ts'
 import type { Op } from './op.ts'
 import type * as Owner from './owner.ts'
 import { type RunOptions, type RunSettings, runSettings } from './settings.ts'
@@ -46,7 +47,8 @@ export async function runLeased<Tx, T, R>(
   const attempt = newAttempt(operation, engine.reporter)
   if (typeof handler !== 'function') throw new TypeError('once.run takes a handler function')
   const settings = runSettings(options)
-  const wanted: Wanted = { attempt, key: operation.key, kind: null, payload: null }
+  const caller: StoredCaller = { key: operation.key, retentionMs: settings.retentionMs }
+  const wanted: Wanted = { attempt, key: operation.key, kind: null, payload: JSON.stringify(caller) }
   return await runWanted(engine, wanted, handler, settings)
 }
 

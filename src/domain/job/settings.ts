@@ -73,6 +73,8 @@ export const RUN_OPTIONS: OptionTable<RunOptions, 'signal'> = /* @__PURE__ */ ne
 export interface LeaseSettings extends Settings<LeaseOptions> {
   /** The caller has its answer from the handler itself, so an outcome that cannot be stored now is stored later. */
   readonly saveLater?: boolean
+  /** The handler is a job that finishes the operation of another handler. */
+  readonly finishes?: boolean
   /** If undefined, stored data is not encrypted. */
   readonly encryption?: Encryption | undefined
 }

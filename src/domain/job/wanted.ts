@@ -14,7 +14,7 @@ export interface Wanted {
   readonly key: string
   /** null = a closure. */
   readonly kind: string | null
-  /** The payload that a worker passes to the kind's handler, JSON text. */
+  /** JSON text with the key, and with the payload that a worker passes to the kind's handler. */
   readonly payload: string | null
 }
 

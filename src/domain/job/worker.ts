@@ -19,7 +19,9 @@ import type { Engine } from '../operation/engine.ts'
 import { type Attempted, runClaimed } from './attempt.ts'
 import { decryptedPayload } from './encrypted.ts'
 import { type WorkerReport, workerEvent } from './events.ts'
-import { type DefinedKind, jobOf } from './kind.ts'
+import { finisherOf, finishingKind } from './finish/caller.ts'
+import { finishingWork, reportLeft, type Work } from './finish/work.ts'
+import { type DefinedKind, jobOf, type KindHandler } from './kind.ts'
 import { LeaseKeeper } from './lease.ts'
 import { endOutdated } from './outdated.ts'
 import { IdlePoll } from './poll.ts'
@@ -87,7 +89,9 @@ export class JobWorker<Tx> implements Worker {
     this.#settings = settings
     this.#keeper = new LeaseKeeper(engine.store.jobs)
     this.#claimable = [...kinds.values()].flatMap(({ name, handlers, settings: { leaseMs, claimsMax } }) =>
-      [...handlers.keys()].map((version) => ({ kind: name, version, leaseMs, claimsMax })),
+      [...handlers.keys()].flatMap((version) =>
+        [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax })),
+      ),
     )
   }
 
@@ -209,17 +213,21 @@ export class JobWorker<Tx> implements Worker {
   }
 
   async #attempt(job: DueJob, startedMs: number): Promise<Attempted> {
-    const kind = this.#kinds.get(job.kind ?? '')
+    const kind = this.#kinds.get(finisherOf(job.kind) ?? job.kind ?? '')
     const handler = kind?.handlers.get(job.version)
     if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
     // Its payload is outdated: it must not be done after this one.
     if (typeof job.behind === 'string') await endOutdated(this.#engine, job.behind, job.id)
-    // An unreadable payload fails like a handler: it is counted, reported, and finally parked.
-    const stored = readable(job, kind.settings)
-    const run =
-      stored instanceof Error
-        ? () => Promise.reject(stored)
-        : (op: Parameters<typeof handler>[0]) => handler(op, stored.payload)
+    const finishes = finisherOf(job.kind) !== undefined
+    let work: Work<Tx>
+    try {
+      work = finishes
+        ? await finishingWork(this.#engine, job, handler, kind.settings)
+        : ownWork(job, handler, kind.settings)
+    } catch (error) {
+      // An unreadable payload fails like a handler: it is counted, reported, and finally parked.
+      work = { key: '', run: () => Promise.reject(error as Error), settings: { ...kind.settings, finishes } }
+    }
     return await runClaimed(
       this.#engine,
       this.#keeper,
@@ -228,15 +236,16 @@ export class JobWorker<Tx> implements Worker {
         lease: { ...job.lease, scope: job.scope },
         startedMs,
         job,
-        key: stored instanceof Error ? '' : stored.key,
+        key: work.key,
       },
-      run,
-      { ...kind.settings, leaseMs: job.leaseMs },
+      work.run,
+      { ...work.settings, leaseMs: job.leaseMs },
     )
   }
 
   #emit(event: WorkerReport): void {
     tell(this.#settings.onEvent, workerEvent(event))
+    if (event.event === 'released' && reportLeft(this.#engine.reporter, event)) return
     if (this.#settings.onEvent !== undefined || event.event !== 'released' || event.error === undefined) return
     const { kind, state, error } = event
     const next = state === 'processing' ? 'It will be tried again' : '`npx --no effectively-once list` shows it'
@@ -245,12 +254,9 @@ export class JobWorker<Tx> implements Worker {
   }
 }
 
-function readable(job: DueJob, { encryption }: LeaseSettings): ReturnType<typeof jobOf> | Error {
-  try {
-    return jobOf(decryptedPayload(job, encryption))
-  } catch (error) {
-    return error as Error
-  }
+function ownWork<Tx>(job: DueJob, handler: KindHandler<Tx, unknown, unknown>, settings: LeaseSettings): Work<Tx> {
+  const { key, payload } = jobOf(decryptedPayload(job, settings.encryption))
+  return { key, run: (op) => handler(op, payload), settings }
 }
 
 /** The outcome goes under the fingerprint that is stored with the job. */

@@ -6,6 +6,7 @@
 
 import type { Attempt } from '../../contracts/store/operation.ts'
 import { Suspended } from '../../domain/effect/failure.ts'
+import { LeftToCaller } from '../../domain/job/finish/caller.ts'
 import { rememberRing } from '../../domain/job/known-rings.ts'
 import type { Op } from '../../domain/job/op.ts'
 import { settleWanted } from '../../domain/job/run.ts'
@@ -13,23 +14,34 @@ import type { RunSettings } from '../../domain/job/settings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { type Exchange, type GuardAnswer, type HandlerContext, instead } from '../exchange.ts'
+import { type Exchange, type GuardAnswer, type HandlerContext, instead, type RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { endingOfResponse, notStorable } from '../response/outcome.ts'
 import { acceptedResponse, problemOf } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
-import { type HeaderList, headerOf, type Produced, sharedHeaders, type WholeResponse } from '../response/response.ts'
+import {
+  type HeaderList,
+  headerOf,
+  headOf,
+  type Produced,
+  sharedHeaders,
+  type WholeResponse,
+} from '../response/response.ts'
+import { isPromise } from '../routes/hooks.ts'
 import type { References } from '../routes/references.ts'
+import { RouteFinish } from './finish.ts'
 
 export class LeasedFlow<Tx, Req> {
   readonly #engine: Engine<Tx>
   readonly #policy: Policy<Req>
   readonly #settings: RunSettings
+  readonly #finish: RouteFinish<Tx, Req>
 
   constructor(engine: Engine<Tx>, policy: Policy<Req>, settings: RunSettings) {
     this.#engine = engine
     this.#policy = policy
     this.#settings = settings
+    this.#finish = new RouteFinish(engine, policy, settings)
     if (policy.ring !== undefined) rememberRing(engine, policy.ring)
   }
 
@@ -38,6 +50,7 @@ export class LeasedFlow<Tx, Req> {
     attempt: Attempt,
     key: string,
     references: References,
+    body: RequestBody,
   ): Promise<GuardAnswer> {
     const ref = references.of(attempt.id)
     let produced: Produced | undefined
@@ -53,19 +66,16 @@ export class LeasedFlow<Tx, Req> {
         },
       )
       const ending = endingOfResponse(produced, attempt.id, this.#policy)
-      if (ending === undefined) throw new NotFinal()
+      if (ending === undefined)
+        throw headOf(produced).status < 500 ? new LeftToCaller('RequestRefused') : new NotFinal()
       if (produced.kind === 'unstorable' && this.#policy.tellsUnstorable) {
         this.#policy.onError(notStorable(produced.reason), exchange.request)
       }
       return ending
     }
+    const wanted = this.#finish.wanted(exchange, attempt, key, body)
     try {
-      const found = await settleWanted(
-        this.#engine,
-        { attempt, key, kind: null, payload: null },
-        handler,
-        this.#settings,
-      )
+      const found = await settleWanted(this.#engine, isPromise(wanted) ? await wanted : wanted, handler, this.#settings)
       return found.replayed
         ? instead(await replayOf(this.#engine, this.#policy, exchange, attempt, found.record))
         : { kind: 'handler', recorded: true }
@@ -78,7 +88,7 @@ export class LeasedFlow<Tx, Req> {
   /** The operation stays open. The caller gets the handler's own 5xx, or a problem that names the cause. */
   #notFinished(ref: string, error: unknown, produced: Produced | undefined, repeated: boolean): GuardAnswer {
     const own = produced?.kind === 'whole' ? produced.response : undefined
-    if (error instanceof NotFinal)
+    if (error instanceof NotFinal || error instanceof LeftToCaller)
       return own === undefined || own.status < 500 ? { kind: 'handler', recorded: false } : retryLater(own)
     // Frameworks answer an uncaught error with 500; a higher status is the handler's own choice.
     const isOwnChoice = own !== undefined && own.status > 500

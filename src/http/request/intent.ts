@@ -10,6 +10,7 @@ import { plainJsonFingerprint } from '../../fingerprint/plain-json.ts'
 import { requestFingerprint } from '../../fingerprint/request.ts'
 import { describe } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
+import type { FingerprintBody } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { awaitHook } from '../routes/hooks.ts'
 import { SetupError } from '../routes/setup-error.ts'
@@ -101,7 +102,7 @@ function chosenFields<Req>(
   request: Req,
   body: RequestBody,
 ): { readonly fields: unknown } | undefined {
-  const chosen: unknown = policy.fingerprint?.(request, { bytes: body.bytes, json: () => jsonOf(body) })
+  const chosen: unknown = policy.fingerprint?.(request, hookBody(body))
   if (chosen === undefined) return undefined
   if (typeof chosen !== 'object' || chosen === null || !('fields' in chosen) || chosen.fields === undefined) {
     // An unhandled rejection would end the process.
@@ -109,6 +110,11 @@ function chosenFields<Req>(
     throw new SetupError(`${policy.where}: fingerprint returns { fields }, not a promise, got ${describe(chosen)}`)
   }
   return { fields: chosen.fields }
+}
+
+/** The body as the hooks of a route get it. */
+export function hookBody(body: RequestBody): FingerprintBody {
+  return { bytes: body.bytes, json: () => jsonOf(body) }
 }
 
 function jsonOf(body: RequestBody): unknown {

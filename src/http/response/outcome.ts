@@ -5,11 +5,18 @@
  */
 
 import { Ending } from '../../domain/operation/ending.ts'
+import {
+  type BodyState,
+  isFinalStatus,
+  META_VERSION,
+  REFERENCE_LENGTH_MAX,
+  type ResponseMeta,
+} from '../../domain/operation/response.ts'
+import { encodeResponse } from '../../domain/operation/stored-response.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
 import type { Policy } from '../policy.ts'
 import { headerOf, headOf, keptHeaders, type Produced, type UnstorableReason } from './response.ts'
-import { encodeResponse } from './stored.ts'
 
 /**
  * The effect of a status on the operation:
@@ -19,34 +26,12 @@ import { encodeResponse } from './stored.ts'
  */
 export type Fate = 'commit' | 'reject' | 'release'
 
-/** Refusals that depend on the caller or the moment, not on the operation. */
-const RELEASED: ReadonlySet<number> = new Set([401, 403, 407, 408, 425, 429])
-
 export function fateOf(status: number, policy: Partial<Pick<Policy<unknown>, 'storeIf' | 'commitOn'>>): Fate {
-  if (status >= 500 || RELEASED.has(status)) return 'release'
+  if (!isFinalStatus(status)) return 'release'
   if (status < 400) return 'commit'
   if (policy.commitOn?.(status) === true) return 'commit'
   return policy.storeIf === undefined || policy.storeIf(status) ? 'reject' : 'release'
 }
-
-/** `kept`, or the reason why the body was not stored. */
-export type BodyState = 'kept' | 'not-kept' | UnstorableReason
-
-/** Format of ResponseMeta written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */
-export const META_VERSION = 1
-
-/** Stored as the record's outcome. */
-export interface ResponseMeta {
-  /** Format of this object. */
-  readonly http: typeof META_VERSION
-  readonly status: number
-  readonly body: BodyState
-  readonly reference?: string
-  /** The route's `authorizeReplay` decides which callers may see the response. */
-  readonly restricted?: true
-}
-
-const REFERENCE_LENGTH_MAX = 2_048
 
 /**
  * The ending for a handler's answer; undefined = release.

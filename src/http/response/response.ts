@@ -4,18 +4,15 @@
  * @module
  */
 
-/** Names in lower case, in order; a name may appear more than once. */
-export type HeaderList = readonly (readonly [name: string, value: string])[]
+import {
+  type HeaderList,
+  KEPT,
+  NO_BODY,
+  type UnstorableReason,
+  type WholeResponse,
+} from '../../domain/operation/response.ts'
 
-/** A complete response. */
-export interface WholeResponse {
-  readonly status: number
-  readonly headers: HeaderList
-  readonly body: Uint8Array
-}
-
-/** Why an answer cannot be kept. */
-export type UnstorableReason = 'too-big' | 'event-stream' | 'trailers'
+export { type HeaderList, NO_BODY, type UnstorableReason, type WholeResponse }
 
 /** The handler's response. In both cases nothing of it was sent yet. */
 export type Produced =
@@ -37,8 +34,6 @@ export function headOf(produced: Produced): Pick<WholeResponse, 'status' | 'head
  */
 export const RECORDED = 'idempotency-recorded'
 
-export const NO_BODY: Uint8Array = new Uint8Array(0)
-
 /** The first value of a header. */
 export function headerOf(headers: HeaderList, name: string): string | undefined {
   return headers.find(([known]) => known === name)?.[1]
@@ -47,19 +42,6 @@ export function headerOf(headers: HeaderList, name: string): string | undefined 
 export function isEventStream(headers: HeaderList): boolean {
   return headerOf(headers, 'content-type')?.toLowerCase().startsWith('text/event-stream') === true
 }
-
-/** Kept by default. A route may add more. */
-const KEPT: ReadonlySet<string> = new Set([
-  'content-type',
-  'content-language',
-  'content-disposition',
-  // Present only if the body was encoded inside the guard.
-  'content-encoding',
-  'location',
-  'link',
-  'etag',
-  'last-modified',
-])
 
 /** Never kept, even if a route asks for them: they belong to one connection, one caller or one moment. */
 export const NEVER_KEPT: ReadonlySet<string> = new Set([

@@ -14,6 +14,7 @@ import {
   resolutionOf,
   withProof,
 } from '../../../contracts/store/effect-resolution.ts'
+import type { HandOver } from '../../../contracts/store/hand-over.ts'
 import {
   type EffectCall,
   type EffectProof,
@@ -124,6 +125,14 @@ export class MemoryJobOperator implements Unaccounted {
     return 'redriven'
   }
 
+  async handOver({ id, token, kind, payload }: HandOver, act: Act): Promise<'queued' | 'busy'> {
+    const job = this.#table.records.unfinished(id)
+    if (job?.token !== token || this.#table.isHeld(job)) return 'busy'
+    this.#table.put({ ...this.#due(job), kind, payload, claims: 0, failures: 0, reason: null }, 'redriven', kind)
+    this.#audit('operation.finish', id, act)
+    return 'queued'
+  }
+
   async list(filter: {
     readonly states: readonly JobRecord['state'][]
     readonly limit: number
@@ -158,7 +167,7 @@ export class MemoryJobOperator implements Unaccounted {
 
   /** A closure without an owner that is, or may be, half done. No worker will take it. */
   #isLeftOpen(job: JobRow): boolean {
-    if (job.kind !== null || job.state !== 'processing' || this.#table.isHeld(job)) return false
+    if (job.dueAtMs !== null || job.state !== 'processing' || this.#table.isHeld(job)) return false
     return [...job.steps.values()].some(
       ({ state, type, effect }) => isInDoubt(state, effect?.looks) || (state === 'done' && type !== 'memo'),
     )

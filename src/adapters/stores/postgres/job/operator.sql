@@ -30,7 +30,7 @@ cross join lateral (
   select *
   from :schema.operation
   where expires_at = 'infinity' and state = wanted.state
-    and (not wanted.only_abandoned or kind is null and coalesce(lease_until <= pg_catalog.clock_timestamp(), true) and (
+    and (not wanted.only_abandoned or due_at is null and coalesce(lease_until <= pg_catalog.clock_timestamp(), true) and (
       -- With `exists` the planner might read the whole table of steps.
       select true
       from :schema.step
@@ -45,6 +45,34 @@ cross join lateral (
 ) job
 order by job.created_at, job.id
 limit :limit::integer;
+
+-- name: job.hand_over
+-- prepared: no
+-- The audit is never erased, so it does not get the payload.
+with free as materialized (
+  select job.id, job.kind, job.state
+  from :schema.operation job
+  where job.id = :id::uuid and job.token = :token::uuid and job.state in ('processing', 'unknown', 'parked')
+    and coalesce(job.lease_until <= pg_catalog.clock_timestamp(), true)
+  for no key update skip locked
+), handed as (
+  update :schema.operation job
+  set kind = :kind::text, payload = :payload::text, state = 'processing', claims = 0, failures = 0, reason = null,
+    lease_until = null, due_at = pg_catalog.clock_timestamp()
+  from free
+  where job.id = free.id
+  returning job.id, job.fence
+), logged as (
+  insert into :schema.job_event (operation_id, fence, event, detail)
+  select id, fence, 'redriven', :kind::text
+  from handed
+), audited as (
+  insert into :schema.audit (actor, act, subject, reason, detail)
+  select :actor::text, 'operation.finish', id::text, :reason::text,
+    pg_catalog.json_build_object('kind', :kind::text, 'formerKind', kind, 'operation', state)::text
+  from free
+)
+select case when exists (select from handed) then 'queued' else 'busy' end as answer;
 
 -- name: job.history
 select (extract(epoch from at) * 1000)::float8 as at_ms, fence, event, detail

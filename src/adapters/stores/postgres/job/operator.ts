@@ -12,6 +12,7 @@ import {
   resolutionOf,
   withProof,
 } from '../../../../contracts/store/effect-resolution.ts'
+import type { HandOver } from '../../../../contracts/store/hand-over.ts'
 import type {
   EffectCall,
   EffectProof,
@@ -81,6 +82,11 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
   async redrive(id: string, { actor, reason }: Act): Promise<'redriven' | 'notFound' | 'busy'> {
     const answer = await this.#runner.act(this.#sql.redrive({ id, actor, reason }), 'redriving an operation')
     return answer as 'redriven' | 'notFound' | 'busy'
+  }
+
+  async handOver(job: HandOver, { actor, reason }: Act): Promise<'queued' | 'busy'> {
+    const answer = await this.#runner.act(this.#sql.handOver({ ...job, actor, reason }), 'giving an operation to a job')
+    return answer as 'queued' | 'busy'
   }
 
   async list({ states, limit, after }: ListFilter): Promise<readonly JobSummary[]> {

@@ -1,0 +1,82 @@
+/**
+ * Turns the result of a finishing job into the record that a route would have stored. Replays, the status resource and
+ * earlier releases then need to know nothing about the job.
+ *
+ * @module
+ */
+
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { EffectRefused } from '../../effect/failure.ts'
+import { Ending, endingOf } from '../../operation/ending.ts'
+import { encodeOutcome } from '../../operation/outcome.ts'
+import {
+  isFinalStatus,
+  KEPT,
+  META_VERSION,
+  NO_BODY,
+  REFERENCE_LENGTH_MAX,
+  type ResponseMeta,
+  type WholeResponse,
+} from '../../operation/response.ts'
+import { encodeResponse } from '../../operation/stored-response.ts'
+import type { ResponseRules } from './caller.ts'
+
+/** The largest `responseBytesMax` of a route. */
+const BODY_BYTES_MAX = 16_777_216
+const JSON_HEADERS = [['content-type', 'application/json; charset=utf-8']] as const
+/** A fixed text: the provider's own words are not meant for the caller. (T16) */
+const REFUSED = { message: 'Another service refused the request.' }
+
+export async function responseOfJob(run: () => unknown, status: number): Promise<WholeResponse> {
+  try {
+    const result = await run()
+    if (isResponse(result)) return await wholeOf(result)
+    const { state, value } = endingOf(result)
+    return jsonOf(state === 'succeeded' ? status : 422, value)
+  } catch (error) {
+    if (error instanceof EffectRefused) return jsonOf(402, REFUSED)
+    throw error
+  }
+}
+
+export function endingOfJob(
+  response: WholeResponse,
+  id: string,
+  { keepMs, restricted }: ResponseRules,
+  ring: KeyRing | undefined,
+): Ending {
+  const { status, headers, body } = response
+  const reference = headers.find(([name]) => name === 'location')?.[1]
+  const isKept = keepMs > 0 && body.byteLength <= BODY_BYTES_MAX
+  const meta: ResponseMeta = {
+    http: META_VERSION,
+    status,
+    body: isKept ? 'kept' : 'not-kept',
+    ...(reference !== undefined && reference.length <= REFERENCE_LENGTH_MAX ? { reference } : {}),
+    ...(restricted && { restricted }),
+  }
+  const kept = isKept ? { bytes: encodeResponse(response, id, ring), retentionMs: keepMs } : undefined
+  return new Ending(status < 400 ? 'succeeded' : 'rejected', meta, kept)
+}
+
+/** Hono's server replaces the global class, so `instanceof` would miss some responses. */
+function isResponse(result: unknown): result is Response {
+  return typeof (result as Partial<Response> | undefined)?.arrayBuffer === 'function' && 'status' in (result as object)
+}
+
+async function wholeOf(response: Response): Promise<WholeResponse> {
+  const { status } = response
+  if (status < 200 || !isFinalStatus(status)) {
+    throw inOwnWords(new Error(`the job returned a response with status ${status}, which is never stored`))
+  }
+  const headers = [...response.headers].filter(([name]) => KEPT.has(name))
+  return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
+}
+
+function jsonOf(status: number, value: unknown): WholeResponse {
+  const text = status === 204 || status === 205 ? null : encodeOutcome(value, BODY_BYTES_MAX)
+  return text === null
+    ? { status, headers: [], body: NO_BODY }
+    : { status, headers: JSON_HEADERS, body: Buffer.from(text) }
+}

@@ -1,0 +1,91 @@
+/**
+ * Finish: the data that a route with `mode: 'run'` stores with its claim, so that a job can finish the request.
+ * ../../domain/job/finish has the worker's side.
+ *
+ * @module
+ */
+
+import type { Attempt } from '../../contracts/store/operation.ts'
+import { type CallerRules, encodeCaller, finishingKind } from '../../domain/job/finish/caller.ts'
+import { definedKind } from '../../domain/job/kind.ts'
+import { isSameRing } from '../../domain/job/known-rings.ts'
+import type { RunSettings } from '../../domain/job/settings.ts'
+import type { Wanted } from '../../domain/job/wanted.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { encodeOutcome } from '../../domain/operation/outcome.ts'
+import { describeError, inOwnWords } from '../../shared/error-name.ts'
+import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import type { Exchange, RequestBody } from '../exchange.ts'
+import type { FinishOptions } from '../options.ts'
+import type { Policy } from '../policy.ts'
+import { hookBody, routeOf } from '../request/intent.ts'
+import { awaitHook } from '../routes/hooks.ts'
+
+export class RouteFinish<Tx, Req> {
+  readonly #engine: Engine<Tx>
+  readonly #policy: Policy<Req>
+  readonly #rules: CallerRules
+
+  /** @throws {TypeError} The option `finish` is wrong, or its job does not fit the route. */
+  constructor(engine: Engine<Tx>, policy: Policy<Req>, { retentionMs, version }: RunSettings) {
+    this.#engine = engine
+    this.#policy = policy
+    if (policy.finish !== undefined) checkFinish(policy, policy.finish, version)
+    const status = integerOption('finish.status', policy.finish?.status, { min: 200, max: 299, default: 200 })
+    const keepMs = policy.keepResponse ? policy.responseRetentionMs : 0
+    this.#rules = { retentionMs, response: { status, keepMs, restricted: policy.authorizeReplay && true } }
+  }
+
+  /** Returns a promise only if the route names a job. */
+  wanted(exchange: Exchange<Tx, Req>, attempt: Attempt, key: string, body: RequestBody): Wanted | Promise<Wanted> {
+    const { finish, ring } = this.#policy
+    const wanted = (kind: string | null, payload?: unknown): Wanted => ({
+      attempt,
+      key,
+      kind,
+      payload: encodeCaller(attempt.id, { key, payload }, this.#rules, ring),
+    })
+    if (finish === undefined) return wanted(null)
+    return this.#payload(finish, exchange.request, body).then(
+      (payload) => wanted(finishingKind(finish.job.name), payload),
+      (error: unknown) => {
+        // The body may simply be invalid, and then the handler's 400 is the right response.
+        this.#report(routeOf(this.#policy, exchange), error)
+        return wanted(null)
+      },
+    )
+  }
+
+  async #payload(finish: FinishOptions<Req>, request: Req, body: RequestBody): Promise<unknown> {
+    const payload = await awaitHook(this.#policy, finish.payload(request, hookBody(body)))
+    if (payload === undefined) throw inOwnWords(new TypeError('it returned undefined'))
+    encodeOutcome(payload, this.#engine.outcomeBytesMax)
+    return payload
+  }
+
+  #report(route: string, error: unknown): void {
+    this.#engine.reporter.trouble(
+      'finish-payload-failed',
+      `finish.payload of ${route} failed (${describeError(error)}). The request runs, but no job will finish it. ` +
+        'Return plain JSON data within outcomeBytesMax, for example (request, body) => body.json()',
+      route,
+    )
+  }
+}
+
+function checkFinish<Req>({ where, ring }: Policy<Req>, finish: FinishOptions<Req>, version: number): void {
+  refuseUnknownOptions('finish', finish, ['job', 'payload', 'status'])
+  const { name, settings } = definedKind(finish.job, `${where}: finish.job takes a kind`)
+  if (typeof finish.payload !== 'function') {
+    throw new TypeError(`${where}: finish.payload takes a function of the request, got ${describe(finish.payload)}`)
+  }
+  if (settings.version !== version) {
+    throw new TypeError(
+      `${where}: run.version is ${version}, and job ${name} has version ${settings.version}. They take the same steps, so give them the same version`,
+    )
+  }
+  const ofJob = settings.encryption?.ring
+  if (ring === undefined || ofJob === undefined ? ring !== ofJob : !isSameRing(ring, ofJob)) {
+    throw new TypeError(`${where}: the route and job ${name} read each other's steps, so give them the same encryption`)
+  }
+}
