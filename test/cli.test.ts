@@ -145,11 +145,19 @@ describe('cli', () => {
     expect(await cli(['migrate'])).toMatchObject({ code: 2, stderr: expect.stringContaining('set DATABASE_URL') })
     const env = { DATABASE_URL: 'postgres://nobody:hunter2@127.0.0.1:1/none' }
     expect(await cli(['migrate'], env)).toMatchObject({ code: 2, stderr: expect.stringContaining('npm install pg') })
+    const quoted = await cli(['list'], { DATABASE_URL: `"${env.DATABASE_URL}"` })
+    expect(quoted).toMatchObject({ code: 2, stderr: expect.stringContaining('DATABASE_URL is not a URL') })
+    expect(quoted.stderr).not.toContain('hunter2')
     await install(folder, 'pg')
     const unreachable = await cli(['migrate'], env)
-    expect(unreachable).toMatchObject({ code: 1, stderr: expect.stringContaining('ECONNREFUSED 127.0.0.1:1') })
+    expect(unreachable).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(
+        '127.0.0.1:1, database none, user nobody (from DATABASE_URL): connection refused',
+      ),
+    })
     expect(unreachable.stderr).toContain('[STORE_UNAVAILABLE]')
-    expect(unreachable.stderr).not.toContain('hunter2')
+    expect(unreachable.stderr).not.toMatch(/hunter2|pool|key/)
   })
 
   test.each(['mjs', 'ts'])('a configuration in .%s that exports once is found and ends by itself', async (end) => {

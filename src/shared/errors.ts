@@ -304,6 +304,11 @@ export class OnceError extends Error {
     Object.defineProperty(this, BRAND, { value: true })
   }
 
+  /** The members with the message, which `JSON.stringify` would drop. Without `cause`, because that may quote data. */
+  toJSON(): Record<string, unknown> {
+    return { ...Object.fromEntries(Object.entries(this)), message: this.message }
+  }
+
   /** True for errors of another installed copy of the package as well. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && BRAND in value

@@ -39,7 +39,7 @@ export function pgliteHarness(users: pg.Pool): StoreHarness<PgTx> {
 
 const REFUSED = [
   // The store's own words for the refusal.
-  'for the moment (55P03)',
+  '(55P03)',
   'the embedded database runs one at a time',
   'The pool gave no connection to an embedded database',
   // Of a refused client, for its later statements.

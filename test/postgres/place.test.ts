@@ -12,6 +12,7 @@ test.each([
   ['postgres://ann:s3cret@db.internal:6432/shop', 'PostgreSQL at db.internal:6432, database shop, user ann'],
   ['postgres://ann@db.internal/my%20shop', 'PostgreSQL at db.internal:5432, database my shop, user ann'],
   ['postgres://ann:s3cret@/shop?host=/run/postgresql', 'PostgreSQL at /run/postgresql:5432, database shop, user ann'],
+  ['postgres://db/shop?user=ann@corp&password=s3cret@', 'PostgreSQL at db:5432, database shop, user ann@corp'],
   ['/run/postgresql shop', 'PostgreSQL at /run/postgresql:5432, database shop'],
 ])('a connection string is named by its parts: %s', (connectionString, server) => {
   vi.stubEnv('PGUSER', '')

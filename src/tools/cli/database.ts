@@ -10,6 +10,7 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { PgPool } from '../../adapters/stores/postgres/connection/handle.ts'
+import { looksLikeUrl, URL_FORM } from '../../adapters/stores/postgres/connection/place.ts'
 import { type CliIo, UsageError } from './io.ts'
 
 interface EndingPool extends PgPool {
@@ -29,7 +30,7 @@ export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<
   const connectionString = io.env['DATABASE_URL']
   if (connectionString === undefined || connectionString === '') {
     throw new UsageError(
-      'No database: set DATABASE_URL, or create effectively-once.config.mjs (or .js, .ts) in this folder',
+      `No database: set DATABASE_URL to ${URL_FORM}, or create effectively-once.config.mjs (or .js, .ts) in this folder. The command reads no .env file`,
     )
   }
   const pool = connectionString.startsWith(EMBEDDED)
@@ -43,6 +44,12 @@ export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<
 }
 
 async function served(connectionString: string, cwd: string): Promise<EndingPool> {
+  // The driver would take any other text for a database on the host `base`.
+  if (!looksLikeUrl(connectionString)) {
+    throw new UsageError(
+      `DATABASE_URL is not a URL. Write it as ${URL_FORM} or ${EMBEDDED}FOLDER, with no quotes in the value`,
+    )
+  }
   const pg = await pgOf(cwd)
   const pool = new pg.Pool({
     connectionString,
@@ -56,7 +63,8 @@ async function served(connectionString: string, cwd: string): Promise<EndingPool
 
 /** A command never creates a database, because the folder name may be a typo. */
 async function embedded(folder: string): Promise<EndingPool> {
-  if (!existsSync(join(folder, 'PG_VERSION'))) throw new UsageError(`${folder} has no embedded database in it`)
+  if (!existsSync(join(folder, 'PG_VERSION')))
+    throw new UsageError(`${folder} has no embedded database in it. Correct the folder in DATABASE_URL`)
   const { pglite } = await import('../../adapters/stores/pglite/index.ts')
   return pglite(folder, { quiet: true })
 }

@@ -46,15 +46,9 @@ function printError(error: unknown, json: boolean, io: CliIo): void {
   if (isOnceError(error)) {
     const { code, retryable, hint, docs } = error
     if (json) io.out(JSON.stringify({ error: { code, message, retryable, hint, docs } }))
-    else io.err([`error: ${message}`, ...causeOf(error), `See ${docs}`].join('\n  '))
+    else io.err(`error: ${message}\n  See ${docs}`)
     return
   }
   if (json) io.out(JSON.stringify({ error: { message } }))
   else io.err(`error: ${message}`)
-}
-
-/** Why there is no connection: the driver's own words, which at this point name hosts, users and databases only. */
-function causeOf(error: Error & { readonly code: string }): readonly string[] {
-  const { code, cause } = error
-  return code === 'STORE_UNAVAILABLE' && cause instanceof Error && cause.message !== '' ? [cause.message] : []
 }

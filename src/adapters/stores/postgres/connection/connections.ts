@@ -8,12 +8,12 @@
  * @module
  */
 
-import { OnceError } from '../../../../shared/errors.ts'
+import type { OnceError } from '../../../../shared/errors.ts'
 import { classify } from './classify.ts'
-import { notConnected } from './errors.ts'
+import { insideAnother } from './errors.ts'
 import { FairQueue, type Waiter } from './fair-queue.ts'
 import type { PgClient, PgPool } from './handle.ts'
-import { serverAt } from './place.ts'
+import { poolFailed, poolTimedOut, tooBusy } from './shortage.ts'
 import { type Candidate, Tenure } from './tenure.ts'
 import { wireOf } from './wire/strategies.ts'
 
@@ -135,7 +135,7 @@ export class Connections<C extends PgClient> {
             const inherited = kind === 'aborted' && !transactional
             const uncertain = transactional || inherited || kind === 'connection'
             give(uncertain ? new Error('the statement failed', { cause: error }) : undefined)
-            reject(inherited ? insideAnother(error) : error)
+            reject(inherited ? insideAnother(this, error) : error)
           }
           const timer = setTimeout(() => {
             const error = new Error(`no answer within ${boundMs} ms`)
@@ -146,7 +146,7 @@ export class Connections<C extends PgClient> {
             work(client).then((result) => {
               const { status } = wireOf(client)
               if (status === 'T' || status === 'E') {
-                const error = insideAnother()
+                const error = insideAnother(this)
                 give(error)
                 reject(error)
                 return
@@ -173,17 +173,9 @@ export class Connections<C extends PgClient> {
         reject(error)
       }
       const timer = setTimeout(() => {
-        const { acquireTimeoutMs } = this.#limits
-        const from = serverAt({ pool: this.pool })
-        fail(
-          new OnceError(
-            'STORE_UNAVAILABLE',
-            `The pool gave no connection to ${from} within ${acquireTimeoutMs} ms (acquireTimeoutMs)`,
-            { hint: 'Check that the server answers, and that the application gives its clients back to the pool.' },
-          ),
-        )
+        fail(poolTimedOut(this.pool, `${this.#limits.acquireTimeoutMs} ms (acquireTimeoutMs)`))
       }, boundMs)
-      const refused = (cause: unknown) => fail(notConnected(cause, { pool: this.pool }))
+      const refused = (cause: unknown) => fail(poolFailed(this.pool, cause))
       try {
         this.pool.connect().then((client) => {
           if (!waiting) {
@@ -206,7 +198,7 @@ export class Connections<C extends PgClient> {
     return new Promise((admit, reject) => {
       const refuse = () => {
         clearTimeout(timer)
-        reject(new OnceError('TOO_BUSY', `${waitersMax} callers are already waiting for a connection (waitersMax)`))
+        reject(tooBusy(this.pool, `${waitersMax} callers are already waiting for a connection (waitersMax)`))
       }
       const halfMs = Math.ceil(acquireTimeoutMs / 2)
       let isFirstHalf = true
@@ -221,10 +213,10 @@ export class Connections<C extends PgClient> {
         const time = `${acquireTimeoutMs} ms (acquireTimeoutMs)`
         if (caller.inherited === undefined) {
           this.#waiting.remove(caller)
-          reject(new OnceError('TOO_BUSY', `All ${limit} transactions (transactionsMax) were busy for ${time}`))
+          reject(tooBusy(this.pool, `All ${limit} transactions (transactionsMax) were busy for ${time}`))
         } else {
           const message = `The connection was still committing the previous transaction after ${time}`
-          caller.inherited.heir?.giveUp(new OnceError('TOO_BUSY', message))
+          caller.inherited.heir?.giveUp(tooBusy(this.pool, message))
         }
       }, halfMs)
       const caller: Caller<C> = { scope, sinceMs, limitMs, timer, inherited: undefined, admit, refuse }
@@ -248,12 +240,4 @@ export class Connections<C extends PgClient> {
     clearTimeout(next?.timer)
     next?.admit(client)
   }
-}
-
-/** The connection is destroyed, which rolls everything back. */
-export function insideAnother(cause?: unknown): OnceError {
-  return new OnceError('STORE_UNAVAILABLE', 'The pool gave a client on which another transaction was still open', {
-    cause,
-    hint: 'Find the code that releases a client before its COMMIT or ROLLBACK.',
-  })
 }

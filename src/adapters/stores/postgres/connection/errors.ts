@@ -7,8 +7,9 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 import { SCHEMA_DEFAULT } from '../../../../shared/identifier.ts'
-import { classify, nameOf, sqlState } from './classify.ts'
-import { databaseAt, databaseOf, type Place, roleOf, serverAt } from './place.ts'
+import { classify, sqlState } from './classify.ts'
+import { diagnose } from './diagnosis.ts'
+import { databaseOf, type Place, roleOf, serverAt } from './place.ts'
 
 /**
  * The error for an act of a person: when its answer is missing, it may have been done.
@@ -19,26 +20,25 @@ export function actError(error: unknown, doing: string, place: Place): unknown {
   // One of ours: no connection was had, so nothing was sent. A TypeError: a value that cannot be sent.
   const sent = !(error instanceof OnceError || error instanceof TypeError)
   if (!sent || classify(error) !== 'connection') return toStoreError(error, doing, place)
-  const message = `No answer from ${serverAt(place)} while ${doing} (${nameOf(error)}), so it may have been done or not`
+  const message = `No answer from ${serverAt(place)} while ${doing}: ${diagnose(error, place).words}. It may have been done or not`
   return new OnceError('COMMIT_UNRESOLVED', message, { cause: error, hint: 'Do it again; that is safe.' })
 }
 
 /** The error a caller gets for one of OUR statements: mapped to a code where the table has one, else as it is. */
 export function toOnceError(error: unknown, doing: string, place: Place): unknown {
   if (error instanceof OnceError) return error
-  const code = nameOf(error)
   switch (classify(error)) {
     case 'connection':
-      return new OnceError('STORE_UNAVAILABLE', `No answer from ${serverAt(place)} while ${doing} (${code})`, {
-        cause: error,
-      })
+      return unavailable(`No answer from ${serverAt(place)} while ${doing}`, error, place)
     case 'replica':
       return readOnly(place, error)
-    case 'schema': {
-      const state = code === '42P01' || code === '3F000' ? 'missing from' : 'outdated in'
-      const where = `${databaseAt(place)} (schema ${schemaOf(place)}, ${code})`
-      return new OnceError('SCHEMA_MISSING', `The effectively-once tables are ${state} ${where}`, { cause: error })
-    }
+    case 'schema':
+      return notMigrated(
+        sqlState(error) === '3F000' ? 'missing' : 'missing or outdated',
+        diagnose(error, place).words,
+        place,
+        error,
+      )
     case 'privilege':
       return missingRights(error, place)
     case 'tooLarge':
@@ -53,9 +53,40 @@ export function toOnceError(error: unknown, doing: string, place: Place): unknow
   }
 }
 
+function unavailable(what: string, cause: unknown, place: Place): OnceError {
+  const { words, hint } = diagnose(cause, place)
+  return new OnceError('STORE_UNAVAILABLE', `${what}: ${words}`, { cause, hint })
+}
+
+/** @param lack - Names the missing table, function or migration. */
+export function notMigrated(
+  state: 'missing' | 'outdated' | 'missing or outdated',
+  lack: string,
+  place: Place,
+  cause?: unknown,
+): OnceError {
+  const schema = schemaOf(place)
+  const flag = schema === SCHEMA_DEFAULT ? '' : ` --schema ${schema}`
+  const hint = `Run \`npx --no effectively-once migrate${flag}\` on this database, or call \`once.migrate()\` at the start.`
+  return new OnceError('SCHEMA_MISSING', `The effectively-once tables are ${state} in ${serverAt(place)}: ${lack}`, {
+    cause,
+    hint,
+  })
+}
+
 /** A standby, or a server or role that may only read. */
 export function readOnly(place: Place, cause?: unknown): OnceError {
-  return new OnceError('REPLICA_REFUSED', `${serverAt(place)} is a standby or read-only`, { cause })
+  const words = sqlState(cause) === '25006' ? `: ${diagnose(cause, place).words}` : ''
+  const hint =
+    'Connect to the primary server. If this is the primary, check `default_transaction_read_only`; some providers turn it on when the disk is full.'
+  return new OnceError('REPLICA_REFUSED', `${serverAt(place)} is a standby or read-only${words}`, { cause, hint })
+}
+
+/** The connection is destroyed, which rolls everything back. */
+export function insideAnother(place: Place, cause?: unknown): OnceError {
+  const message = `The pool gave a client on which another transaction was still open, for ${serverAt(place)}`
+  const hint = 'Find the code that releases a client before its COMMIT or ROLLBACK.'
+  return new OnceError('STORE_UNAVAILABLE', message, { cause, hint })
 }
 
 function missingRights(error: unknown, place: Place): OnceError {
@@ -66,42 +97,36 @@ function missingRights(error: unknown, place: Place): OnceError {
     `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN ${schema} ${to}`,
     `GRANT USAGE ON ALL SEQUENCES IN ${schema} ${to}`,
   ]
+  // Every role may call functions, unless an administrator has changed that default.
+  if (/\bfunction\b/.test(diagnose(error, place).words))
+    grants.push(`GRANT EXECUTE ON ALL FUNCTIONS IN ${schema} ${to}`)
   return refusedRole(error, 'use', place, `Run as the owner of the tables: ${grants.join(' ')}`)
 }
 
 /** The error for a role that may not create or change our tables. */
 export function mayNotMigrate(error: unknown, place: Place): OnceError {
-  const database = databaseOf(place)
-  const on = database === undefined ? 'the_database' : quotedName(database)
-  const grant = `GRANT CREATE ON DATABASE ${on} TO ${grantee(place)};`
-  const hint = `Migrate as the owner of schema ${schemaOf(place)}, or let this role create it: ${grant}`
+  const hint = `Migrate as the owner of schema ${schemaOf(place)}, or let this role create it: ${grantOnDatabase('CREATE', place)}`
   return refusedRole(error, 'create or change', place, hint)
 }
 
-/** The server's own words name the table or the schema, and hold no value. */
-function refusedRole(error: unknown, act: string, place: Place, hint: string): OnceError {
+function refusedRole(cause: unknown, act: string, place: Place, hint: string): OnceError {
   const role = roleOf(place)
   const who = role === undefined ? 'The database role' : `Role ${role}`
-  const message = `${who} may not ${act} the effectively-once tables in ${databaseAt(place)}`
-  const words = error instanceof Error ? `: ${error.message}` : ''
-  return new OnceError('SCHEMA_MISSING', `${message}${words} (42501)`, { cause: error, hint })
+  const message = `${who} may not ${act} the effectively-once tables in ${serverAt(place)}`
+  return new OnceError('SCHEMA_MISSING', `${message}: ${diagnose(cause, place).words}`, { cause, hint })
 }
 
-/** The error for a pool that could not connect. At this point the server's words name users and databases only. */
-export function notConnected(error: unknown, place: Place): OnceError {
-  const name = nameOf(error)
-  const reason = sqlState(error) === undefined ? SYSTEM_ERRORS[name] : (error as Error).message
-  const why = reason === undefined ? name : `${reason} (${name})`
-  return new OnceError('STORE_UNAVAILABLE', `Cannot connect to ${serverAt(place)}: ${why}`, { cause: error })
+/** The error for a pool that could not connect. */
+export function notConnected(cause: unknown, place: Place): OnceError {
+  const what = `Cannot connect to ${serverAt(place)}`
+  if (sqlState(cause) !== '42501') return unavailable(what, cause, place)
+  const hint = `Run as the owner of the database: ${grantOnDatabase('CONNECT', place)}`
+  return new OnceError('STORE_UNAVAILABLE', `${what}: ${diagnose(cause, place).words}`, { cause, hint })
 }
 
-const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'the connection was closed',
-  ENOTFOUND: 'the host name is unknown',
-  EAI_AGAIN: 'the host name cannot be looked up',
-  EHOSTUNREACH: 'the host cannot be reached',
-  ETIMEDOUT: 'no answer',
+function grantOnDatabase(right: 'CREATE' | 'CONNECT', place: Place): string {
+  const database = databaseOf(place)
+  return `GRANT ${right} ON DATABASE ${database === undefined ? 'the_database' : quotedName(database)} TO ${grantee(place)};`
 }
 
 /** As SQL takes it; names of roles and databases may hold anything. */
@@ -130,6 +155,5 @@ const PASSING_STATES = /^(53...|58...|55P03|57014|40001|40P01)$/
  */
 export function toStoreError(error: unknown, doing: string, place: Place): unknown {
   if (!PASSING_STATES.test(sqlState(error) ?? '')) return toOnceError(error, doing, place)
-  const message = `${serverAt(place)} could not continue ${doing} for the moment (${nameOf(error)})`
-  return new OnceError('STORE_UNAVAILABLE', message, { cause: error })
+  return unavailable(`${serverAt(place)} could not continue ${doing} for the moment`, error, place)
 }

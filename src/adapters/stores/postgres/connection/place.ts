@@ -12,6 +12,8 @@ export interface Place {
   readonly pool?: object | undefined
 }
 
+export const URL_FORM = 'postgres://USER:PASSWORD@HOST:5432/DATABASE'
+
 interface Target {
   readonly host?: string | undefined
   readonly port?: string | undefined
@@ -36,10 +38,19 @@ export function serverAt({ pool }: Place): string {
   return `PostgreSQL at ${named.join(', ')} (${from})`
 }
 
-/** `database shop`, or `this database`. */
-export function databaseAt(place: Place): string {
-  const database = databaseOf(place)
-  return database === undefined ? 'this database' : `database ${database}`
+export function isEmbedded({ pool }: Place): boolean {
+  return optionsOf(pool)?.['embedded'] !== undefined
+}
+
+/** The driver may take parts of the password of such a connection string for the host or the database, and quote them. */
+export function isUnreadable({ pool }: Place): boolean {
+  const target = targetOf(pool)
+  return target !== undefined && target.host === undefined
+}
+
+/** Whether the text begins like a URL or like the folder of a socket. */
+export function looksLikeUrl(connectionString: string): boolean {
+  return /^([\w+.-]+:([/?]|$)|\/)/.test(connectionString)
 }
 
 /** Undefined if the pool does not show it. */
@@ -49,7 +60,7 @@ export function databaseOf({ pool }: Place): string | undefined {
 
 /** Whether two pools name the same host, port and database. */
 export function isSameDatabase(one: object, other: object): boolean {
-  const [a, b] = [one, other].map((pool) => (optionsOf(pool)?.['embedded'] === undefined ? targetOf(pool) : undefined))
+  const [a, b] = [one, other].map((pool) => (isEmbedded({ pool }) ? undefined : targetOf(pool)))
   return a?.host !== undefined && a.host === b?.host && a.port === b.port && a.database === b.database
 }
 
@@ -98,6 +109,7 @@ function optionsOf(pool: object | undefined): Readonly<Record<string, unknown>> 
  * character was cut in two, and the rest of it would be taken for a port or a database.
  */
 function partsOf(connectionString: string): Readonly<Record<string, unknown>> | undefined {
+  if (!looksLikeUrl(connectionString)) return undefined
   if (connectionString.startsWith('/')) {
     const [host, database] = connectionString.split(' ')
     return { host, database }
@@ -106,7 +118,8 @@ function partsOf(connectionString: string): Readonly<Record<string, unknown>> | 
   const complete = URL.canParse(connectionString) ? connectionString : connectionString.replace('@/', '@localhost/')
   if (!URL.canParse(complete)) return undefined
   const { username, hostname, port, pathname, search, hash, searchParams } = new URL(complete)
-  if (`${pathname}${search}${hash}`.includes('@')) return undefined
+  const query = search.replaceAll(/[?&](user|password|application_name)=[^&]*/g, '')
+  if (`${pathname}${query}${hash}`.includes('@')) return undefined
   return {
     user: searchParams.get('user') ?? decoded(username),
     host: searchParams.get('host') ?? decoded(hostname),

@@ -14,6 +14,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { AnswerBound } from '../connection/answer-bound.ts'
 import { classify } from '../connection/classify.ts'
 import { Connections } from '../connection/connections.ts'
+import { SLOW_SERVER } from '../connection/diagnosis.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
 import { serverAt } from '../connection/place.ts'
@@ -147,6 +148,7 @@ export class JobRenewals {
     throw new OnceError(
       'STORE_UNAVAILABLE',
       `No answer from ${serverAt(this.#settings)} within ${this.#bound.ms} ms while ${DOING}`,
+      { hint: SLOW_SERVER },
     )
   }
 

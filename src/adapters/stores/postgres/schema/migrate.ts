@@ -25,9 +25,9 @@ import { classify, sqlState } from '../connection/classify.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
-import type { Place } from '../connection/place.ts'
+import { type Place, serverAt } from '../connection/place.ts'
 import { statements } from './migrate.sql.ts'
-import { lookAtSchema, refuseSchema, shippedMigrations, withClient } from './schema.ts'
+import { lookAtSchema, refuseSchema, type SchemaPlace, shippedMigrations, withClient } from './schema.ts'
 
 /** Options of {@link migrate}. */
 export interface PostgresMigrateOptions extends MigrateOptions {
@@ -79,8 +79,9 @@ export async function runMigrations(
   const signal = signalOption('signal', options.signal)
   const dryRun = booleanOption('dryRun', options.dryRun, false)
 
-  const first = await withClient({ pool, schema }, signal, (client) => lookAtSchema(client, schema, files))
-  refuseSchema(first, schema)
+  const place = { pool, schema }
+  const first = await withClient(place, signal, (client) => lookAtSchema(client, place, files))
+  refuseSchema(first, place)
   const before = newest(first.applied)
   const planned = first.plan.kind === 'pending' ? first.plan.files : []
   if (dryRun || planned.length === 0) {
@@ -93,9 +94,9 @@ export async function runMigrations(
   let waits = 0
   let losses = 0
   for (;;) {
-    const turn = await withClient({ pool, schema }, signal, (client) =>
-      applyNext(client, schema, files, lockTimeoutMs),
-    ).catch((error: unknown): Turn => afterError(error, { pool, schema }))
+    const turn = await withClient(place, signal, (client) => applyNext(client, place, files, lockTimeoutMs)).catch(
+      (error: unknown): Turn => afterError(error, place),
+    )
     if (turn.kind === 'current') return { schema, dryRun, before, after: newest(turn.applied), steps }
     if (turn.kind === 'applied') {
       steps.push(turn.step)
@@ -103,17 +104,13 @@ export async function runMigrations(
       continue
     }
     if (turn.kind === 'lost' && ++losses > CONNECTION_LOSSES_MAX) {
-      throw new OnceError(
-        'STORE_UNAVAILABLE',
-        `The connection was lost ${losses} times while migrating schema ${schema}`,
-        {
-          cause: turn.cause,
-        },
-      )
+      const message = `The connection was lost ${losses} times while migrating schema ${schema} in ${serverAt(place)}`
+      const hint = "Read the server's log, then run migrate again."
+      throw new OnceError('STORE_UNAVAILABLE', message, { cause: turn.cause, hint })
     }
     const delayMs = backoffMs(++waits, BETWEEN)
     if (performance.now() + delayMs > deadline) {
-      const message = `Schema ${schema} could not be migrated within ${waitMs} ms (waitMs): ${turn.why}`
+      const message = `Schema ${schema} in ${serverAt(place)} could not be migrated within ${waitMs} ms (waitMs): ${turn.why}`
       const hint = 'Run migrate again; end long transactions on these tables first, or raise `waitMs`.'
       throw new OnceError('TOO_BUSY', message, { cause: turn.cause, hint })
     }
@@ -131,10 +128,11 @@ type Turn =
 /** Runs the first missing file and its row in the version table in one transaction. */
 async function applyNext(
   client: PgClient,
-  schema: string,
+  place: SchemaPlace,
   files: readonly MigrationFile[],
   lockTimeoutMs: number,
 ): Promise<Turn> {
+  const { schema } = place
   const sql = statements(quoted(schema))
   const limits = { lockMs: String(lockTimeoutMs), statementMs: String(STATEMENT_MS), idleMs: String(IDLE_MS) }
   await client.query({ text: 'begin isolation level read committed' })
@@ -143,8 +141,8 @@ async function applyNext(
     await client.query({ text: 'rollback' })
     return { kind: 'busy', why: 'another process is migrating' }
   }
-  const look = await lookAtSchema(client, schema, files)
-  refuseSchema(look, schema)
+  const look = await lookAtSchema(client, place, files)
+  refuseSchema(look, place)
   const { plan, applied, schemaExists } = look
   const file = plan.kind === 'pending' ? plan.files[0] : undefined
   if (file === undefined) {

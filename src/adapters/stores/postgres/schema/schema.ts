@@ -15,10 +15,10 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
 import { classify } from '../connection/classify.ts'
 import { Connections } from '../connection/connections.ts'
-import { readOnly, toOnceError } from '../connection/errors.ts'
+import { notMigrated, readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
-import { databaseAt, type Place } from '../connection/place.ts'
+import { type Place, serverAt } from '../connection/place.ts'
 import { statements } from './migrate.sql.ts'
 
 /** The state of a schema at one moment. */
@@ -28,6 +28,12 @@ export interface SchemaLook {
   readonly schemaExists: boolean
   /** As `server_version_num`: 170010 is 17.10. */
   readonly serverVersion: number
+}
+
+export interface SchemaPlace extends Place {
+  readonly pool: PgPool
+  /** Without quotes. */
+  readonly schema: string
 }
 
 const ACQUIRE_TIMEOUT_MS = 15_000
@@ -45,16 +51,13 @@ export async function checkSchema(
   const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
   const files = await shippedMigrations()
   const place = { pool, schema }
-  const look = await withClient(place, options.signal, (client) => lookAtSchema(client, schema, files))
-  refuseSchema(look, schema)
+  const look = await withClient(place, options.signal, (client) => lookAtSchema(client, place, files))
+  refuseSchema(look, place)
   const { plan } = look
   if (plan.kind === 'pending') {
     const names = plan.files.map((file) => file.name).join(', ')
-    const state =
-      look.applied.length === 0
-        ? `missing from ${databaseAt(place)} (schema ${schema})`
-        : `outdated in ${databaseAt(place)} (schema ${schema} lacks ${names})`
-    throw new OnceError('SCHEMA_MISSING', `The effectively-once tables are ${state}`)
+    if (look.applied.length === 0) throw notMigrated('missing', `schema ${schema} was never migrated`, place)
+    throw notMigrated('outdated', `schema ${schema} lacks ${names}`, place)
   }
 }
 
@@ -79,12 +82,12 @@ function parseMigrations(texts: Readonly<Record<string, string>>): readonly Migr
 /** Reads the applied migrations and plans the missing ones. @throws {OnceError} REPLICA_REFUSED. */
 export async function lookAtSchema(
   client: PgClient,
-  schema: string,
+  { pool, schema }: SchemaPlace,
   files: readonly MigrationFile[],
 ): Promise<SchemaLook> {
   const { rows } = await client.query(owned(statements(quoted(schema)).look({ schemaName: schema })))
   const facts = rows[0] ?? {}
-  if (facts['standby'] === true || facts['read_only'] === true) throw readOnly({ pool: client })
+  if (facts['standby'] === true || facts['read_only'] === true) throw readOnly({ pool })
   const schemaExists = facts['schema_exists'] === true
   const applied = facts['table_exists'] === true ? await readApplied(client, schema) : []
   return {
@@ -106,23 +109,23 @@ async function readApplied(client: PgClient, schema: string): Promise<readonly A
 }
 
 /** Throws if this release must not touch the schema. */
-export function refuseSchema(look: SchemaLook, schema: string): void {
+export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaPlace): void {
   if (look.serverVersion < SERVER_VERSION_MIN) {
     throw new Error(
-      `effectively-once needs PostgreSQL 14 or newer; this server has version ${Math.floor(look.serverVersion / 10_000)}`,
+      `effectively-once needs PostgreSQL 14 or newer; ${serverAt({ pool })} has version ${Math.floor(look.serverVersion / 10_000)}`,
     )
   }
   const { plan } = look
   if (plan.kind === 'newer') {
     throw new OnceError(
       'SCHEMA_NEWER',
-      `A newer release changed schema ${schema} with ${plan.name}, and this release cannot work with that`,
+      `A newer release changed schema ${schema} in ${serverAt({ pool })} with ${plan.name}, and this release cannot work with that`,
     )
   }
   if (plan.kind === 'edited') {
     throw new OnceError(
       'SCHEMA_NEWER',
-      `Schema ${schema} was migrated with another version of ${plan.name} than this release contains`,
+      `Schema ${schema} in ${serverAt({ pool })} was migrated with another version of ${plan.name} than this release contains`,
       { hint: 'Find out which build applied it; migration files of a release must never be edited.' },
     )
   }
@@ -135,7 +138,7 @@ export function refuseSchema(look: SchemaLook, schema: string): void {
  * @throws {OnceError} `STORE_UNAVAILABLE` no connection, or it was lost; `REPLICA_REFUSED` a standby said so.
  */
 export async function withClient<T>(
-  place: Place & { readonly pool: PgPool },
+  place: SchemaPlace,
   signal: AbortSignal | undefined,
   use: (client: PgClient) => Promise<T>,
 ): Promise<T> {

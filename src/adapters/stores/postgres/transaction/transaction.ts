@@ -16,8 +16,8 @@ import {
 } from '../../../../contracts/store/transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
-import { type Connections, insideAnother } from '../connection/connections.ts'
-import { toOnceError } from '../connection/errors.ts'
+import type { Connections } from '../connection/connections.ts'
+import { insideAnother, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { outboxInsert } from '../outbox/insert.ts'
@@ -205,7 +205,9 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   }
 
   #storeError(error: unknown, doing: string): unknown {
-    return sqlState(error) === INSIDE_ANOTHER ? insideAnother(error) : toOnceError(error, doing, this.#settings)
+    return sqlState(error) === INSIDE_ANOTHER
+      ? insideAnother(this.#settings, error)
+      : toOnceError(error, doing, this.#settings)
   }
 }
 

@@ -48,3 +48,11 @@ export function maySkipPool(view: object): boolean {
 function inheritedConnect(pool: object): unknown {
   return (Object.getPrototypeOf(pool) as Partial<DriverPool> | null)?.connect
 }
+
+/** For error messages. Both counts are 0 for a pool that does not have these private members. */
+export function clientsOf(pool: object): { readonly connecting: number; readonly connected: number } {
+  const found: unknown = Reflect.get(pool, '_clients')
+  const clients = Array.isArray(found) ? (found as readonly Readonly<Record<string, unknown>>[]) : []
+  const connected = clients.filter((client) => client['_connected'] === true).length
+  return { connecting: clients.filter((client) => client['_connected'] === false).length, connected }
+}
