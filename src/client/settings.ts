@@ -149,18 +149,26 @@ export function positive<T extends number | undefined>(
   otherwise: T,
 ): number | T {
   if (value === undefined) return otherwise
-  if (!Number.isFinite(value) || value <= 0) throw new TypeError(`client: ${name} must be a number above 0`)
+  if (!Number.isFinite(value) || value <= 0)
+    throw new TypeError(`client: ${name} must be a number above 0, got ${shown(value)}`)
   return value
 }
 
 /** One of `words`; the first is the default. */
 export function oneOf<T extends string>(name: string, value: T | undefined, words: readonly [T, ...T[]]): T {
   if (value === undefined) return words[0]
-  if (!words.includes(value)) throw new TypeError(`client: ${name} must be ${words.join(' or ')}`)
+  if (!words.includes(value)) throw new TypeError(`client: ${name} must be ${words.join(' or ')}, got ${shown(value)}`)
   return value
 }
 
 function callable<F extends (...args: never[]) => unknown>(name: string, value: F | undefined): F | undefined {
-  if (value !== undefined && typeof value !== 'function') throw new TypeError(`client: ${name} must be a function`)
+  if (value !== undefined && typeof value !== 'function')
+    throw new TypeError(`client: ${name} must be a function, got ${typeof value}`)
   return value
+}
+
+/** Longer text may be a token or a URL. */
+function shown(value: unknown): string {
+  if (typeof value === 'number') return String(value)
+  return typeof value === 'string' && /^\w{0,12}$/.test(value) ? `"${value}"` : typeof value
 }

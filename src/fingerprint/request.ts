@@ -10,7 +10,7 @@
  */
 
 import { hash } from '../shared/crypto.ts'
-import { choiceOption, describe, refuseUnknownOptions } from '../shared/options.ts'
+import { choiceOption, describe, refuseUnknownOptions, shown } from '../shared/options.ts'
 import { canonicalText } from './canonical-text.ts'
 import { canonicalJson, canonicalParsedJson } from './canonical-value.ts'
 import { lengthPrefixed } from './fields.ts'
@@ -116,7 +116,7 @@ interface Rules {
 function checkedOptions(options: RequestFingerprintOptions): Rules {
   refuseUnknownOptions('requestFingerprint', options, ['headers', 'forms', 'canonicalBytesMax'])
   const names = options.headers ?? []
-  if (!Array.isArray(names)) throw new TypeError(`headers takes a list of header names, got ${describe(names)}`)
+  if (!Array.isArray(names)) throw new TypeError(`headers takes a list of header names, got ${shown(names)}`)
   return {
     headers: [...new Set(names.map(countedHeader))].sort(),
     forms: choiceOption('forms', options.forms, ['raw', 'pairs'], 'raw'),
@@ -139,7 +139,7 @@ function countedHeader(name: string): string {
 
 function checkRequest(request: FingerprintRequest): void {
   if (typeof request.method !== 'string' || !isToken(request.method)) {
-    throw new TypeError(`request.method takes an HTTP method, got ${describe(request.method)}`)
+    throw new TypeError(`request.method takes an HTTP method, got ${shown(request.method)}`)
   }
   if (typeof request.target !== 'string' || request.target === '') {
     throw new TypeError(`request.target takes path and query, got ${describe(request.target)}`)

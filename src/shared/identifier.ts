@@ -5,7 +5,7 @@
  * @module
  */
 
-import { describe } from './options.ts'
+import { shown } from './options.ts'
 
 const IDENTIFIER = /^[a-z_][a-z0-9_]{0,62}$/
 
@@ -15,7 +15,7 @@ export const SCHEMA_DEFAULT = 'effectively_once'
 /** Returns `name` when it is a plain lower-case identifier; throws a `TypeError` that names `where` otherwise. */
 export function identifier(where: string, name: string): string {
   if (typeof name !== 'string' || !IDENTIFIER.test(name)) {
-    throw new TypeError(`${where} must match ${IDENTIFIER.source}, got ${describe(name)}`)
+    throw new TypeError(`${where} must match ${IDENTIFIER.source}, got ${shown(name)}`)
   }
   return name
 }
@@ -28,7 +28,7 @@ export function schemaName(where: string, name: string): string {
   identifier(where, name)
   if (name === 'information_schema' || name.startsWith('pg_')) {
     throw new TypeError(
-      `${where} must not be information_schema or begin with pg_, because PostgreSQL uses these names itself`,
+      `${where} must not be information_schema or begin with pg_, because PostgreSQL uses these names itself, got ${shown(name)}`,
     )
   }
   return name

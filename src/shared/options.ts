@@ -4,7 +4,16 @@
  * @module
  */
 
+import { closest } from './closest.ts'
 import type { Backoff } from './waiting.ts'
+
+const NAME_SHOWN_MAX = 64
+/** Characters of names, paths, times and cron expressions. URLs, JSON and `password=...` need others. */
+const PLAIN_TEXT = /^(?!.*:\/\/)[\w .,:/*#+-]{0,60}$/
+/** A secret given to the wrong option: a known prefix, a UUID, or a long run of letters with a digit. */
+const LIKE_A_SECRET = /^(sk_|rk_|whsec_|bearer |basic )|[\da-f]{8}-[\da-f]{4}-|(?=[a-z]*\d)[a-z\d]{16}/i
+/** Options whose wrong value is probably the confidential thing itself: `key: 'order-7'` instead of a function. */
+const CONFIDENTIAL = /(key|secret|password|token|url|payload|body|fingerprint)s?$/i
 
 /** Refuses members that are not in `known`, so that a misspelt option is never ignored silently. */
 export function refuseUnknownOptions(
@@ -19,11 +28,16 @@ export function refuseUnknownOptions(
     throw new TypeError(`${where} takes an object of options, got an AbortSignal; ${instead}`)
   }
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    throw new TypeError(`${where} takes an object of options, got ${shown(options)}`)
+    throw new TypeError(`${where} takes an object of options, got ${describe(options)}`)
   }
   for (const name of Object.keys(options)) {
     if (!known.includes(name) && !deprecated?.includes(name)) {
-      throw new TypeError(`${where}: unknown option "${name.slice(0, 64)}"; the options are ${known.join(', ')}`)
+      const given = name.slice(0, NAME_SHOWN_MAX)
+      const meant = closest(given, known)
+      const guess = meant === undefined ? '' : ` (did you mean "${meant}"?)`
+      throw new TypeError(
+        `${where}: unknown option ${JSON.stringify(given)}${guess}; the options are ${known.join(', ')}`,
+      )
     }
   }
 }
@@ -104,7 +118,7 @@ export function functionOption<F extends (...args: never[]) => unknown>(
   value: F | undefined,
 ): F | undefined {
   if (value !== undefined && typeof value !== 'function') {
-    throw new TypeError(`${where} must be a function, got ${shown(value)}`)
+    throw new TypeError(`${where} must be a function, got ${CONFIDENTIAL.test(where) ? describe(value) : shown(value)}`)
   }
   return value
 }
@@ -127,7 +141,10 @@ export function backoffOption(where: string, value: Partial<Backoff> | undefined
 
 /** The value of an option, for a message. Settings are harmless; for data of requests and messages use `describe`. */
 export function shown(value: unknown): string {
-  return typeof value === 'string' && /^[ -~]{0,60}$/.test(value) ? JSON.stringify(value) : describe(value)
+  if (typeof value === 'boolean') return String(value)
+  if (typeof value === 'bigint') return `${value}n`
+  const isHarmless = typeof value === 'string' && PLAIN_TEXT.test(value) && !LIKE_A_SECRET.test(value)
+  return isHarmless ? JSON.stringify(value) : describe(value)
 }
 
 /** The kind of a value, for a message that must not show the value itself: payloads, keys, secrets. */

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from '../../shared/crypto.ts'
-import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 
 /** An exact amount in minor units (cents): a `bigint`, or digits as text. Never a `number`, which rounds. */
 export type Amount = bigint | string
@@ -90,7 +90,7 @@ export function checkedName(where: string, name: unknown): string {
 
 export function checkedCurrency(where: string, currency: unknown): string {
   if (typeof currency !== 'string' || !CURRENCY.test(currency)) {
-    throw new TypeError(`${where} must match ${CURRENCY.source}, got ${describe(currency)}`)
+    throw new TypeError(`${where} must match ${CURRENCY.source}, got ${shown(currency)}`)
   }
   return currency
 }

@@ -8,7 +8,7 @@
  */
 
 import { quoted } from '../../shared/identifier.ts'
-import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { classify } from '../stores/postgres/connection/classify.ts'
 import { toOnceError } from '../stores/postgres/connection/errors.ts'
 import { owned } from '../stores/postgres/connection/own-types.ts'
@@ -102,7 +102,7 @@ function columns(where: string, values: unknown, min: number): readonly Column[]
 function tableName(table: unknown): string {
   const parts = typeof table === 'string' ? table.split('.') : []
   if (parts.length < 1 || parts.length > 2) {
-    throw new TypeError(`ifNewer: table takes a name, or schema.name, got ${describe(table)}`)
+    throw new TypeError(`ifNewer: table takes a name, or schema.name, got ${shown(table)}`)
   }
   return parts.map(quoted).join('.')
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { describe } from '../../shared/options.ts'
+import { shown } from '../../shared/options.ts'
 
 /** A Date, or ISO 8601 text with a time zone and at most microseconds: `2026-11-30T14:02:00.123456Z`. */
 export type Instant = Date | string
@@ -17,7 +17,7 @@ export function instantText(where: string, instant: Instant): string {
   const text = instant instanceof Date && !Number.isNaN(instant.getTime()) ? instant.toISOString() : instant
   if (typeof text === 'string' && isInstant(text)) return text
   throw new TypeError(
-    `${where} takes a Date, or an ISO 8601 instant with its zone, of the years 1 to 9999, got ${describe(instant)}`,
+    `${where} takes a Date, or an ISO 8601 instant with its zone, of the years 1 to 9999, got ${shown(instant)}`,
   )
 }
 

@@ -10,7 +10,7 @@ import type { LibraryTransaction } from '../../contracts/store/library-transacti
 import { type EncryptionKeys, keyRing } from '../../encryption/key-ring.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { AS_GIVEN, OptionTable } from '../../shared/option-table.ts'
-import { refuseUnknownOptions } from '../../shared/options.ts'
+import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
@@ -135,7 +135,9 @@ export function defineKind<Tx, Payload, Result>(
   options: KindOptions<Tx, Payload, unknown>,
 ): Kind<Tx, Payload, Result> {
   if (typeof name !== 'string' || !KIND_NAME.test(name)) {
-    throw new TypeError('once.define: the name of a kind takes 1 to 100 of letters, digits and . _ -')
+    throw new TypeError(
+      `once.define: the name of a kind takes 1 to 100 of letters, digits and . _ -, got ${shown(name)}`,
+    )
   }
   const checked = KIND_OPTIONS.read<typeof options>('once.define', options)
   if (typeof options.handler !== 'function') throw new TypeError('once.define needs handler, a function')

@@ -9,7 +9,7 @@
 
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
-import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { isPlain, jsonPayload } from './json-payload.ts'
 import type { OutboxLimits } from './options.ts'
 
@@ -97,7 +97,7 @@ function body({ payload, contentType }: Message): Body {
   if (contentType !== undefined) {
     shortText('message.contentType', contentType)
     if (!CONTENT_TYPE.test(contentType))
-      throw new TypeError('message.contentType must be a media type, as type/subtype')
+      throw new TypeError(`message.contentType must be a media type, as type/subtype, got ${shown(contentType)}`)
   }
   if (payload instanceof Uint8Array) {
     if (contentType === undefined) throw new TypeError('message.contentType is required when the payload is bytes')

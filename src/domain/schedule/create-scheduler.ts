@@ -5,6 +5,7 @@
  */
 
 import { FirstUse } from '../../shared/first-use.ts'
+import { shown } from '../../shared/options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { progressOf } from '../progress/progress.ts'
 import { everySchedule } from './every.ts'
@@ -22,7 +23,7 @@ export function createScheduler<Tx, Payload>(
   options: SchedulerOptions<Tx, Payload>,
 ): Scheduler {
   if (typeof name !== 'string' || !NAME.test(name)) {
-    throw new TypeError('once.schedule: a name takes 1 to 100 of letters, digits and . _ -')
+    throw new TypeError(`once.schedule: a name takes 1 to 100 of letters, digits and . _ -, got ${shown(name)}`)
   }
   const settings = settingsOf(name, options)
   const scheduler = new FirstUse(

@@ -14,7 +14,7 @@
  * @module
  */
 
-import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { type CronFields, parseCron } from './cron.ts'
 import { firstInstantOf, isSteady, offsetsAround, type Zone, zoneOf } from './zone.ts'
 
@@ -72,7 +72,7 @@ export function cronSchedule(expression: string, options: ScheduleOptions = {}):
     },
     between(after, until, limit) {
       if (!Number.isSafeInteger(limit) || limit < 1 || limit > LIMIT_MAX) {
-        throw new TypeError(`limit takes a whole number from 1 to ${LIMIT_MAX}, got ${describe(limit)}`)
+        throw new TypeError(`limit takes a whole number from 1 to ${LIMIT_MAX}, got ${shown(limit)}`)
       }
       const [from, to] = [instant('after', after), instant('until', until)]
       const found: Tick[] = []
@@ -143,7 +143,7 @@ function instant(where: string, value: Date): number {
   const at = value instanceof Date ? value.getTime() : Number.NaN
   // Year 1 to 9000: the range that `Intl` and ISO texts of four digits agree on, with room for a search.
   if (!(at >= -62_000_000_000_000 && at <= 221_845_000_000_000)) {
-    throw new TypeError(`${where} takes a Date between the years 5 and 9000, got ${describe(value)}`)
+    throw new TypeError(`${where} takes a Date between the years 5 and 9000, got ${shown(value)}`)
   }
   return at
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { describe } from '../../shared/options.ts'
+import { shown } from '../../shared/options.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
@@ -24,7 +24,7 @@ export function zoneOf(name: string): Zone {
   return {
     name,
     offsetAt(at) {
-      if (known?.at !== at) known = { at, offset: shown(format, at) - Math.floor(at / 1_000) * 1_000 }
+      if (known?.at !== at) known = { at, offset: localTime(format, at) - Math.floor(at / 1_000) * 1_000 }
       return known.offset
     },
   }
@@ -32,7 +32,7 @@ export function zoneOf(name: string): Zone {
 
 function formatOf(timeZone: string): Intl.DateTimeFormat {
   try {
-    if (typeof timeZone !== 'string') throw new TypeError(describe(timeZone))
+    if (typeof timeZone !== 'string') throw new TypeError(shown(timeZone))
     return new Intl.DateTimeFormat('en-US', {
       timeZone,
       calendar: 'iso8601',
@@ -46,12 +46,12 @@ function formatOf(timeZone: string): Intl.DateTimeFormat {
       second: 'numeric',
     })
   } catch (cause) {
-    throw new TypeError(`timeZone takes a name such as Europe/Berlin, got ${describe(timeZone)}`, { cause })
+    throw new TypeError(`timeZone takes a name such as Europe/Berlin, got ${shown(timeZone)}`, { cause })
   }
 }
 
 /** The local time, as if it were UTC. */
-function shown(format: Intl.DateTimeFormat, at: number): number {
+function localTime(format: Intl.DateTimeFormat, at: number): number {
   const parts: Partial<Record<Intl.DateTimeFormatPartTypes, number>> = {}
   for (const { type, value } of format.formatToParts(at)) parts[type] = Number(value)
   const { year = 0, month = 1, day = 1, hour = 0, minute = 0, second = 0 } = parts

@@ -18,6 +18,7 @@ import {
   endByVerdict,
   type GuardedTransaction,
 } from '../../contracts/store/transaction.ts'
+import { wordsOf } from '../../shared/cause.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
@@ -325,7 +326,9 @@ export function serverLimitMs(timeoutMs: number): number {
 const SERVER_LATER_MS = 500
 
 export function connectionLost(cause: unknown): OnceError {
-  return new OnceError('STORE_UNAVAILABLE', 'The connection to the database was lost before the commit', { cause })
+  const message = 'The connection to the database was lost before the commit'
+  const words = wordsOf(cause)
+  return new OnceError('STORE_UNAVAILABLE', words === undefined ? message : `${message}: ${words}`, { cause })
 }
 
 function endedByWork(): End<never, never> {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { booleanOption, describe, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import { booleanOption, integerOption, refuseUnknownOptions, shown } from '../../../shared/options.ts'
 import type { AmqpChannel } from './amqp.ts'
 
 export interface ExchangeSpec {
@@ -129,7 +129,7 @@ function checkedDeadLetters(
   if (given === undefined || given === 'none') return given
   const where = `quorumQueue "${queue}": deadLetters`
   if (typeof given !== 'object' || given === null) {
-    throw new TypeError(`${where} takes { exchange, routingKey } or "none", got ${describe(given)}`)
+    throw new TypeError(`${where} takes { exchange, routingKey } or "none", got ${shown(given)}`)
   }
   refuseUnknownOptions(where, given, ['exchange', 'routingKey'])
   const { exchange, routingKey } = given
@@ -145,7 +145,7 @@ function checkedArguments(
 ): Record<string, unknown> {
   if (given === undefined) return {}
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw new TypeError(`${where}: arguments takes an object, got ${describe(given)}`)
+    throw new TypeError(`${where}: arguments takes an object, got ${shown(given)}`)
   }
   return { ...given }
 }
@@ -155,7 +155,7 @@ function checkedBinding(binding: QueueBinding): QueueBinding {
   const { exchange, pattern } = binding
   // An empty pattern is one that fanout exchanges take.
   if (typeof pattern !== 'string' || Buffer.byteLength(pattern) > 255) {
-    throw new TypeError('quorumQueue bindings: pattern takes up to 255 bytes of text')
+    throw new TypeError(`quorumQueue bindings: pattern takes up to 255 bytes of text, got ${shown(pattern)}`)
   }
   return { exchange: shortName('quorumQueue bindings: exchange', exchange), pattern }
 }
@@ -203,7 +203,7 @@ async function assertQueue(channel: AmqpChannel, queue: QueueSpec): Promise<void
 
 function shortName(where: string, name: string): string {
   if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > 255) {
-    throw new TypeError(`${where} takes 1 to 255 bytes of text`)
+    throw new TypeError(`${where} takes 1 to 255 bytes of text, got ${shown(name)}`)
   }
   return name
 }

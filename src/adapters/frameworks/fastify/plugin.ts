@@ -12,7 +12,7 @@ import type { RouteOptions } from '../../../http/options.ts'
 import { readPolicy } from '../../../http/policy.ts'
 import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/routes/marked.ts'
 import type { Once } from '../../../once.ts'
-import { describe } from '../../../shared/options.ts'
+import { shown } from '../../../shared/options.ts'
 import { type FastifyRequest, idempotency } from './index.ts'
 
 /** The value of `config.idempotent`: `true`, or options that override those of the plugin. */
@@ -100,7 +100,7 @@ export function idempotencyPlugin<Tx, Req extends FastifyRequest = FastifyReques
 function addGuard<Tx, Req extends FastifyRequest>(once: Once<Tx>, shared: RouteOptions<Req>, route: Route): void {
   const own = route.config?.idempotent
   if (own !== true && typeof own !== 'object') {
-    throw new TypeError(`config.idempotent takes true, false or an object with options, got ${describe(own)}`)
+    throw new TypeError(`config.idempotent takes true, false or an object with options, got ${shown(own)}`)
   }
   if (route.config?.[GUARDED] === true) throw new TypeError(`${WHERE} is registered twice for this route`)
   const options = { ...shared, ...(own === true ? {} : own) }

@@ -6,7 +6,7 @@
 
 import { onceOf } from '../../../http/handler/context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
-import { describe } from '../../../shared/options.ts'
+import { shown } from '../../../shared/options.ts'
 import { addCheck } from './controller-check.ts'
 import type { NestRequest } from './interceptor.ts'
 import { addMark, type Controller } from './marks.ts'
@@ -34,7 +34,7 @@ export function Idempotent<Req extends object = NestRequest>(
   options: Partial<RouteOptions<Req>> | false = {},
 ): (target: object, name?: string | symbol, descriptor?: PropertyDescriptor) => void {
   if (options !== false && typeof options !== 'object') {
-    throw new TypeError(`@Idempotent() takes an object with options, or false, got ${describe(options)}`)
+    throw new TypeError(`@Idempotent() takes an object with options, or false, got ${shown(options)}`)
   }
   return (target, name, descriptor) => {
     const controller = (name === undefined ? target : target.constructor) as Controller

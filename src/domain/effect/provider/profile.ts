@@ -10,7 +10,7 @@
  * @module
  */
 
-import { describe } from '../../../shared/options.ts'
+import { describe, shown } from '../../../shared/options.ts'
 
 /** Characters that the provider accepts in a key. All are ASCII. */
 export type KeyCharset =
@@ -167,16 +167,16 @@ export function checkProfile(profile: ProviderProfile): ProviderProfile {
   }
   const { name, key, keyLifetimeMs } = profile
   if (typeof name !== 'string' || !/^[a-z][a-z0-9-]{0,62}$/.test(name)) {
-    throw new TypeError(`profile.name must match /^[a-z][a-z0-9-]{0,62}$/, got ${describe(name)}`)
+    throw new TypeError(`profile.name must match /^[a-z][a-z0-9-]{0,62}$/, got ${shown(name)}`)
   }
   const { lengthMax, charset } = key
   if (!Number.isSafeInteger(lengthMax) || lengthMax < KEY_LENGTH_MIN || lengthMax > 4_096) {
     throw new TypeError(
-      `profile.key.lengthMax takes a whole number from ${KEY_LENGTH_MIN} to 4096, got ${describe(lengthMax)}`,
+      `profile.key.lengthMax takes a whole number from ${KEY_LENGTH_MIN} to 4096, got ${shown(lengthMax)}`,
     )
   }
   if (!['visible-ascii', 'bare', 'token', 'uuid'].includes(charset)) {
-    throw new TypeError(`profile.key.charset takes visible-ascii | bare | token | uuid, got ${describe(charset)}`)
+    throw new TypeError(`profile.key.charset takes visible-ascii | bare | token | uuid, got ${shown(charset)}`)
   }
   if (charset === 'uuid' && lengthMax < 36) {
     throw new TypeError(`profile.key.lengthMax: a UUID has 36 characters, got ${lengthMax}`)
@@ -184,9 +184,7 @@ export function checkProfile(profile: ProviderProfile): ProviderProfile {
   // 0 is not "unset" (B16): a provider that remembers nothing takes no key.
   const bounded = typeof keyLifetimeMs === 'number' && Number.isSafeInteger(keyLifetimeMs) && keyLifetimeMs > 0
   if (keyLifetimeMs !== undefined && keyLifetimeMs !== null && !bounded) {
-    throw new TypeError(
-      `profile.keyLifetimeMs takes whole milliseconds above 0 or null, got ${describe(keyLifetimeMs)}`,
-    )
+    throw new TypeError(`profile.keyLifetimeMs takes whole milliseconds above 0 or null, got ${shown(keyLifetimeMs)}`)
   }
   return profile
 }
