@@ -1,3 +1,4 @@
+import { finishMutants } from './finish.ts'
 import { httpMutants } from './http.ts'
 import { leasedMutants } from './leased.ts'
 import { listenerMutants } from './listeners.ts'
@@ -13,4 +14,5 @@ export const mutants: readonly Mutant[] = [
   ...messageMutants,
   ...listenerMutants,
   ...httpMutants,
+  ...finishMutants,
 ]

@@ -11,6 +11,7 @@ import { jobClaimCases } from './job-claim.cases.ts'
 import { jobDueCases } from './job-due.cases.ts'
 import { jobEffectCases } from './job-effect.cases.ts'
 import { jobFormerKeyCases } from './job-former-key.cases.ts'
+import { jobHandOverCases } from './job-hand-over.cases.ts'
 import { jobOperatorCases } from './job-operator.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
@@ -20,6 +21,7 @@ export const jobCases: readonly ConformanceCase<StoreHarness>[] = [
   ...jobStepCases,
   ...jobEffectCases,
   ...jobDueCases,
+  ...jobHandOverCases,
   ...jobReplaceCases,
   ...jobFormerKeyCases,
   ...jobCallCases,
