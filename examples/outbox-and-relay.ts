@@ -24,7 +24,7 @@ const relay = once.relay({
     exchange: 'events',
     topology: [
       topicExchange('events'),
-      quorumQueue('billing', { bindings: [{ exchange: 'events', pattern: 'order.#' }] }),
+      quorumQueue('billing', { bindings: [{ exchange: 'events', pattern: 'order.created.v1' }] }),
     ],
   }),
   onEvent: (event) => {

@@ -13,7 +13,7 @@ await pool.query('create table if not exists invoices (order_id text)')
 const connect = () => amqp.connect(process.env.AMQP_URL ?? 'amqp://127.0.0.1')
 const topology = [
   topicExchange('shop'),
-  quorumQueue('shop.billing', { bindings: [{ exchange: 'shop', pattern: 'order.created.*' }] }),
+  quorumQueue('shop.billing', { bindings: [{ exchange: 'shop', pattern: 'order.created.v1' }] }),
 ]
 
 const relay = once.relay({ broker: rabbitmq(connect, { exchange: 'shop', topology }) })

@@ -19,12 +19,7 @@ const topology = [
 ]
 
 // #region relay
-const relay = once.relay({
-  broker: rabbitmq(connect, { exchange: 'shop', topology }),
-  onEvent: (event) => {
-    if (event.event === 'disconnected' || event.event === 'waiting') console.error(event)
-  },
-})
+const relay = once.relay({ broker: rabbitmq(connect, { exchange: 'shop', topology }) })
 // #endregion
 
 // #region consumer
@@ -38,9 +33,6 @@ const consumer = once.consumer({
         on conflict (customer) do update set total = points.total + excluded.total`
       await tx.query(add, [customer, cents / 100])
     },
-  },
-  onEvent: (event) => {
-    if (event.event === 'waiting' || event.event === 'quarantined') console.error(event)
   },
 })
 await Promise.all([relay.start(), consumer.start()])

@@ -92,13 +92,14 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
     relay: (relayOptions) =>
-      createRelay({ ...relayOptions, store: store.outbox }, async () =>
+      createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, async () =>
         (await import('./domain/listener/routing.ts')).relayRouting(engine),
       ),
     listen: async (...given) => await (await listening.get()).listen(engine, wakes, ...given),
     consumer: (consumerOptions) =>
       createConsumer(consumerOptions, {
         store: store.inbox,
+        reporter: engine.reporter,
         outbox: engine.outboxLimits,
         afterCommit: () => store.outbox.bell.ring(),
       }),

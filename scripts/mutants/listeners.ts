@@ -12,7 +12,7 @@ export const listenerMutants: readonly Mutant[] = [
       'delivery later messages of its key do not overtake a message that no listener takes',
     ],
     'listener-confirmed-without-row': [
-      "settled({ kind: 'disconnected', reason })",
+      'settled(withheld(reason))',
       'settled(CONFIRMED)',
       LISTEN,
       'delivery a message that cannot be stored for its listener stays in the outbox',

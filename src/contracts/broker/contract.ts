@@ -75,6 +75,8 @@ export interface Publisher {
 export interface Broker {
   readonly name: string
   openPublisher(options: PublisherOptions): Publisher
+  /** The next step for a `reason` of this adapter, as a sentence for a warning. Must not throw. */
+  advise?(reason: string): string | undefined
 }
 
 /** A delivered message. */
@@ -148,4 +150,6 @@ export interface Source {
   readonly name: string
   /** Subscribes; resolves when deliveries can arrive. Connects again automatically after a failure. */
   subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription>
+  /** As `advise` of a broker. */
+  advise?(reason: string): string | undefined
 }

@@ -53,6 +53,8 @@ export class Attempts<Tx> implements StopSource {
   readonly #settings: AttemptSettings
   /** A list and not a Set, for the reason given in ../operation/in-flight.ts. */
   readonly #listeners: ((reason: Error) => void)[] = []
+  /** The messages of each running attempt, oldest first. */
+  readonly #running: (readonly Envelope[])[] = []
   #reason: OnceError | undefined
   #carefulBatches = 0
 
@@ -61,11 +63,16 @@ export class Attempts<Tx> implements StopSource {
     this.#settings = settings
   }
 
+  get oldest(): readonly Envelope[] | undefined {
+    return this.#running[0]
+  }
+
   /** One attempt, which may take several transactions. Never rejects. */
   async run(envelopes: readonly Envelope[], work: Work<Tx>): Promise<AttemptResult> {
     if (this.#reason !== undefined) return { kind: 'stopped' }
     const timeoutMs = this.#settings.handlerTimeoutMs
     let eager = this.#needsMarksFirst(envelopes)
+    this.#running.push(envelopes)
     try {
       for (let conflicts = 0; ; ) {
         const guard = new MessageGuard(this.#host, envelopes, work, this.#settings, this, eager)
@@ -86,6 +93,8 @@ export class Attempts<Tx> implements StopSource {
     } catch (error) {
       // A user's own store may throw from `open` instead of rejecting.
       return { kind: isTrouble(error) ? 'trouble' : 'unfit', error }
+    } finally {
+      this.#running.splice(this.#running.indexOf(envelopes), 1)
     }
   }
 

@@ -6,22 +6,29 @@
  */
 
 import type { ConnectionState, Subscription } from '../../contracts/broker/contract.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { tell } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
+import { Reporter } from '../../shared/reporter.ts'
+import { keepLooking, watched } from '../../shared/stall.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
+import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../outbox/connection-trouble.ts'
 import { Dispatcher } from './dispatcher.ts'
 import type { ConsumerReport } from './events.ts'
 import { kindOfError } from './message-events.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import { Poller } from './poller.ts'
 import type { ConsumerSettings } from './settings.ts'
+import { type ConsumerPart, ConsumerTrouble, consumerPart } from './trouble.ts'
 
 /** Shortest pause between two looks of `drain` while the store is unavailable. */
 const DRAIN_PAUSE_MS = 20
 const BUSY_PAUSE_MS = 100
 const CLOSE_BOUND_MS = 10_000
+/** The oldest waiting rows that are read to explain why messages wait. */
+const REVIEW_ROWS_MAX = 200
 
 export class ConsumerShell<Tx> implements Consumer {
   readonly #settings: ConsumerSettings<Tx>
@@ -29,14 +36,24 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #loop = new Loop('consumer')
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
+  readonly #trouble: ConsumerTrouble
+  readonly #connections: ConnectionTrouble
   /** The state that `health` and events report. It is finer than the state of the loop. */
   #state: ConsumerHealth['state'] = 'idle'
   #reason: string | undefined
+  #cause: string | undefined
   #warning: string | undefined
   #subscription: Subscription | undefined
   #polling: Promise<void> | undefined
 
-  constructor(settings: ConsumerSettings<Tx>, host: ConsumerHost<Tx>) {
+  constructor(
+    settings: ConsumerSettings<Tx>,
+    host: ConsumerHost<Tx>,
+    part: ConsumerPart = consumerPart(settings.consumer),
+    reporters: Reporters = reportersOf(host.reporter ?? new Reporter(), settings.onEvent),
+  ) {
+    this.#trouble = new ConsumerTrouble(reporters, part, settings)
+    this.#connections = new ConnectionTrouble(reporters, part.connections, settings.source)
     this.#settings = settings
     this.#store = host.store
     const storeFailed = (error: unknown) => this.#onStoreFailed(error)
@@ -44,6 +61,7 @@ export class ConsumerShell<Tx> implements Consumer {
       emit: (event) => this.#emit(event),
       storeFailed,
       pollSoon: () => this.wake(),
+      notReleased: (error) => this.#connections.notReleased(error),
       stopping: this.#loop.signal,
     })
     this.#poller = new Poller(settings, {
@@ -51,6 +69,7 @@ export class ConsumerShell<Tx> implements Consumer {
       loop: this.#loop,
       holder: this.#dispatcher,
       purged: (count) => this.#emit({ event: 'purged', consumer: settings.consumer, count }),
+      storeAnswered: () => this.#connections.databaseAnswered(),
       storeFailed,
     })
   }
@@ -62,6 +81,7 @@ export class ConsumerShell<Tx> implements Consumer {
     try {
       await this.#loop.open(() => this.#connect(abort))
     } finally {
+      if (abort.aborted) this.#connections.forgiveBroker()
       if (this.#loop.state === 'idle') this.#become('idle')
     }
   }
@@ -69,11 +89,25 @@ export class ConsumerShell<Tx> implements Consumer {
   async #connect(signal: AbortSignal): Promise<void> {
     this.#become('starting')
     await this.#waitForStore(signal)
-    this.#subscription = await this.#dispatcher.subscribe((state) => this.#onBrokerState(state), signal)
+    this.#subscription = await this.#subscribe(signal)
     // A `stop` in the meantime has not seen this subscription, which would keep its messages.
     if (this.#loop.signal.aborted) return await closeSubscription(this.#subscription)
     this.#onBrokerState(this.#subscription.state)
     this.#polling = this.#poller.run()
+    keepLooking(this.#loop.signal, () => this.#look())
+  }
+
+  async #subscribe(signal: AbortSignal): Promise<Subscription> {
+    const subscribing = this.#dispatcher.subscribe((state) => {
+      // The signal of `start` no longer counts after the start.
+      const isEnding = (this.#subscription === undefined ? signal : this.#loop.signal).aborted
+      if (state.kind === 'open') this.#connections.forgiveBroker()
+      else if (!isEnding) this.#connections.brokerFailed(this.#cannotRead(), state.reason)
+      this.#onBrokerState(state)
+    }, signal)
+    return await watched(subscribing, () => {
+      if (this.#state !== 'disconnected') this.#connections.brokerIsSilent(this.#cannotRead())
+    })
   }
 
   async drain(options?: ConsumerDrainOptions | AbortSignal): Promise<void> {
@@ -98,6 +132,7 @@ export class ConsumerShell<Tx> implements Consumer {
 
   async #end(): Promise<void> {
     this.#become('stopping')
+    this.#connections.forgiveBroker()
     const subscription = this.#subscription
     await bounded(Promise.allSettled([subscription?.stop(), this.#polling]), CLOSE_BOUND_MS)
     await this.#dispatcher.stop(this.#settings.stopTimeoutMs)
@@ -116,6 +151,7 @@ export class ConsumerShell<Tx> implements Consumer {
     return {
       state: this.#state,
       reason: this.#reason,
+      cause: this.#cause,
       warning: this.#warning,
       queued,
       running,
@@ -132,10 +168,26 @@ export class ConsumerShell<Tx> implements Consumer {
 
   // ---- outages of the broker or the store
 
+  #look(): void {
+    this.#connections.lookAtDatabase(this.#poller.question)
+    if (this.#subscription?.state.kind === 'open') this.#connections.brokerWorks()
+    if (this.#dispatcher.isSuspended) return
+    this.#trouble.lookAtHandlers(this.#dispatcher.oldestAttempt)
+    const read = () => this.#store.listWaiting({ consumer: this.#settings.consumer, limit: REVIEW_ROWS_MAX })
+    // The poller reads the same table, and reports a failure.
+    this.#trouble.lookAtWaiting(read).catch(() => {})
+  }
+
+  #cannotRead(): string {
+    const waits = this.#subscription === undefined ? ', so start() waits' : ''
+    return `cannot read the queue ${quoted(String(this.#settings.source.name))} and keeps trying${waits}`
+  }
+
   #onBrokerState(state: ConnectionState): void {
     if (this.#loop.signal.aborted) return
     if (state.kind === 'open') {
       this.#warning = state.warning
+      this.#connections.brokerWarns(state.warning)
       if (!this.#dispatcher.isSuspended) this.#become('running')
     } else if (!this.#dispatcher.isSuspended) {
       this.#become('disconnected', state.reason)
@@ -146,6 +198,7 @@ export class ConsumerShell<Tx> implements Consumer {
     if (this.#dispatcher.isSuspended || this.#loop.signal.aborted) return
     this.#dispatcher.suspend()
     if (error instanceof OnceError && error.code === 'TOO_BUSY') {
+      this.#connections.databaseFailed(error, 'always')
       void pause(BUSY_PAUSE_MS, this.#loop.signal).then(() => this.#resume())
       return
     }
@@ -156,7 +209,9 @@ export class ConsumerShell<Tx> implements Consumer {
   /** No message starts during the pause, so an outage uses up no attempts. (B67) */
   async #pauseUntilStoreIsBack(): Promise<void> {
     const { signal } = this.#loop
-    await this.#subscription?.pause().catch(() => {})
+    const brokerFailed = (error: unknown) =>
+      this.#connections.brokerFailed(this.#cannotRead(), causeOf(error), 'always')
+    await this.#subscription?.pause().catch(brokerFailed)
     for (let round = 1; !signal.aborted; round += 1) {
       await pause(lookAgainMs(round, this.#settings.pollMs), signal)
       if (signal.aborted) return
@@ -168,7 +223,7 @@ export class ConsumerShell<Tx> implements Consumer {
       }
     }
     if (signal.aborted) return
-    await this.#subscription?.resume().catch(() => {})
+    await this.#subscription?.resume().catch(brokerFailed)
     this.#resume()
   }
 
@@ -182,7 +237,9 @@ export class ConsumerShell<Tx> implements Consumer {
   async #waitForStore(signal: AbortSignal): Promise<void> {
     for (let round = 1; ; round += 1) {
       try {
-        await this.#probe()
+        await watched(this.#probe(), () => {
+          if (!signal.aborted) this.#connections.databaseIsSilent()
+        })
         return
       } catch (error) {
         signal.throwIfAborted()
@@ -199,17 +256,21 @@ export class ConsumerShell<Tx> implements Consumer {
   }
 
   #becomePaused(error: unknown): void {
-    this.#become('paused', `the store cannot be asked (${kindOfError(error)})`)
+    if (this.#loop.signal.aborted) return
+    this.#connections.databaseFailed(error)
+    this.#become('paused', `the store cannot be asked (${kindOfError(error)})`, causeOf(error))
   }
 
-  #become(state: ConsumerHealth['state'], reason?: string): void {
+  #become(state: ConsumerHealth['state'], reason?: string, cause?: string): void {
+    this.#cause = cause
     if (this.#state === state && this.#reason === reason) return
     this.#state = state
     this.#reason = reason
-    this.#emit({ event: 'state', consumer: this.#settings.consumer, state, reason })
+    this.#emit({ event: 'state', consumer: this.#settings.consumer, state, reason, cause })
   }
 
   #emit(event: ConsumerReport): void {
+    this.#trouble.onEvent(event)
     tell(this.#settings.onEvent, event)
   }
 }

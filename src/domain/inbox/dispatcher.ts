@@ -23,6 +23,7 @@ import type { ConsumerHost } from './options.ts'
 import type { ClaimHolder } from './poller.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { Suspects } from './suspects.ts'
+import { OTHER_TYPES } from './work.ts'
 
 export interface DispatcherHost {
   readonly emit: (event: ConsumerReport) => void
@@ -30,6 +31,7 @@ export interface DispatcherHost {
   readonly storeFailed: (error: unknown) => void
   /** Asks for a look at the waiting rows before the next poll. */
   readonly pollSoon: () => void
+  readonly notReleased: (error: unknown) => void
   readonly stopping: AbortSignal
 }
 
@@ -70,7 +72,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#store = consumer.store
     this.#host = host
     this.#attempts = new Attempts(consumer, settings)
-    this.#events = new MessageEvents(settings.consumer, settings.onEvent === undefined ? undefined : host.emit)
+    this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined)
     this.#fallback = new Fallback(consumer.store, settings, this.#events)
     this.#suspects = new Suspects(this.#queue, this.#fallback, {
       mayStart: () => this.#mayStart(),
@@ -171,10 +173,12 @@ export class Dispatcher<Tx> implements ClaimHolder {
     if ((envelope.claim?.attempts ?? 0) > attemptsMax) return this.#notApplied(envelope, { kind: 'exhausted' })
     const work = batch?.work ?? workFor(envelope.message.type)
     if (work === undefined) return this.#notApplied(envelope, { kind: 'noHandler' })
+    envelope.marksFirst ||= work === OTHER_TYPES.quarantine
     const startedMs = performance.now()
     return this.#attempts.run([envelope], work).then((result) => {
       if (result.kind !== 'committed') return this.#notApplied(envelope, result)
-      this.#events.applied(envelope, result, performance.now() - startedMs)
+      if (work === OTHER_TYPES.ignore) this.#events.ignored(envelope)
+      else this.#events.applied(envelope, result, performance.now() - startedMs)
       return this.#finish([envelope], () => DONE)
     })
   }
@@ -328,6 +332,10 @@ export class Dispatcher<Tx> implements ClaimHolder {
     return { running: this.#running, queued, isIdle, lastSettledMs: this.#lastSettledMs }
   }
 
+  get oldestAttempt(): readonly Envelope[] | undefined {
+    return this.#attempts.oldest
+  }
+
   get isSuspended(): boolean {
     return this.#isSuspended
   }
@@ -350,7 +358,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
       await bounded(this.#runningEnds(), ABORT_BOUND_MS)
     }
     const claims = [...notStarted, ...this.#clear()].flatMap((envelope) => envelope.claim ?? [])
-    await this.#store.release(claims, 0).catch(() => {})
+    if (claims.length > 0) await this.#store.release(claims, 0).catch(this.#host.notReleased)
     this.#sendAcks()
   }
 

@@ -67,7 +67,7 @@ export interface EnvelopeSettings {
   readonly orderBy: true | ((message: ReceivedMessage) => string | null) | undefined
 }
 
-const NAMELESS = 'nothing names the message'
+export const NAMELESS = 'nothing names the message'
 
 /** Returns an envelope to process, or a refusal to quarantine. Never throws. */
 export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelope | Refusal {

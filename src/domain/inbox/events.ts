@@ -18,12 +18,13 @@ interface About {
 }
 
 export type ConsumerReport =
-  /** The message was processed and committed. `stale`: `ifNewer` returned false. */
+  /** The message was processed and committed. `stale`: `ifNewer` returned false. `ignored`: no handler ran (`otherTypes`). */
   | (About & {
       readonly event: 'applied'
       readonly attempt: number
       readonly outputs: number
       readonly stale: boolean
+      readonly ignored?: true
       readonly durationMs: number
     })
   /** The message was processed before and is skipped. */
@@ -32,7 +33,7 @@ export type ConsumerReport =
   | (About & { readonly event: 'mismatch' })
   /**
    * The message waits in the database for its next attempt. `behind`: an earlier message of its key waits, or another
-   * process works on this one. `errorName` is the name or code of the error.
+   * process works on this one. `errorName` is the name or code of the error, and `cause` describes it.
    */
   | (About & {
       readonly event: 'waiting'
@@ -40,6 +41,7 @@ export type ConsumerReport =
       readonly attempt: number
       readonly dueInMs: number
       readonly errorName?: string | undefined
+      readonly cause?: string | undefined
     })
   /** The message is in quarantine and waits for a person. `id` is undefined if the message has none. */
   | (Omit<About, 'id'> & {
@@ -48,13 +50,14 @@ export type ConsumerReport =
       readonly reason: InboxQuarantineReason
       readonly attempts: number
       readonly errorName?: string | undefined
+      readonly cause?: string | undefined
     })
   /** The database did not confirm the commit. If the commit failed, the message is processed again. */
   | (About & { readonly event: 'unresolved' })
   /** Another process took the message over during the work. This attempt was rolled back. */
   | (About & { readonly event: 'leaseLost' })
   /** The database could not store the message. It is tried again. */
-  | (About & { readonly event: 'error'; readonly errorName: string })
+  | (About & { readonly event: 'error'; readonly errorName: string; readonly cause?: string | undefined })
   /** A batch failed and is split, to find the failing message. */
   | { readonly event: 'split'; readonly consumer: string; readonly size: number; readonly errorName: string }
   /** The connection was lost. The broker delivers these messages again; `started` of them were being processed. */
@@ -69,6 +72,8 @@ export type ConsumerReport =
       readonly consumer: string
       readonly state: ConsumerState
       readonly reason: string | undefined
+      /** With `paused`: the error in words. */
+      readonly cause?: string | undefined
     }
 
 const RENAMED = { lateAck: 'late-ack', leaseLost: 'fenced' } as const

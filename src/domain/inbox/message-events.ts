@@ -5,6 +5,7 @@
  */
 
 import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
+import { causeOf } from '../../shared/cause.ts'
 import type { AttemptResult } from './attempt.ts'
 import type { WaitDecision } from './decide.ts'
 import { type Envelope, type Refusal } from './envelope.ts'
@@ -12,54 +13,71 @@ import type { ConsumerReport } from './events.ts'
 
 export class MessageEvents {
   readonly #consumer: string
-  readonly #emit: ((event: ConsumerReport) => void) | undefined
+  readonly #emit: (event: ConsumerReport) => void
+  readonly #hasListener: boolean
 
-  /** @param emit - Undefined without an `onEvent` callback. Then no event is built. */
-  constructor(consumer: string, emit: ((event: ConsumerReport) => void) | undefined) {
+  /** @param hasListener - False without an `onEvent` callback. Then no event is built for an applied message. */
+  constructor(consumer: string, emit: (event: ConsumerReport) => void, hasListener: boolean) {
+    this.#hasListener = hasListener
     this.#consumer = consumer
     this.#emit = emit
   }
 
   applied(envelope: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, durationMs: number): void {
+    if (!this.#hasListener) return
     const { consumer, messageId: id, source } = envelope.mark
     const { type, attempt } = envelope.message
     const { outputs, stale } = result
     // No spread, because this runs for every message.
-    this.#emit?.({ event: 'applied', consumer, id, source, type, attempt, outputs, stale, durationMs })
+    this.#emit({ event: 'applied', consumer, id, source, type, attempt, outputs, stale, durationMs })
+  }
+
+  ignored(envelope: Envelope): void {
+    const { attempt } = envelope.message
+    this.#emit({
+      event: 'applied',
+      ...about(envelope),
+      attempt,
+      outputs: 0,
+      stale: false,
+      durationMs: 0,
+      ignored: true,
+    })
   }
 
   /** For events that only name the message. */
   report(event: 'duplicate' | 'mismatch' | 'leaseLost' | 'unresolved', envelope: Envelope): void {
-    this.#emit?.({ event, ...about(envelope) })
+    this.#emit({ event, ...about(envelope) })
   }
 
   waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
-    this.#emit?.({
+    this.#emit({
       event: 'waiting',
       ...about(envelope),
       reason,
       attempt: envelope.message.attempt,
       dueInMs,
-      errorName: errorNameOf(error),
+      ...failure(error),
     })
   }
 
   quarantined(envelope: Envelope, reason: InboxQuarantineReason, attempts: number, error: unknown): void {
-    this.#emit?.({ event: 'quarantined', ...about(envelope), reason, attempts, errorName: errorNameOf(error) })
+    this.#emit({ event: 'quarantined', ...about(envelope), reason, attempts, ...failure(error) })
   }
 
-  refused({ mark, stored, reason }: Refusal): void {
+  refused({ mark, stored, reason, error: cause }: Refusal): void {
     const { consumer, source, messageId: id } = mark
-    this.#emit?.({ event: 'quarantined', consumer, id, source, type: stored.type ?? stored.topic, reason, attempts: 0 })
+    const type = stored.type ?? stored.topic
+    this.#emit({ event: 'quarantined', consumer, id, source, type, reason, attempts: 0, cause })
   }
 
   /** The store is available, but has rejected this message. */
   error(envelope: Envelope, error: unknown): void {
-    this.#emit?.({ event: 'error', ...about(envelope), errorName: kindOfError(error) })
+    this.#emit({ event: 'error', ...about(envelope), errorName: kindOfError(error), cause: causeOf(error) })
   }
 
   split(size: number, error: unknown): void {
-    this.#emit?.({ event: 'split', consumer: this.#consumer, size, errorName: kindOfError(error) })
+    this.#emit({ event: 'split', consumer: this.#consumer, size, errorName: kindOfError(error) })
   }
 }
 
@@ -68,8 +86,8 @@ function about(envelope: Envelope): { consumer: string; id: string; source: stri
   return { consumer, id: messageId, source, type: envelope.message.type }
 }
 
-function errorNameOf(error: unknown): string | undefined {
-  return error === undefined ? undefined : kindOfError(error)
+function failure(error: unknown): { errorName: string | undefined; cause?: string } {
+  return error === undefined ? { errorName: undefined } : { errorName: kindOfError(error), cause: causeOf(error) }
 }
 
 /** Code or name of an error: for events, which must not carry content. */

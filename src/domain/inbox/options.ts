@@ -8,6 +8,7 @@ import type { Source } from '../../contracts/broker/contract.ts'
 import type { InboxStore } from '../../contracts/store/inbox.ts'
 import type { Isolation } from '../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import type { Backoff } from '../../shared/waiting.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
@@ -59,8 +60,14 @@ export interface ConsumerOptions<Tx> {
   readonly source: Source
   /** Processes one message. Give exactly one of `handle`, `handlers` and `handleBatch`. */
   readonly handle?: Handler<Tx> | undefined
-  /** Handlers by message type. A message without a handler waits until a process has one for it. */
+  /** Handlers by message type. For a message without a handler, see `otherTypes`. */
   readonly handlers?: Readonly<Record<string, Handler<Tx>>> | undefined
+  /**
+   * With `handlers`: the fate of a message whose type has no handler, also of one that already waits. `wait`: until a
+   * process has a handler for it. `ignore`: it counts as processed, for good. `quarantine`: it waits for a person, and
+   * later messages of its key continue. Default `wait`.
+   */
+  readonly otherTypes?: 'wait' | 'ignore' | 'quarantine' | undefined
   /** Processes several messages in one transaction. */
   readonly handleBatch?: BatchHandler<Tx> | undefined
 
@@ -114,7 +121,10 @@ export interface ConsumerOptions<Tx> {
   readonly backoff?: Partial<Backoff> | undefined
   /** Isolation level of the transactions. Default: the setting of the database, usually `read committed`. */
   readonly isolation?: Isolation | undefined
-  /** Time limit of a handler, milliseconds. Default 300_000; 10 to 3_600_000. */
+  /**
+   * Time limit of a handler, milliseconds. Unless you set it, a handler that takes over three seconds causes a warning.
+   * Default 300_000; 10 to 3_600_000.
+   */
   readonly handlerTimeoutMs?: number | undefined
   /**
    * How long a waiting message stays reserved for this process without a sign of life, milliseconds. Default 30_000;
@@ -135,7 +145,7 @@ export interface ConsumerOptions<Tx> {
   readonly horizonMs?: number | undefined
   /** How long `stop` waits for running handlers, milliseconds. Default 30_000; 0 to 3_600_000. */
   readonly stopTimeoutMs?: number | undefined
-  /** Called with events for metrics and alerts. They contain no payloads. Errors that it throws are ignored. */
+  /** Called with events, in place of warnings on the console. They contain no payloads. Errors that it throws are ignored. */
   readonly onEvent?: ((event: ConsumerEvent) => void) | undefined
 }
 
@@ -143,6 +153,8 @@ export interface ConsumerOptions<Tx> {
 export interface ConsumerHost<Tx> {
   readonly store: InboxStore<Tx>
   readonly outbox: OutboxLimits
+  /** Default: the console. */
+  readonly reporter?: Reporter | undefined
   /** Called after a commit that left outbox rows: rings the relay's bell. */
   readonly afterCommit?: ((rows: readonly OutboxRow[]) => void) | undefined
 }
@@ -157,6 +169,8 @@ export interface ConsumerHealth {
   readonly state: ConsumerState
   /** Why no messages are processed, in one line. */
   readonly reason: string | undefined
+  /** With `paused`: the error in words. */
+  readonly cause?: string | undefined
   /** A configuration that works now but can lose messages later. */
   readonly warning: string | undefined
   /** Messages that wait for a free slot. */
@@ -176,8 +190,8 @@ export interface ConsumerDrainOptions {
 
 export interface Consumer {
   /**
-   * Starts the consumer; resolves when messages can arrive. If the broker or the database is not available, it tries
-   * again.
+   * Starts the consumer; resolves when messages can arrive. If the broker or the database is not available, it warns
+   * and keeps trying until `signal` aborts. That includes a refused login and a missing queue.
    *
    * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
    */

@@ -45,6 +45,7 @@ export interface PollerHost {
   readonly loop: Pick<Loop, 'signal' | 'wake'>
   readonly holder: ClaimHolder
   readonly purged: (count: number) => void
+  readonly storeAnswered?: () => void
   readonly storeFailed: (error: unknown) => void
 }
 
@@ -62,6 +63,11 @@ export class Poller {
     this.#settings = settings
     this.#host = host
     this.#nextPurgeMs = performance.now() + Math.random() * settings.purgeEveryMs
+  }
+
+  /** The look for due rows that is on its way. */
+  get question(): unknown {
+    return this.#claiming
   }
 
   /** Resolves after the loop is stopped. */
@@ -94,6 +100,7 @@ export class Poller {
     if (limit <= 0) return undefined
     const due = await this.#claimRows({ ...holder.claimOptions(), limit }).catch(storeFailed)
     if (due === undefined) return undefined
+    this.#host.storeAnswered?.()
     holder.addClaimed(due)
     return due.claimed.length
   }

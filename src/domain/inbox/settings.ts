@@ -17,7 +17,7 @@ import { type ConsumerReport, consumerEvent } from './events.ts'
 import type { FallbackSettings } from './fallback.ts'
 import type { ConsumerOptions } from './options.ts'
 import type { PollerSettings } from './poller.ts'
-import { batchWorkOf, workOf } from './work.ts'
+import { batchWorkOf, OTHER_TYPES, workOf } from './work.ts'
 
 export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings, FallbackSettings, PollerSettings {
   readonly source: Source
@@ -25,7 +25,9 @@ export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings,
   readonly concurrency: number
   readonly stopTimeoutMs: number
   readonly onEvent: ((event: ConsumerReport) => void) | undefined
-  /** Types that have a handler; undefined if all have one. */
+  /** The application has chosen a time limit, so a handler within it is not reported. */
+  readonly expectsSlowHandlers: boolean
+  /** Types that have a handler; undefined if no message waits for one. */
   readonly types: readonly string[] | undefined
   /** Set when messages are handled in batches. */
   readonly batch: { readonly max: number; readonly work: Work<Tx> } | undefined
@@ -59,6 +61,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
   source: AS_GIVEN,
   handle: AS_GIVEN,
   handlers: AS_GIVEN,
+  otherTypes: choice(['wait', 'ignore', 'quarantine'], 'wait'),
   handleBatch: AS_GIVEN,
   identify: CALLBACK,
   typeOf: CALLBACK,
@@ -100,6 +103,10 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
   }
   const stopKeyOnWaiting = orderBy !== undefined && checked.stopKeyOnWaiting
   const handlers = checkedHandlers(options)
+  if (options.otherTypes !== undefined && options.handlers === undefined) {
+    throw new TypeError('otherTypes needs handlers; handle and handleBatch get every type')
+  }
+  const otherWork = OTHER_TYPES[checked.otherTypes]
   if (options.batchMax !== undefined && handleBatch === undefined) throw new TypeError('batchMax needs handleBatch')
 
   const { retentionMs, horizonMs, attemptsMax, handlerTimeoutMs, leaseMs } = checked
@@ -112,9 +119,10 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
     onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
     idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
     stopKeyOnWaiting,
-    types: options.handlers === undefined ? undefined : Object.keys(options.handlers),
+    expectsSlowHandlers: options.handlerTimeoutMs !== undefined,
+    types: options.handlers === undefined || otherWork !== undefined ? undefined : Object.keys(options.handlers),
     batch: handleBatch && { max: batchMax, work: batchWorkOf(handleBatch) },
-    workFor: handlers,
+    workFor: (type) => handlers(type) ?? otherWork,
     probe: {
       id: '00000000-0000-0000-0000-000000000000',
       consumer: name,

@@ -4,11 +4,25 @@
  * @module
  */
 
+import { inOwnWords } from '../../shared/error-name.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import type { IfNewer, Work } from './attempt.ts'
 import type { Envelope } from './envelope.ts'
 import type { BatchContext, BatchHandler, Handler, HandlerContext } from './options.ts'
+import { unprocessable } from './unprocessable.ts'
+
+/**
+ * The work for a type without a handler, by `otherTypes`. It passes the gate like any other, so the message keeps its place
+ * in its key, and a repeat of an ignored message is not applied out of order by a later deployment.
+ */
+export const OTHER_TYPES = {
+  wait: undefined,
+  ignore: (): void => {},
+  quarantine: (): never => {
+    throw inOwnWords(unprocessable('no handler takes its type'))
+  },
+} as const
 
 /** A handler for single messages as the work of an attempt. */
 export function workOf<Tx>(handler: Handler<Tx>): Work<Tx> {

@@ -10,12 +10,15 @@
 
 import type { ConnectionState, OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
 import type { NewWaiting } from '../../contracts/store/inbox.ts'
-import { nameOfError } from '../../shared/error-name.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
+import { quarantineWarning } from '../inbox/trouble.ts'
 import type { Engine } from '../operation/engine.ts'
+import { AFTER_UNTAKEN, withheld } from '../outbox/trouble.ts'
 import { NOT_TAKEN } from './no-broker.ts'
 import { conflictOf, readSubscriptions, type Subscriptions } from './subscriptions.ts'
+import { LISTENERS } from './trouble.ts'
 import { waitingRows } from './waiting-rows.ts'
 
 export interface FanOutHost<Tx> {
@@ -47,7 +50,7 @@ interface Batch {
 const ROWS_MAX = 1_000
 const BYTES_MAX = 4_194_304
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
-const BEHIND: PublishResult = { kind: 'refused', reason: 'no listener takes an earlier message of its ordering key' }
+const BEHIND: PublishResult = { kind: 'refused', reason: AFTER_UNTAKEN }
 
 export class FanOut<Tx> implements Publisher {
   readonly #host: FanOutHost<Tx>
@@ -87,7 +90,7 @@ export class FanOut<Tx> implements Publisher {
     try {
       while (this.#queue.length > 0) await this.#nextBatch()
     } catch (error) {
-      const message = `Messages could not be stored for listeners (${nameOfError(error)}). The relay tries again`
+      const message = `The relay cannot store messages for listeners and keeps trying: ${causeOf(error)}`
       this.#refuseQueue('listeners-unavailable', message)
     }
     this.#isFlushing = false
@@ -95,8 +98,8 @@ export class FanOut<Tx> implements Publisher {
 
   /** Later messages fail with the batch, or they would overtake it. */
   #refuseQueue(code: string, reason: string): void {
-    this.#host.engine.reporter.report(code, reason)
-    for (const { settled } of this.#queue.splice(0)) settled({ kind: 'disconnected', reason })
+    this.#host.engine.reporter.trouble(code, reason, 'fan-out')
+    for (const { settled } of this.#queue.splice(0)) settled(withheld(reason))
   }
 
   async #nextBatch(): Promise<void> {
@@ -121,8 +124,7 @@ export class FanOut<Tx> implements Publisher {
 
   #passOn({ message, settled, losses }: Queued, isTaken: boolean): void {
     // The broker may have connected again while this message waited here. It must not overtake a message that was lost.
-    if (losses !== this.#losses)
-      return settled({ kind: 'disconnected', reason: 'an earlier message was not confirmed' })
+    if (losses !== this.#losses) return settled(withheld('an earlier message was not confirmed'))
     this.#broker.publish(message, (result) => {
       if (result.kind === 'disconnected') this.#losses += 1
       settled(result.kind === 'returned' && isTaken ? CONFIRMED : result)
@@ -135,8 +137,8 @@ export class FanOut<Tx> implements Publisher {
     const reused = rows.filter((_, index) => answers[index] === 'mismatch')
     await store.inbox.quarantine(reused.map((row) => ({ ...row, reason: 'mismatch', redelivered: true })))
     for (const { delivery } of reused) {
-      const cause = `A message of topic "${delivery.topic}" has the id of another message and is in quarantine`
-      reporter.report('listener-quarantined', `${cause}. Give each message its own id`)
+      const message = quarantineWarning(LISTENERS.subject, delivery.topic, 'mismatch')
+      reporter.trouble(LISTENERS.quarantineCode, message, delivery.topic)
     }
     for (const consumer of new Set(rows.map(({ mark }) => mark.consumer))) this.#host.wake(consumer)
   }

@@ -21,7 +21,7 @@ import type { Listener, Listeners, ListenersHealth, ListenOptions } from './opti
 import { LISTEN_OPTIONS } from './options.ts'
 import { listenerRouting } from './routing.ts'
 import { consumerOf, readSubscriptions, subscribe } from './subscriptions.ts'
-import { ABSENT_MS, reportAbsent, reportRelay } from './trouble.ts'
+import { ABSENT_MS, LISTENERS, reportAbsent } from './trouble.ts'
 
 const DRAIN_TIMEOUT = { min: 0, max: 86_400_000, default: 60_000 }
 
@@ -146,11 +146,8 @@ function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker'>, options: ListenOp
   if ('broker' in relay) throw new TypeError('once.listen: give the broker as { broker }, not inside relay')
   const broker = options.broker ?? NO_BROKER
   const settings = relaySettings({ ...relay, broker, store: engine.store.outbox })
-  const emit: typeof settings.emit = (event) => {
-    reportRelay(engine.reporter, event)
-    settings.emit(event)
-  }
-  return new RunningRelay({ ...settings, emit }, listenerRouting({ ...host, hasBroker: broker !== NO_BROKER }))
+  const routing = listenerRouting({ ...host, hasBroker: broker !== NO_BROKER })
+  return new RunningRelay(settings, engine.reporter, routing, LISTENERS)
 }
 
 /** A relay that took its lane before the first subscription only publishes to its broker. */

@@ -5,7 +5,8 @@
  * @module
  */
 
-import { describeError, inOwnWords } from '../../shared/error-name.ts'
+import { causeOf } from '../../shared/cause.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { tell } from '../../shared/listener.ts'
 import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
@@ -18,12 +19,13 @@ import { createWorker } from '../job/create-worker.ts'
 import type { Worker } from '../job/worker.ts'
 import type { WorkableKind } from '../job/worker-options.ts'
 import type { Engine } from '../operation/engine.ts'
+import { reportersOf } from '../outbox/connection-trouble.ts'
 import { shortText } from '../outbox/message.ts'
 import { withoutWork } from '../transaction/running.ts'
 import { NO_SOURCE } from './no-broker.ts'
 import type { Listener, ListenerJob, ListenOptions } from './options.ts'
 import { consumerOf, type Topics } from './subscriptions.ts'
-import { reportConsumer, reportWorker } from './trouble.ts'
+import { ERROR_STEP, listenerPart, reportWorker } from './trouble.ts'
 
 export interface ListenerHost<Tx> {
   readonly engine: Engine<Tx>
@@ -116,7 +118,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     try {
       await work?.call(listener, context)
     } catch (error) {
-      reportError(host, name, error)
+      if (host.onError !== undefined) reportError(host, name, error)
       throw error
     }
   }
@@ -134,13 +136,14 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     onEvent(event) {
       if (event.event === 'applied') host.worked()
       if (event.event === 'applied' && job !== undefined) for (const wake of host.wakes) wake.ring()
-      reportConsumer(reporter, name, event)
       tell(options.onEvent, event)
     },
   })
   const afterCommit = () => store.outbox.bell.ring()
   const consumerHost = { store: store.inbox, outbox: outboxLimits, afterCommit }
-  return new ConsumerShell({ ...settings, expectsBacklog: true }, consumerHost)
+  const part = listenerPart(name, host.onError !== undefined)
+  const reporters = reportersOf(reporter, options.onEvent)
+  return new ConsumerShell({ ...settings, expectsBacklog: true }, consumerHost, part, reporters)
 }
 
 function startingJob<Tx>(name: string, job: ListenerJob<Tx>): Handler<Tx> {
@@ -178,6 +181,6 @@ function reportError<Tx>({ onError, engine }: ListenerHost<Tx>, listener: string
     withoutWork(() => tell(() => onError(error, { listener }), undefined))
     return
   }
-  const hint = 'The onError option of once.listen gets the error itself'
-  engine.reporter.report('listener-failed', `Listener "${listener}" failed: ${describeError(error)}. ${hint}`)
+  const message = `Listener "${listener}" failed: ${causeOf(error)}. ${ERROR_STEP}`
+  engine.reporter.trouble('listener-failed', message, listener)
 }

@@ -6,6 +6,7 @@
 
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
 import { FirstUse } from '../../shared/first-use.ts'
+import { Reporter } from '../../shared/reporter.ts'
 import type { Relay, Routing } from './relay.ts'
 import { type RelayOptions, relaySettings } from './relay-options.ts'
 
@@ -16,10 +17,13 @@ import { type RelayOptions, relaySettings } from './relay-options.ts'
  */
 export function createRelay(
   options: RelayOptions & { readonly store: OutboxStore },
+  reporter: Reporter = new Reporter(),
   routing?: () => Promise<Routing>,
 ): Relay {
   const settings = relaySettings(options)
-  const relay = new FirstUse(async () => new (await import('./relay.ts')).RunningRelay(settings, await routing?.()))
+  const relay = new FirstUse(
+    async () => new (await import('./relay.ts')).RunningRelay(settings, reporter, await routing?.()),
+  )
   return {
     start: async (...given) => await (await relay.get()).start(...given),
     drain: async (...given) => await (await relay.get()).drain(...given),

@@ -25,6 +25,8 @@ export type RelayReport =
       readonly messageId: string
       readonly topic: string
       readonly reason: ParkReason
+      /** In the words of the broker. */
+      readonly cause?: string | undefined
       readonly attempt: number
       readonly delayMs: number
     }
@@ -35,6 +37,7 @@ export type RelayReport =
       readonly messageId: string
       readonly topic: string
       readonly reason: QuarantineReason
+      readonly cause?: string | undefined
     }
   /** The connection to the broker was lost. The relay connects again. */
   | { readonly event: 'disconnected'; readonly reason: string }
@@ -43,7 +46,7 @@ export type RelayReport =
   /** Reading messages is slow, often because of a long transaction in the database. */
   | { readonly event: 'slowRead'; readonly lane: number; readonly ms: number }
   /** The database is not available. The relay tries again. */
-  | { readonly event: 'storeUnavailable'; readonly reason: string }
+  | { readonly event: 'storeUnavailable'; readonly reason: string; readonly cause?: string | undefined }
   /** The database is available again. */
   | { readonly event: 'storeAvailable' }
   /** Whether the relay gets notifications about new messages. Without them it finds messages by polling. */

@@ -23,7 +23,7 @@ import { idlePollMs } from './poll.ts'
 import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
 import type { RelaySettings } from './relay-options.ts'
 import { Sender } from './sender.ts'
-import { Window } from './window.ts'
+import { type Flight, Window } from './window.ts'
 
 /** Rows of one settling statement. */
 const SETTLE_MAX = 5_000
@@ -147,6 +147,10 @@ export class Lane {
     this.#wake.ring()
   }
 
+  get oldestFlight(): Flight | undefined {
+    return this.#window.oldestFlight
+  }
+
   get isIdle(): boolean {
     return this.#window.isEmpty && !this.#window.mayHaveMore
   }
@@ -168,7 +172,8 @@ export class Lane {
       }
     }
     if (this.#own.isLost) return 'lost'
-    const released = await this.#settings.store.release(this.lease).catch(() => 'lost' as const)
+    const { store, trouble } = this.#settings
+    const released = await store.release(this.lease).catch((error: unknown) => trouble?.connections.notReleased(error))
     return released === 'done' ? 'released' : 'lost'
   }
 

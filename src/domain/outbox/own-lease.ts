@@ -8,6 +8,7 @@
  */
 
 import type { LaneLease, LaneStep } from '../../contracts/store/outbox.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
 import type { RelaySettings } from './relay-options.ts'
@@ -75,9 +76,10 @@ export class OwnLease {
   /** Pauses after a failed statement. After the deadline the lane counts as lost. */
   async failed(error: unknown): Promise<void> {
     this.#failures += 1
+    this.#settings.trouble?.connections.databaseFailed(error)
     if (this.#failures === 1) {
       const reason = isOnceError(error) ? error.code : error instanceof Error ? error.name : 'unknown'
-      this.#settings.emit({ event: 'storeUnavailable', reason })
+      this.#settings.emit({ event: 'storeUnavailable', reason, cause: causeOf(error) })
     }
     if (performance.now() > this.#deadline) this.#lost = true
     else await pause(lookAgainMs(this.#failures, Math.min(this.#settings.pollMs, ASK_AGAIN_MAX_MS)))

@@ -11,6 +11,7 @@ import { AS_GIVEN, backoff, boolean, CALLBACK, integer, OptionTable, type Settin
 import { describe } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import { type RelayEvent, type RelayReport, relayEvent } from './events.ts'
+import type { RelayTrouble } from './trouble.ts'
 
 export interface RelayOptions {
   /** The broker to publish to, for example `rabbitmq(connect, { exchange: 'events' })`. */
@@ -49,7 +50,7 @@ export interface RelayOptions {
   readonly backoff?: Backoff | undefined
   /** How long `stop` waits for confirmations, milliseconds. Default: `publishTimeoutMs`; 0 to 600_000. */
   readonly stopTimeoutMs?: number | undefined
-  /** Called with each event. Errors that it throws are ignored. */
+  /** Called with each event, in place of warnings on the console. Errors that it throws are ignored. */
   readonly onEvent?: ((event: RelayEvent) => void) | undefined
 }
 
@@ -77,6 +78,9 @@ export const RELAY_OPTIONS: OptionTable<WithStore, 'onEvent'> = /* @__PURE__ */ 
 export interface RelaySettings extends Settings<Omit<WithStore, 'stopKeyOnQuarantine' | 'onEvent'>> {
   readonly stopsKey: (topic: string) => boolean
   readonly emit: (event: RelayReport) => void
+  readonly onEvent: RelayOptions['onEvent']
+  /** Added by the running relay, for its lanes. */
+  readonly trouble?: RelayTrouble
 }
 
 /** @throws {TypeError} An unknown option or a wrong value. */
@@ -85,6 +89,7 @@ export function relaySettings(options: WithStore): RelaySettings {
   if (typeof settings.broker?.openPublisher !== 'function') throw new TypeError('relay: broker is required')
   return {
     ...settings,
+    onEvent,
     stopsKey: (topic) => (typeof stops === 'boolean' ? stops : stops.includes(topic)),
     emit: (event) => tell(onEvent, relayEvent(event)),
   }

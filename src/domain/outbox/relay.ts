@@ -7,20 +7,27 @@
 import { once } from 'node:events'
 import type { ConnectionState, Publisher } from '../../contracts/broker/contract.ts'
 import type { BellState, PendingView } from '../../contracts/store/outbox.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { Loop } from '../../shared/loop.ts'
 import { refuseBound, waitOptions } from '../../shared/options.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { keepLooking, watched } from '../../shared/stall.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
+import { reportersOf } from './connection-trouble.ts'
 import type { RelayReport } from './events.ts'
 import { Lane } from './lane.ts'
 import type { RelaySettings } from './relay-options.ts'
+import { RELAY, type RelayPart, RelayTrouble } from './trouble.ts'
 
 /** The state of a relay. */
 export interface RelayHealth {
   readonly state: 'stopped' | 'running' | 'disconnected' | 'storeUnavailable' | 'stopping'
   /** Why no messages are published, in one line. */
   readonly reason: string | undefined
+  /** With `storeUnavailable`: the error in words. */
+  readonly cause?: string | undefined
   /** Lanes that this relay publishes. */
   readonly lanes: readonly number[]
   /** Messages that are not published yet; undefined if the database is not available. */
@@ -29,7 +36,8 @@ export interface RelayHealth {
 
 export interface Relay {
   /**
-   * Starts the relay. Resolves when it runs, even if the broker or the database is not available yet.
+   * Starts the relay. Resolves when it runs, even if the broker or the database is not available yet: the relay
+   * then warns and keeps trying.
    *
    * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
    * @throws {TypeError} Listeners use this outbox, and `once.listen` was not given the broker.
@@ -66,6 +74,7 @@ const TAKEOVER_LAG_MS = 20
 export class RunningRelay implements Relay {
   readonly #settings: RelaySettings
   readonly #routing: Routing
+  readonly #trouble: RelayTrouble
   readonly #owner: string = randomUUID()
   readonly #lanes: Map<number, { readonly lane: Lane; readonly ended: Promise<void> }> = new Map()
   /** A relay can be started again after a stop, so every start makes a new loop. This is the newest. */
@@ -73,14 +82,18 @@ export class RunningRelay implements Relay {
   #started: Promise<void> | undefined
   /** The loop whose publisher is open: the previous one, while that is still stopping. */
   #active: Loop | undefined
-  #storeReason: string | undefined
+  #storeFailure: { readonly reason: string; readonly cause: string } | undefined
+  /** The statements of `#takeLanes` that are on their way. */
+  #question: Promise<unknown> | undefined
   #hasReportedOutage = false
   #reportedConnection: ConnectionState['kind'] | undefined
+  #reportedAdvice: string | undefined
   #connection: ConnectionState = { kind: 'closed', reason: 'not started' }
 
-  constructor(settings: RelaySettings, routing: Routing = DIRECT) {
+  constructor(settings: RelaySettings, reporter: Reporter, routing: Routing = DIRECT, part: RelayPart = RELAY) {
+    this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker)
     this.#routing = routing
-    this.#settings = { ...settings, emit: (event) => this.#emit(event, settings.emit) }
+    this.#settings = { ...settings, trouble: this.#trouble, emit: (event) => this.#emit(event, settings.emit) }
   }
 
   async start(...given: readonly never[]): Promise<void> {
@@ -94,7 +107,8 @@ export class RunningRelay implements Relay {
           await previous.stop()
           if (loop.signal.aborted) return
           // The check holds no lane, so `stop` need not wait for a silent database.
-          await Promise.race([this.#refuseUnusableStore(), once(loop.signal, 'abort')])
+          const checking = Promise.race([this.#refuseUnusableStore(), once(loop.signal, 'abort')])
+          await watched(checking, () => this.#trouble.connections.databaseIsSilent())
         },
         () => (loop.signal.aborted ? Promise.resolve() : this.#run(loop)),
       )
@@ -126,27 +140,29 @@ export class RunningRelay implements Relay {
     return { ...this.#state(), lanes: [...this.#lanes.keys()].sort((a, b) => a - b), pending }
   }
 
-  #state(): Pick<RelayHealth, 'state' | 'reason'> {
+  #state(): Pick<RelayHealth, 'state' | 'reason' | 'cause'> {
     if (this.#active === undefined) return { state: 'stopped', reason: undefined }
     if (this.#active.signal.aborted) return { state: 'stopping', reason: undefined }
-    if (this.#storeReason !== undefined) return { state: 'storeUnavailable', reason: this.#storeReason }
+    if (this.#storeFailure !== undefined) return { state: 'storeUnavailable', ...this.#storeFailure }
     if (this.#connection.kind !== 'open') return { state: 'disconnected', reason: this.#connection.reason }
     return { state: 'running', reason: undefined }
   }
 
-  /** Missing tables reject `start`, because there may be no `onEvent` to report them to. */
+  /** Missing tables reject `start`, because waiting does not create them. */
   async #refuseUnusableStore(): Promise<void> {
     try {
       await this.#settings.store.lanes()
       await this.#routing.check()
     } catch (error) {
       if (error instanceof TypeError || (isOnceError(error) && !error.retryable)) throw error
+      if (!this.#loop.signal.aborted) this.#trouble.connections.databaseFailed(error)
     }
   }
 
   /** Not `async`: an error while opening must reject `start`. */
   #run(loop: Loop): Promise<void> {
     const { broker, publishTimeoutMs, store, emit } = this.#settings
+    this.#trouble.started()
     const publisher = broker.openPublisher({ publishTimeoutMs, onState: (state) => this.#onState(state) })
     this.#connection = publisher.state
     this.#reportedConnection = undefined
@@ -155,10 +171,13 @@ export class RunningRelay implements Relay {
       (state) => emit(bellEvent(state)),
     )
     this.#active = loop
+    if (publisher.state.kind !== 'closed') this.#trouble.connectionIs(publisher.state)
+    keepLooking(loop.signal, () => this.#look())
     return this.#manage(publisher, loop).then(async () => {
       await Promise.all([...this.#lanes.values()].map(({ ended }) => ended))
       await bell.close()
       await publisher.close()
+      this.#trouble.connections.forgiveBroker()
       this.#active = undefined
     })
   }
@@ -169,15 +188,19 @@ export class RunningRelay implements Relay {
     while (!signal.aborted) {
       let sleepMs: number
       try {
-        sleepMs = await this.#takeLanes(publisher, signal)
+        const taking = this.#takeLanes(publisher, signal)
+        this.#question = taking
+        sleepMs = await taking
         failures = 0
-        this.#storeReason = undefined
+        this.#storeFailure = undefined
       } catch (error) {
         failures += 1
         sleepMs = lookAgainMs(failures, this.#settings.pollMs)
-        this.#storeReason = isOnceError(error) ? error.code : 'unknown'
-        this.#settings.emit({ event: 'storeUnavailable', reason: this.#storeReason })
+        this.#storeFailure = { reason: isOnceError(error) ? error.code : 'unknown', cause: causeOf(error) }
+        this.#settings.emit({ event: 'storeUnavailable', ...this.#storeFailure })
+        this.#trouble.connections.databaseFailed(error)
       }
+      this.#question = undefined
       if (!signal.aborted) await wake.sleep(sleepMs)
     }
   }
@@ -210,6 +233,7 @@ export class RunningRelay implements Relay {
     const others = lanes.filter(({ owner }) => owner !== null && owner !== this.#owner)
     if (others.length >= this.#lanes.size + 2 && (await route()) !== undefined)
       await store.askForLane(this.#owner, pollMs * 5)
+    this.#trouble.connections.databaseAnswered()
     return Math.max(1, nextMs)
   }
 
@@ -233,7 +257,14 @@ export class RunningRelay implements Relay {
       if (this.#hasReportedOutage === isAway) return
       this.#hasReportedOutage = isAway
     }
+    this.#trouble.onEvent(event)
     emit(event)
+  }
+
+  #look(): void {
+    const flights = [...this.#lanes.values()].flatMap(({ lane }) => lane.oldestFlight ?? [])
+    this.#trouble.lookAtBroker(flights.sort((a, b) => a.sentAt - b.sentAt)[0])
+    this.#trouble.connections.lookAtDatabase(this.#question)
   }
 
   #ringLanes(): void {
@@ -244,8 +275,13 @@ export class RunningRelay implements Relay {
     const before = this.#reportedConnection
     this.#connection = state
     this.#reportedConnection = state.kind
+    const isStopping = this.#active?.signal.aborted === true
+    if (!isStopping) this.#trouble.connectionIs(state)
+    const advice = state.kind === 'open' ? undefined : this.#settings.broker.advise?.(state.reason)
+    const isNewCause = advice !== undefined && advice !== this.#reportedAdvice
+    this.#reportedAdvice = advice
     // The first failure is reported too, or a relay that never connects would stay silent (B63).
-    if (state.kind === before) return
+    if (state.kind === before && !isNewCause) return
     this.#settings.emit(
       state.kind === 'open' ? { event: 'connected' } : { event: 'disconnected', reason: state.reason },
     )

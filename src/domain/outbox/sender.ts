@@ -66,6 +66,7 @@ export class Sender {
     const message = toOutgoing(row)
     if (typeof message === 'string') return this.#report(flight, window.quarantine(flight, 'undecodable', message))
     publisher.publish(message, (result) => {
+      if (result.kind === 'disconnected') this.#settings.trouble?.unsent(result)
       if (!own.isLost) this.#report(flight, window.answer(flight, result))
     })
   }

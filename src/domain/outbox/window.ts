@@ -43,8 +43,14 @@ export type Landing =
   | 'confirmed'
   | 'unsent'
   | 'repeated'
-  | { readonly event: 'waiting'; readonly reason: ParkReason; readonly attempt: number; readonly delayMs: number }
-  | { readonly event: 'quarantined'; readonly reason: QuarantineReason }
+  | {
+      readonly event: 'waiting'
+      readonly reason: ParkReason
+      readonly cause: string
+      readonly attempt: number
+      readonly delayMs: number
+    }
+  | { readonly event: 'quarantined'; readonly reason: QuarantineReason; readonly cause: string }
 
 /** Rows that must be moved, by kind of move. */
 export interface Aside {
@@ -97,6 +103,10 @@ export class Window {
 
   get flights(): number {
     return this.#flights.size
+  }
+
+  get oldestFlight(): Flight | undefined {
+    return this.#flights.values().next().value
   }
 
   /** Rows read and not sent. */
@@ -299,7 +309,7 @@ export class Window {
     const delayMs = backoffMs(Math.max(1, attempt), this.#settings.backoff)
     this.#aside.park.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), delayMs, counts })
     this.#stop(flight)
-    return { event: 'waiting', reason, attempt, delayMs }
+    return { event: 'waiting', reason, cause: error, attempt, delayMs }
   }
 
   /** A row that can never be sent. */
@@ -308,7 +318,7 @@ export class Window {
     this.#land(flight)
     this.#aside.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
     if (stopsKey) this.#stop(flight)
-    return { event: 'quarantined', reason }
+    return { event: 'quarantined', reason, cause: error }
   }
 
   /** The same rows are returned again until `settled` is called. */

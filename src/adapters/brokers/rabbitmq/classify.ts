@@ -46,6 +46,10 @@ export function consumerTimeoutMs(reason: string): number | undefined {
 /** One line for people. AMQP errors name things and codes, never a payload. */
 export function amqpReason(error: unknown): string {
   if (!(error instanceof Error)) return 'unknown error'
+  // A host with several addresses fails with one error for each, and without a message of its own.
+  if (error instanceof AggregateError && error.message === '') return amqpReason(error.errors.at(-1))
   const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name
-  return (error.message === '' ? code : error.message).replace(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX)
+  // The application's `connect` may quote its URL.
+  const words = error.message.replace(/(amqps?:\/\/)\S*@/gi, '$1')
+  return (words === '' ? code : words).replace(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX)
 }

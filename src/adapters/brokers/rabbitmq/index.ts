@@ -19,6 +19,7 @@ import {
 } from './options.ts'
 import { RabbitPublisher } from './publisher.ts'
 import { RabbitSource } from './source.ts'
+import { advise } from './trouble.ts'
 
 export type {
   AmqpChannel,
@@ -64,6 +65,7 @@ export function rabbitmq(connect: AmqpConnect, options: RabbitBrokerOptions): Br
   if (Buffer.byteLength(exchange) > NAME_BYTES_MAX) throw new TypeError('rabbitmq: exchange has more than 255 bytes')
   return {
     name: 'rabbitmq',
+    advise,
     openPublisher: (publisherOptions) => new RabbitPublisher(exchange, settings, publisherOptions),
   }
 }
@@ -75,7 +77,7 @@ export function rabbitmq(connect: AmqpConnect, options: RabbitBrokerOptions): Br
  * @throws {TypeError} An option is unknown or out of range.
  * @example
  * const source = rabbitmqQueue(() => amqp.connect(url), 'orders', {
- *   topology: [topicExchange('events'), quorumQueue('orders', { bindings: [{ exchange: 'events', pattern: 'order.#' }] })],
+ *   topology: [topicExchange('events'), quorumQueue('orders', { bindings: [{ exchange: 'events', pattern: 'order.paid' }] })],
  * })
  */
 export function rabbitmqQueue(connect: AmqpConnect, queue: string, options: RabbitQueueOptions = {}): Source {

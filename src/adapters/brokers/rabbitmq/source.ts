@@ -24,6 +24,7 @@ import { Link } from './link.ts'
 import { decode } from './message.ts'
 import type { ConnectOptions } from './options.ts'
 import { assertTopology } from './topology.ts'
+import { advise } from './trouble.ts'
 
 /** Bound for the broker's answer to cancelling or starting a consumer, milliseconds. */
 const CONSUMER_TIMEOUT_MS = 5_000
@@ -44,6 +45,7 @@ export interface SourceSettings {
 
 export class RabbitSource implements Source {
   readonly name: string
+  readonly advise: typeof advise = advise
   readonly #settings: SourceSettings
 
   constructor(settings: SourceSettings) {

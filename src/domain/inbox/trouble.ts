@@ -1,0 +1,163 @@
+/**
+ * Trouble: the warnings of a consumer about its messages. They name types, never payloads, ids or keys.
+ *
+ * @module
+ */
+
+import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
+import { STALL_SECONDS, Stall } from '../../shared/stall.ts'
+import { LIST, type Part, quoted, type Reporters } from '../outbox/connection-trouble.ts'
+import { type Envelope, NAMELESS } from './envelope.ts'
+import type { ConsumerReport } from './events.ts'
+import type { ConsumerSettings } from './settings.ts'
+
+/** The words and codes in which a listener differs. */
+export interface ConsumerPart {
+  readonly subject: string
+  readonly connections: Part
+  readonly failedCode: string
+  readonly quarantineCode: string
+  readonly noHandler: { readonly code: string; readonly step: string }
+  /** How to see an error of the handler in full. Undefined if a callback gets these errors. */
+  readonly errorStep: string | undefined
+}
+
+export function consumerPart(name: string): ConsumerPart {
+  const subject = `Consumer "${name}"`
+  return {
+    subject,
+    connections: { subject, databaseCode: 'consumer-database', brokerCode: 'consumer-broker' },
+    failedCode: 'consumer-failed',
+    quarantineCode: 'consumer-quarantined',
+    noHandler: { code: 'no-handler', step: "Add a handler, or set otherTypes: 'ignore' or 'quarantine'" },
+    errorStep: 'To see the whole error, log it in the handler',
+  }
+}
+
+type Settings = Pick<
+  ConsumerSettings<unknown>,
+  'types' | 'attemptsMax' | 'stopKeyOnWaiting' | 'handlerTimeoutMs' | 'expectsSlowHandlers'
+>
+
+const QUARANTINE: Readonly<Record<InboxQuarantineReason, readonly [why: string, step: string]>> = {
+  'no-identity': ['it has no id', 'Make the sender set a message id, or set the option identify'],
+  undecodable: ['it cannot be read', 'Fix the sender, or check the option decode'],
+  mismatch: ['its id was used before with other content', 'Give each message its own id'],
+  expired: ['it is a repeat that came after retentionMs', 'Discard it, and raise retentionMs'],
+  exhausted: ['every attempt failed or ended the process', 'Fix the handler, then redrive it'],
+  refused: ['it is unprocessable', 'Fix the cause and redrive it, or discard it'],
+}
+
+export function quarantineWarning(
+  subject: string,
+  type: string,
+  reason: InboxQuarantineReason,
+  cause?: string,
+): string {
+  const [why, step] = QUARANTINE[reason]
+  const because = cause === undefined || cause === NAMELESS ? why : `${why} (${cause})`
+  return `${subject} put a message of type ${quoted(type)} in quarantine: ${because}. ${step}. ${LIST} shows it`
+}
+
+/** Shortest time between two reads of the waiting rows, which may be many. */
+const REVIEW_EVERY_MS = 60_000
+
+export class ConsumerTrouble {
+  readonly #reporters: Reporters
+  readonly #part: ConsumerPart
+  readonly #settings: Settings
+  readonly #handler = new Stall()
+  /** Messages without a handler that an earlier process stored are never claimed, so no event names them. */
+  #mayHaveUnhandled: boolean
+  #mayHaveStoppedKey = false
+  #reviewAt = 0
+
+  constructor(reporters: Reporters, part: ConsumerPart, settings: Settings) {
+    this.#reporters = reporters
+    this.#part = part
+    this.#settings = settings
+    this.#mayHaveUnhandled = settings.types !== undefined
+  }
+
+  onEvent(event: ConsumerReport): void {
+    const { subject, failedCode, quarantineCode } = this.#part
+    const reporter = this.#reporters.unlessHeard
+    if (event.event === 'waiting') {
+      if (event.reason === 'failed') this.#failed(event)
+      else if (event.reason === 'no-handler') this.#noHandler(event.type)
+      else this.#mayHaveStoppedKey = this.#settings.stopKeyOnWaiting
+    } else if (event.event === 'quarantined') {
+      const { type, reason, cause } = event
+      reporter.trouble(quarantineCode, quarantineWarning(subject, type, reason, cause), subject + quoted(type) + reason)
+    } else if (event.event === 'error') {
+      const cause = `${subject} cannot store a message and keeps trying: ${event.cause}`
+      reporter.trouble(failedCode, `${cause}. Check the log of the database`, subject + event.errorName)
+    } else if (event.event === 'applied' && event.ignored === true) {
+      const cause = `${subject} has no handler for the type ${quoted(event.type)} and ignores its messages (otherTypes)`
+      reporter.report('type-ignored', `${cause}. If you need them, add a handler; otherwise unbind the topic`)
+    }
+  }
+
+  lookAtHandlers(oldest: readonly Envelope[] | undefined): void {
+    const { expectsSlowHandlers, handlerTimeoutMs } = this.#settings
+    if (expectsSlowHandlers || !this.#handler.begins(oldest)) return
+    const type = quoted(oldest[0]?.message.type ?? '')
+    const cause = `${this.#part.subject} has not finished a message of type ${type} after ${STALL_SECONDS} s`
+    const step = 'Look for a call or a lock that the handler waits for. If it needs this long, set handlerTimeoutMs'
+    this.#reporters.always.report(
+      'consumer-slow',
+      `${cause}, and gives up after ${handlerTimeoutMs / 1_000} s. ${step}`,
+    )
+  }
+
+  /** Reads the oldest waiting rows if they may show trouble that no event explains. */
+  async lookAtWaiting(read: () => Promise<readonly WaitingEntry[]>): Promise<void> {
+    const forTypes = this.#mayHaveUnhandled
+    const forKeys = this.#mayHaveStoppedKey && performance.now() >= this.#reviewAt
+    if (!forTypes && !forKeys) return
+    this.#mayHaveUnhandled = false
+    this.#mayHaveStoppedKey = false
+    if (forKeys) this.#reviewAt = performance.now() + REVIEW_EVERY_MS
+    const rows = await read()
+    if (forTypes) this.#findUnhandled(rows)
+    if (forKeys) this.#findStoppedKeys(rows)
+  }
+
+  #findUnhandled(rows: readonly WaitingEntry[]): void {
+    for (const { reason, topic, type = topic } of rows) {
+      if (reason === 'no-handler' && this.#settings.types?.includes(type) === false) this.#noHandler(type)
+    }
+  }
+
+  #findStoppedKeys(rows: readonly WaitingEntry[]): void {
+    const { subject } = this.#part
+    const heads = new Map<string | undefined, WaitingEntry>()
+    for (const row of rows) {
+      const head = heads.get(row.orderingKey)
+      if (head === undefined && row.orderingKey !== undefined) heads.set(row.orderingKey, row)
+      if (head?.reason !== 'failed') continue
+      const why = `failed (${head.lastError})`
+      const first = `an earlier message of their ordering key, of type ${quoted(head.type ?? head.topic)}, ${why}`
+      const message = `${subject} holds messages back, because ${first}. They continue after it. ${LIST} shows the keys`
+      return this.#reporters.unlessHeard.trouble('key-stopped', message, subject)
+    }
+  }
+
+  #failed({ type, attempt, errorName, cause }: Extract<ConsumerReport, { event: 'waiting' }>): void {
+    const { subject, failedCode, errorStep } = this.#part
+    // The handler does not throw its own time-out, so no callback gets it.
+    const step = errorName === 'TOO_BUSY' ? 'Look for a call or a lock that the handler waits for' : errorStep
+    if (step === undefined) return
+    const failed = `${subject} failed on a message of type ${quoted(type)}`
+    const message = `${failed} (attempt ${attempt} of ${this.#settings.attemptsMax}) and tries again: ${cause}. ${step}`
+    this.#reporters.unlessHeard.trouble(failedCode, message, failed + errorName)
+  }
+
+  /** Also reported beside `onEvent`: waiting does not solve it, and a callback that only counts would hide it. */
+  #noHandler(type: string): void {
+    const { subject, noHandler } = this.#part
+    const cause = `${subject} has no handler for the type ${quoted(type)}`
+    const later = this.#settings.stopKeyOnWaiting ? ', and so do later ones with their ordering keys' : ''
+    this.#reporters.always.trouble(noHandler.code, `${cause}. Its messages wait${later}. ${noHandler.step}`, cause)
+  }
+}
