@@ -8,6 +8,8 @@ import type { Act } from './contracts/store/act.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 import type { Reconciled } from './domain/effect/options.ts'
+import type { ShownOperation, ShowOptions, ShowReference } from './domain/inspection/show.ts'
+import type { StandstillFilter, Standstills } from './domain/inspection/standstills.ts'
 import type { FinishAnswer, FinishingJob } from './domain/job/finish/hand-over.ts'
 import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
 import type { Engine } from './domain/operation/engine.ts'
@@ -26,6 +28,15 @@ import { FirstUse } from './shared/first-use.ts'
 
 /** Functions for operators. */
 export interface OnceAdmin {
+  /**
+   * Everything that stands still and why, in groups with a count and the age of the oldest. It reads every unfinished row,
+   * and watches a backlog for up to three seconds to see whether it moves. Call it for an alert, not for each request.
+   *
+   * @throws {OnceError} `STORE_UNAVAILABLE` or `SCHEMA_MISSING` if no place could be read.
+   */
+  standstills(filter?: StandstillFilter): Promise<Standstills>
+  /** One operation with its steps, calls, history and audit entries; undefined if it does not exist or has expired. */
+  show(reference: ShowReference, options?: ShowOptions): Promise<ShownOperation | undefined>
   /**
    * Unfinished jobs and operations of `run`, oldest first. By default those that are parked or have an unknown result.
    */
@@ -93,6 +104,8 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
   const { store } = engine
   const relays = { ring: () => store.outbox.bell.ring() }
   return {
+    standstills: async (filter) => await (await upkeep.get()).standstills(store, filter),
+    show: async (...given) => await (await upkeep.get()).show(store, ...given),
     unfinished: async (filter) => await (await upkeep.get()).unfinished(engine, filter),
     history: async (reference) => await (await upkeep.get()).history(engine, reference),
     resolve: async (...given) => waking(workers, await (await upkeep.get()).resolve(engine, ...given)),

@@ -20,6 +20,7 @@ export type {
   SubscriptionOptions,
 } from './contracts/broker/contract.ts'
 export type { Act } from './contracts/store/act.ts'
+export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/inspector.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 export type { LibraryTransaction } from './contracts/store/library-transaction.ts'
 export type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
@@ -59,6 +60,8 @@ export type {
   HandlerContext,
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
+export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './domain/inspection/show.ts'
+export type { StandstillFilter, Standstills } from './domain/inspection/standstills.ts'
 export type { WorkerEvent } from './domain/job/events.ts'
 export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/job/finish/hand-over.ts'
 export type { Job, KindHandler, KindOptions, Started } from './domain/job/kind.ts'

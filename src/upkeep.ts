@@ -4,6 +4,8 @@
  * @module
  */
 
+export { show } from './domain/inspection/show.ts'
+export { standstills } from './domain/inspection/standstills.ts'
 export { finish } from './domain/job/finish/hand-over.ts'
 export { accountFor, history, redrive, resolve, unaccounted, unfinished } from './domain/job/resolve.ts'
 export { discardMessages, quarantined, redriveMessages } from './domain/repair/quarantine.ts'

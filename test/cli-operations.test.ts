@@ -125,5 +125,5 @@ test('I11, I16: a payment that came after its refusal is listed, reported by res
   expect(JSON.parse((await cli('list', '--json')).out)).toMatchObject({ effects: [{ providerKey, applied: true }] })
   expect(await cli('account', String(providerKey), ...PERSON)).toMatchObject({ code: 0, out: 'accounted' })
   expect(await cli('account', String(providerKey), ...PERSON)).toMatchObject({ code: 1 })
-  expect((await cli('list', '--only', 'effects')).out).toBe('Nothing needs attention.')
+  expect((await cli('list', '--only', 'effects')).out).toMatch(/^Nothing matches/)
 })

@@ -102,11 +102,6 @@ test.each([
   await expect(app.query(sql)).rejects.toThrow()
 })
 
-test('the role of the application runs the queries of docs/troubleshooting.md', async () => {
-  const results = await app.query(readFileSync('examples/stuck.sql', 'utf8'))
-  expect((results as unknown as readonly pg.QueryResult[]).map(({ command }) => command)).toEqual([
-    'SELECT',
-    'SELECT',
-    'SELECT',
-  ])
+test('the role of the application reads every place of `list`', async () => {
+  expect(await createOnce({ store: postgres(app) }).admin.standstills({ stillMs: 0 })).toMatchObject({ unread: [] })
 })

@@ -5,6 +5,7 @@
  */
 
 import type { InboxStore } from './inbox.ts'
+import type { Inspector } from './inspector.ts'
 import type { JobStore } from './job.ts'
 import type { MigrateOptions, MigrationReport } from './migration.ts'
 import type { OperationStore } from './operation.ts'
@@ -25,6 +26,8 @@ export interface Store<Tx> {
   readonly references?: ReferenceStore | undefined
   /** Absent in stores written for release 0.1.0, where a renamed route forgets its keys. */
   readonly routes?: RouteStore | undefined
+  /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
+  inspector?(): Promise<Inspector>
   /** Creates or updates the tables. Safe to call in several processes at once. */
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**

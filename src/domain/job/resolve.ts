@@ -143,7 +143,7 @@ function effectProof(proof: Reconciled<unknown>, result: string | null): EffectP
 }
 
 /** False if no effect can have this name. Webhooks carry untrusted text, some of which stores refuse. */
-function isName(option: string, name: unknown): boolean {
+export function isName(option: string, name: unknown): boolean {
   if (typeof name !== 'string') throw new TypeError(`${option} takes text, got ${describe(name)}`)
   return name !== '' && !name.includes('\0') && name.isWellFormed()
 }

@@ -9,6 +9,7 @@ import type { MigrationReport } from '../../../contracts/store/migration.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { MemoryDatabase, type MemoryTx } from './database.ts'
 import { MemoryInbox } from './inbox.ts'
+import { memoryInspector } from './inspector.ts'
 import { MemoryJobs } from './jobs.ts'
 import { MemoryOperations } from './operations.ts'
 import { MemoryOutbox } from './outbox.ts'
@@ -55,6 +56,7 @@ export function memory(): MemoryStore {
     progress: new MemoryProgress(database, (tx) => operations.assertTransaction(tx)),
     references: { secret: async () => secret, isOlder: async () => false },
     routes: new MemoryRoutes(),
+    inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
     begin: () => operations.begin(),
     migrate: async () => nothingToMigrate,
     check: async () => {},

@@ -29,6 +29,10 @@ export class MemoryLanes {
     this.#database = database
   }
 
+  get isForeign(): boolean {
+    return this.#clusterOfRows !== undefined && this.#clusterOfRows !== this.cluster
+  }
+
   /** Creates the lane if it is new. */
   of(lane: number): Lane {
     const known = this.#lanes.get(lane)
@@ -55,7 +59,7 @@ export class MemoryLanes {
 
   acquire(number: number, owner: string, leaseMs: number): AcquireResult {
     const now = this.#database.now()
-    if (this.#clusterOfRows !== undefined && this.#clusterOfRows !== this.cluster) return { kind: 'foreign' }
+    if (this.isForeign) return { kind: 'foreign' }
     const lane = this.of(number)
     const wantedUntilMs = lane.wanted === undefined || lane.wanted.by === owner ? 0 : lane.wanted.untilMs
     if (this.#isLive(lane) || wantedUntilMs > now) {

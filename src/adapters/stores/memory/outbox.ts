@@ -79,6 +79,11 @@ export class MemoryOutbox implements OutboxStore {
     }
   }
 
+  /** The rows that are not published yet, in their order. */
+  unsettled(): { pending: readonly PendingRow[]; parked: readonly Parked[]; quarantined: readonly Quarantined[] } {
+    return { pending: bySeq(this.#pending), parked: bySeq(this.#parked), quarantined: bySeq(this.#quarantine) }
+  }
+
   async lanes(): Promise<readonly LaneView[]> {
     for (const lane of [0, ...[...this.#pending.values()].map((row) => row.lane)]) this.ownership.of(lane)
     return this.ownership.views()

@@ -80,6 +80,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     progress: new PostgresProgress(connections, settings),
     references: new PostgresReferences(connections, settings),
     routes: new PostgresRoutes(connections, settings),
+    inspector: async () => (await import('./inspection/inspector.ts')).inspector(connections, settings),
     migrate: async (migrateOptions = {}) => {
       // Before they are spread, which would drop a signal given in their place.
       refuseUnknownOptions('migrate', migrateOptions, ['dryRun', 'signal', 'lockTimeoutMs', 'waitMs'])

@@ -1,51 +1,76 @@
 /**
- * `effectively-once list`: shows operations and messages that need a person.
+ * `effectively-once list`: shows everything that stands still, and why.
  *
  * @module
  */
 
 import { type Command, Option } from 'commander'
+import type { OnceAdmin } from '../../../admin.ts'
+import type { StandstillPlace } from '../../../contracts/store/inspector.ts'
 import type { JobRecord } from '../../../contracts/store/job.ts'
-import type { Once } from '../../../once.ts'
-import { type CliIo, UsageError } from '../io.ts'
+import { NO_INSPECTOR, PLACES, type Standstills } from '../../../domain/inspection/standstills.ts'
+import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { type Listed, printList } from '../listing.ts'
 import { wholeNumber } from '../whole-number.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface ListFlags extends OnceFlags {
-  readonly only?: (typeof LISTS)[number]
-  readonly state?: readonly string[]
+  readonly only?: StandstillPlace
+  readonly state?: readonly JobRecord['state'][]
   readonly limit?: number
   readonly after?: string
+  readonly stillMs?: number
 }
 
 const STATES = ['processing', 'unknown', 'parked'] as const
-
-const LISTS = ['operations', 'effects', 'outbox', 'inbox'] as const
+const ROWS = 100
+const OVERVIEW_ROWS = 10
 
 export function list(program: Command, io: CliIo): void {
-  const what = 'list what needs attention: unfinished operations, unexpected provider calls and messages in quarantine'
-  onceOptions(program.command('list').description(what))
-    .addOption(new Option('--only <list>', 'show only this list (default: all)').choices(LISTS))
-    .option('--state <state...>', `operations in these states: ${STATES.join(', ')} (default: unknown parked)`)
-    .option('--limit <n>', 'number of entries in each list (default: 100; at most 1000)', wholeNumber)
+  onceOptions(
+    program.command('list').description('list everything that stands still, with the cause and the next step'),
+  )
+    .addOption(new Option('--only <list>', 'show only this list (default: all)').choices(PLACES))
+    .option('--state <state...>', `show only operations in these states: ${STATES.join(', ')}`)
+    .option('--limit <n>', 'rows of each list (default: 10, or 100 with a filter or --json; at most 1000)', wholeNumber)
     .option('--after <id>', 'continue after this entry; needs --only operations or --only inbox')
-    .action(async (flags: ListFlags) =>
-      printList(await withOnce(flags, io, (once) => listed(once, flags)), flags.json === true, io),
-    )
+    .option('--still-ms <ms>', 'time that a call, a handler or a due job may take (default: 3000)', wholeNumber)
+    .action(async (flags: ListFlags) => {
+      checkFlags(flags)
+      const { json = false } = flags
+      const isWhole = flags.only === undefined && flags.state === undefined
+      const limit = flags.limit ?? (isWhole && !json ? OVERVIEW_ROWS : ROWS)
+      const listed = await withOnce(flags, io, ({ admin }) => read(admin, { ...flags, limit }))
+      printList(listed, json, io, { isWhole, limit })
+      if (failures(listed).length > 0) throw new ToldError()
+    })
 }
 
-async function listed(once: Once<unknown>, { only, state: states, limit, after }: ListFlags): Promise<Listed> {
+function checkFlags({ only, state, after }: ListFlags): void {
   if (after !== undefined && only !== 'operations' && only !== 'inbox') {
     throw new UsageError('--after needs --only operations or --only inbox')
   }
-  if (states !== undefined && only !== undefined && only !== 'operations') {
+  if (state !== undefined && only !== undefined && only !== 'operations') {
     throw new UsageError('--state works with operations only: remove --only, or use --only operations')
   }
-  const filter = { states: states as readonly JobRecord['state'][] | undefined, limit, after }
-  const operations = only === undefined || only === 'operations' ? await once.admin.unfinished(filter) : []
-  if (only === 'operations' || states !== undefined) return { operations, effects: [], outbox: [], inbox: [] }
-  const effects = only === undefined || only === 'effects' ? await once.admin.unaccounted({ limit }) : []
-  if (only === 'effects') return { operations, effects, outbox: [], inbox: [] }
-  return { operations, effects, ...(await once.admin.quarantined({ of: only, limit, after })) }
+}
+
+async function read(admin: OnceAdmin, flags: ListFlags): Promise<Listed & Standstills> {
+  const { state: states, limit, after, stillMs } = flags
+  const only = states === undefined ? flags.only : 'operations'
+  const hasGroups = states === undefined && after === undefined
+  const groups = hasGroups ? await admin.standstills({ of: only, limit, stillMs }) : { standstills: [], unread: [] }
+  const wants = (place: StandstillPlace) => (only ?? place) === place && !failures(groups).includes(place)
+  return {
+    operations: wants('operations') ? await admin.unfinished({ states, limit, after }) : [],
+    effects: wants('effects') ? await admin.unaccounted({ limit }) : [],
+    outbox: wants('outbox') ? (await admin.quarantined({ of: 'outbox', limit })).outbox : [],
+    inbox: wants('inbox') ? (await admin.quarantined({ of: 'inbox', limit, after })).inbox : [],
+    ...groups,
+  }
+}
+
+/** A store without an inspector has not failed: it still has the lists of single entries. */
+function failures({ unread }: Standstills): StandstillPlace[] {
+  return unread.filter(({ cause }) => cause !== NO_INSPECTOR).map(({ of }) => of)
 }

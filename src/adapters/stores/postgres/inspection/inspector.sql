@@ -1,0 +1,228 @@
+-- Work that stands still, in groups. A standstill fills a table faster than its statistics follow, so no statement joins two
+-- large sets: each reads its table once, and then looks up the first row of each group that it returns.
+
+-- name: inspection.operations
+-- prepared: no
+-- Due jobs are a backlog, not a standstill, while a job of their kind runs. Workers take the oldest job first, so the same
+-- holds while a kind that runs has older due jobs.
+with judged as (
+  select job.id, job.kind, job.kind_version, job.due_at, held, open_call.name as effect,
+    coalesce(open_call.since, case when job.state = 'processing' and job.due_at <= still then job.due_at end, job.created_at) as since,
+    case
+      when job.state <> 'processing' then job.state::text
+      when open_call.name is not null then 'call-hangs'
+      when job.kind is null then case when not held then (
+        select 'needs-caller' from :schema.step
+        where step.operation_id = job.id and step.type <> 'memo' and step.state <> 'refused'
+          and (step.state <> 'intended' or step.looks < 32767)
+        limit 1) end
+      when job.due_at <= still then 'no-worker'
+      when job.created_at <= still
+        and (job.failures > held::int or job.claims > 2 or job.reason = 'SECRET_MISSING' and not held) then 'job-fails'
+    end as state
+  from :schema.operation job
+  cross join lateral (
+    select (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still,
+      coalesce(job.lease_until > pg_catalog.now(), false) as held
+  ) facts
+  left join lateral (
+    select step.name, step.first_attempt_at as since from :schema.step
+    where held and step.operation_id = job.id and step.state = 'intended' and step.looks < 32767
+      and step.first_attempt_at <= still
+    order by step.position
+    limit 1
+  ) open_call on true
+  where job.expires_at = 'infinity'
+), grouped as (
+  select state, kind, kind_version, effect, pg_catalog.count(*) as count, pg_catalog.min(since) as since,
+    (pg_catalog.array_agg(id order by since, id))[1] as id,
+    pg_catalog.bool_or(pg_catalog.bool_or(held)) over (partition by kind, kind_version) as runs
+  from judged
+  group by state, kind, kind_version, effect
+), ranked as (
+  select *, pg_catalog.row_number() over (partition by state order by since) as place,
+    pg_catalog.count(*) over (partition by state) as groups
+  from grouped
+  where state <> 'no-worker' or state = 'no-worker'
+    and since < all(select backlog.since from grouped backlog where backlog.state = 'no-worker' and backlog.runs)
+)
+select state, kind as name, kind_version as version, count, groups, id, effect, job.*,
+  pg_catalog.date_part('epoch', pg_catalog.now() - since) * 1000 as oldest_ms,
+  (select provider_key from :schema.step where step.operation_id = ranked.id and step.name = ranked.effect) as provider_key
+from ranked
+cross join lateral (
+  select scope, payload, failures + claims as attempts, reason as last_error,
+    case when lease_until is null then pg_catalog.date_part('epoch', due_at - pg_catalog.now()) * 1000 end as due_in_ms
+  from :schema.operation where operation.id = ranked.id limit 1
+) job
+where place <= :limit::int;
+
+-- name: inspection.effects
+-- prepared: no
+select 'unaccounted' as state, name, pg_catalog.count(*) as count, pg_catalog.count(*) over () as groups,
+  pg_catalog.date_part('epoch', pg_catalog.now() - pg_catalog.min(found_at)) * 1000 as oldest_ms,
+  (pg_catalog.array_agg(operation_id order by found_at))[1] as id
+from :schema.unaccounted
+where accounted_at is null
+group by name
+order by oldest_ms desc
+limit :limit::int;
+
+-- name: inspection.outbox
+-- prepared: no
+-- Rows without a state wait for the relay, so their lane explains them. A lane that no relay has seen has no row.
+with by_lane as (
+  select null as state, lane, topic, pg_catalog.count(*) as count, pg_catalog.min(created_at) as since, pg_catalog.min(seq) as seq
+  from :schema.outbox
+  group by lane, topic
+  union all
+  select case reason when 'returned' then 'no-queue' when 'refused' then 'broker-refuses' when 'unconfirmed' then reason end,
+    lane, topic, pg_catalog.count(*), pg_catalog.min(created_at), pg_catalog.min(seq)
+  from :schema.outbox_parked
+  where reason <> 'behind'
+  group by reason, lane, topic
+  union all
+  select 'quarantined', lane, topic, pg_catalog.count(*), pg_catalog.min(created_at), pg_catalog.min(seq)
+  from :schema.outbox_quarantine
+  group by lane, topic
+), grouped as (
+  select coalesce(state, case
+      when system_identifier <> (select control.system_identifier from pg_catalog.pg_control_system() control) then 'other-cluster'
+      when lease_until > pg_catalog.now() then 'relay-stalled'
+      else 'no-relay'
+    end) as state,
+    pg_catalog.sum(count) as count, pg_catalog.min(since) as since, pg_catalog.min(seq) as seq,
+    (pg_catalog.array_agg(lane order by seq))[1] as lane
+  from by_lane
+  left join :schema.outbox_lane using (lane)
+  where state is not null or since <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond'
+  group by 1, topic
+), ranked as (
+  select *, pg_catalog.row_number() over (partition by state order by since) as place,
+    pg_catalog.count(*) over (partition by state) as groups
+  from grouped
+), stopped as (
+  select lane, ordering_key, pg_catalog.count(*) as count, pg_catalog.min(created_at) as since, pg_catalog.count(*) over () as groups
+  from :schema.outbox_parked
+  where reason = 'behind'
+  group by lane, ordering_key
+  order by since
+  limit :limit::int
+), shown as materialized (
+  select state, count, since, groups, lane, seq from ranked where place <= :limit::int
+  union all
+  select 'key-stopped', count, since, groups, lane, least(
+    (select pg_catalog.min(seq) from :schema.outbox_parked where lane = stopped.lane and ordering_key = stopped.ordering_key),
+    (select pg_catalog.min(seq) from :schema.outbox_quarantine
+      where lane = stopped.lane and ordering_key = stopped.ordering_key and stops_key))
+  from stopped
+)
+select state, count, groups, pg_catalog.date_part('epoch', pg_catalog.now() - since) * 1000 as oldest_ms, message.*
+from shown
+cross join lateral (
+  select id, topic as name, ordering_key, attempts, last_error,
+    pg_catalog.date_part('epoch', next_at - pg_catalog.now()) * 1000 as due_in_ms
+  from :schema.outbox_parked where lane = shown.lane and seq = shown.seq
+  union all
+  select id, topic, ordering_key, attempts, last_error, null from :schema.outbox_quarantine where lane = shown.lane and seq = shown.seq
+  union all
+  select id, topic, ordering_key, null, null, null from :schema.outbox where lane = shown.lane and seq = shown.seq
+  limit 1
+) message;
+
+-- name: inspection.inbox
+-- prepared: no
+-- Every message of a listener begins as `behind`, so only the first row of its key shows whether the key is stopped.
+-- Due messages are a backlog while their consumer holds any claim.
+with waiting as (
+  select id, seq, consumer, coalesce(type, topic) as name, reason, due_at, created_at,
+    owner is not null and due_at > pg_catalog.now() as held, still,
+    pg_catalog.first_value(case when ordering_key is not null
+      and (reason = 'no-handler' or reason = 'failed' and created_at <= still) then id end)
+      over (partition by ordering_key collate "C", consumer collate "C" order by seq rows unbounded preceding) as blocker
+  from :schema.inbox_waiting, (select (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still) facts
+), judged as (
+  select *, case
+      when held then case when created_at > still then null when reason = 'failed' then 'handler-fails' else 'handler-hangs' end
+      when reason = 'no-handler' then reason
+      when blocker is not null and reason <> 'failed' then 'key-stopped'
+      when due_at <= still and consumer <> all(array(
+        select distinct consumer from :schema.inbox_waiting where owner is not null and due_at > pg_catalog.now()
+      )) then 'no-consumer'
+      when reason = 'failed' and created_at <= still then 'handler-fails'
+    end as state
+  from waiting
+), grouped as (
+  select state, pg_catalog.count(*) as count, pg_catalog.min(created_at) as since, (pg_catalog.array_agg(id order by seq))[1] as id
+  from judged
+  where state <> 'key-stopped'
+  group by state, consumer, name
+), ranked as (
+  select *, pg_catalog.count(*) over (partition by state) as groups,
+    pg_catalog.row_number() over (partition by state order by since) as place
+  from grouped
+), shown as (
+  select state, count, since, id, groups from ranked where place <= :limit::int
+  union all (
+    select 'key-stopped', pg_catalog.count(*), pg_catalog.min(created_at) as since, blocker, pg_catalog.count(*) over ()
+    from judged
+    where state = 'key-stopped'
+    group by blocker
+    order by since
+    limit :limit::int
+  )
+)
+select state, count, groups, pg_catalog.date_part('epoch', pg_catalog.now() - since) * 1000 as oldest_ms, message.*
+from shown
+cross join lateral (
+  select message_id as id, consumer, coalesce(type, topic) as name, ordering_key, attempts, last_error,
+    case when owner is null and reason = 'failed' then pg_catalog.date_part('epoch', due_at - pg_catalog.now()) * 1000 end as due_in_ms
+  from :schema.inbox_waiting where inbox_waiting.id = shown.id limit 1
+) message
+union all (
+  select 'quarantined', pg_catalog.count(*), pg_catalog.count(*) over (),
+    pg_catalog.date_part('epoch', pg_catalog.now() - pg_catalog.min(received_at)) * 1000 as oldest_ms,
+    pg_catalog.min(id)::text, consumer, coalesce(type, topic), null, null, null, null
+  from :schema.inbox_quarantine
+  group by consumer, coalesce(type, topic)
+  order by oldest_ms desc
+  limit :limit::int
+);
+
+-- name: inspection.transactions
+-- prepared: no
+-- Sessions that block a user of our tables, are idle with uncommitted events, or have held back vacuum for an hour.
+-- Every role may read pg_locks. The times of another role's session are null without pg_read_all_stats.
+-- The text of a query may contain data, so it is not read.
+with ours as (
+  select held.pid, held.mode, class.relname
+  from pg_catalog.pg_locks held
+  join pg_catalog.pg_class class on class.oid = held.relation
+  where held.database = (select oid from pg_catalog.pg_database where datname = pg_catalog.current_database())
+    and class.relnamespace = (select typnamespace from pg_catalog.pg_type where oid = pg_catalog.pg_typeof(null:: :schema.step_type))
+), blockers as (
+  select blocker as pid, pg_catalog.min(waitstart) as since
+  from pg_catalog.pg_locks waiter, pg_catalog.unnest(pg_catalog.pg_blocking_pids(waiter.pid)) blocker
+  where waitstart <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond' and waiter.pid in (select pid from ours)
+    and pg_catalog.pg_blocking_pids(blocker) = '{}'
+  group by blocker
+)
+select case when since is null then 'left-open' else 'blocking' end as state, pid as id, 1 as count,
+  pg_catalog.count(*) over (partition by since is null) as groups,
+  pg_catalog.concat_ws(', ', usename, nullif(application_name, ''), session.state) as name,
+  pg_catalog.date_part('epoch', pg_catalog.now() - coalesce(xact_start, since)) * 1000 as oldest_ms
+from pg_catalog.pg_stat_activity session
+left join blockers using (pid)
+where since is not null or datname = pg_catalog.current_database() and backend_type = 'client backend' and (
+  xact_start < pg_catalog.now() - interval '1 hour' and coalesce(backend_xid, backend_xmin) is not null
+  or session.state = 'idle in transaction' and state_change <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond'
+    and pid in (select pid from ours where relname in ('outbox', 'outbox_lane') and mode <> 'AccessShareLock'))
+order by since is null, oldest_ms desc
+limit :limit::int;
+
+-- name: inspection.audit
+-- prepared: no
+select pg_catalog.date_part('epoch', at) * 1000 as at_ms, act, subject, actor, reason, db_user
+from :schema.audit
+where pg_catalog.left(subject, 36) = :id::text
+order by seq;

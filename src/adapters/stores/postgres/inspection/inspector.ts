@@ -1,0 +1,62 @@
+/**
+ * The inspector on PostgreSQL. Loaded at its first use.
+ *
+ * @module
+ */
+
+import type { Inspector, Standstill, StandstillPlace } from '../../../../contracts/store/inspector.ts'
+import { keyInPayload } from '../../../../contracts/store/job.ts'
+import type { Connections } from '../connection/connections.ts'
+import type { PgClient } from '../connection/handle.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import { statements } from './inspector.sql.ts'
+
+const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
+const number = (value: unknown): number | undefined =>
+  value === null || value === undefined ? undefined : Math.round(Number(value))
+
+export function inspector<C extends PgClient>(connections: Connections<C>, settings: PostgresSettings): Inspector {
+  const runner = new StatementRunner(connections, settings)
+  const sql = statements(settings.schema)
+  return {
+    async standstills(of, question) {
+      const { rows } = await runner.ask(sql[of](question), `inspecting the ${of}`)
+      return rows.map((row) => toStandstill(of, row)).sort((one, other) => other.oldestMs - one.oldestMs)
+    },
+    async audit(id) {
+      const { rows } = await runner.ask(sql.audit({ id }), 'reading the audit log')
+      return rows.map((row) => ({
+        act: String(row['act']),
+        subject: String(row['subject']),
+        actor: String(row['actor']),
+        reason: String(row['reason']),
+        atMs: number(row['at_ms']),
+        role: text(row['db_user']),
+      }))
+    },
+  }
+}
+
+function toStandstill(of: StandstillPlace, row: Record<string, unknown>): Standstill {
+  return {
+    of,
+    state: row['state'] as Standstill['state'],
+    name: text(row['name']),
+    version: number(row['version']),
+    consumer: text(row['consumer']),
+    count: Number(row['count']),
+    oldestMs: Number(row['oldest_ms']),
+    groups: Number(row['groups']),
+    first: {
+      id: String(row['id']),
+      scope: text(row['scope']),
+      key: keyInPayload(text(row['payload']) ?? null) ?? text(row['ordering_key']),
+      effect: text(row['effect']),
+      providerKey: text(row['provider_key']),
+      attempts: number(row['attempts']),
+      dueInMs: number(row['due_in_ms']),
+      lastError: text(row['last_error']),
+    },
+  }
+}

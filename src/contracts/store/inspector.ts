@@ -1,0 +1,91 @@
+/**
+ * Inspector: read-only questions of operators. They may read every unfinished row, so no flow asks them.
+ *
+ * @module
+ */
+
+import type { Act } from './act.ts'
+
+/** The part of the store in which work stands still. */
+export type StandstillPlace = 'operations' | 'effects' | 'outbox' | 'inbox' | 'transactions'
+
+/** Why work stands still. docs/cli.md explains each state. Later releases may add states. */
+export type StandstillState =
+  | 'unknown'
+  | 'parked'
+  | 'needs-caller'
+  | 'no-worker'
+  | 'job-fails'
+  | 'call-hangs'
+  | 'unaccounted'
+  | 'no-relay'
+  | 'relay-stalled'
+  | 'other-cluster'
+  | 'no-queue'
+  | 'broker-refuses'
+  | 'unconfirmed'
+  | 'no-consumer'
+  | 'no-handler'
+  | 'handler-fails'
+  | 'handler-hangs'
+  | 'key-stopped'
+  | 'quarantined'
+  | 'blocking'
+  | 'left-open'
+
+/** Operations or messages that stand still for the same reason. Without payloads. */
+export interface Standstill {
+  readonly of: StandstillPlace
+  readonly state: StandstillState
+  /** The topic, message type, kind of job, effect or database session. Absent for requests and `once.run`. */
+  readonly name?: string | undefined
+  /** The version of the kind of job. */
+  readonly version?: number | undefined
+  /** The consumer, or `listener:NAME`. */
+  readonly consumer?: string | undefined
+  readonly count: number
+  /** Milliseconds for which the oldest one has waited. */
+  readonly oldestMs: number
+  /** The number of groups with this place and state, including those beyond the limit. */
+  readonly groups: number
+  /** The oldest one. For `key-stopped`, the message that the others wait for. */
+  readonly first: {
+    /** The id of the operation or message, or the process id of the session. */
+    readonly id: string
+    readonly scope?: string | undefined
+    /** The key of the operation, or the ordering key of the message. */
+    readonly key?: string | undefined
+    readonly effect?: string | undefined
+    readonly providerKey?: string | undefined
+    readonly attempts?: number | undefined
+    /** Milliseconds until the next attempt; negative if it is overdue. */
+    readonly dueInMs?: number | undefined
+    readonly lastError?: string | undefined
+  }
+}
+
+export interface StandstillQuestion {
+  /** Work that may continue by itself is left out until it has waited this many milliseconds. */
+  readonly stillMs: number
+  /** Most groups of each state. */
+  readonly limit: number
+}
+
+/** An entry of the audit log. */
+export interface AuditEntry extends Act {
+  /** For example `effect.resolve`. */
+  readonly act: string
+  /** The id of the operation, followed by `/NAME` for an effect. */
+  readonly subject: string
+  /** Absent in the memory store, as is `role`. */
+  readonly atMs?: number | undefined
+  /** The database role that had logged in. */
+  readonly role?: string | undefined
+}
+
+export interface Inspector {
+  /** The groups of one place at this moment, oldest first. They include backlogs that are moving. */
+  standstills(of: StandstillPlace, question: StandstillQuestion): Promise<readonly Standstill[]>
+  /** The acts on an operation and its effects, oldest first. */
+  audit(id: string): Promise<readonly AuditEntry[]>
+}

@@ -1,0 +1,99 @@
+/**
+ * Show: everything that is stored about one operation.
+ *
+ * @module
+ */
+
+import type { AuditEntry } from '../../contracts/store/inspector.ts'
+import {
+  type JobEvent,
+  type JobRecord,
+  keyInPayload,
+  LOOKS_PROVEN,
+  type StepRecord,
+} from '../../contracts/store/job.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { idOf, isName, type OperationReference } from '../job/resolve.ts'
+
+/** Names an operation, also by any key that a provider got for one of its effects. */
+export type ShowReference = OperationReference | { readonly providerKey: string }
+
+export interface ShowOptions {
+  /** Includes the requests and results of steps, which may contain personal data. Encrypted ones stay so. Default false. */
+  readonly data?: boolean | undefined
+}
+
+/** A step of an operation. Only effects have a provider key, attempts and a request. */
+export interface ShownStep extends Pick<StepRecord, 'name' | 'type'> {
+  /** `intended`: the call has begun and has no result. `not-applied`: it is proven to have had no effect. */
+  readonly state: StepRecord['state'] | 'not-applied'
+  readonly providerKey?: string | undefined
+  readonly attempts?: number | undefined
+  readonly lastAttemptAgeMs?: number | undefined
+  /** JSON text, with the option `data`. A request is erased when its result is stored. */
+  readonly request?: string | undefined
+  readonly result?: string | undefined
+}
+
+/** One operation. It can be passed to `JSON.stringify`. */
+export interface ShownOperation {
+  readonly id: string
+  readonly scope: string
+  /** Null if only its hash is stored, as for every finished operation. */
+  readonly key: string | null
+  readonly state: 'succeeded' | 'rejected' | JobRecord['state']
+  /** Null if the operation has its outcome. */
+  readonly unfinished: Pick<
+    JobRecord,
+    'kind' | 'version' | 'ageMs' | 'leaseLeftMs' | 'dueInMs' | 'failures' | 'reason'
+  > | null
+  readonly steps: readonly ShownStep[]
+  readonly history: readonly Omit<JobEvent, 'fence'>[]
+  /** Null if the store has no inspector. */
+  readonly audit: readonly AuditEntry[] | null
+}
+
+export async function show(
+  store: Store<unknown>,
+  reference: ShowReference,
+  options: ShowOptions = {},
+): Promise<ShownOperation | undefined> {
+  refuseUnknownOptions('once.admin.show', options, ['data'])
+  const { data = false } = options
+  if (typeof data !== 'boolean') throw new TypeError(`once.admin.show data takes true or false, got ${describe(data)}`)
+  const id = await find(store, reference)
+  if (id === undefined) return undefined
+  const job = await store.jobs.find(id)
+  const record = job ?? (await store.operations.lookup(id))
+  if (record === undefined) return undefined
+  return {
+    id,
+    scope: record.scope,
+    key: 'key' in reference ? reference.key : keyInPayload(job?.payload ?? null),
+    state: record.state,
+    unfinished: job === undefined ? null : progressOf(job),
+    steps: (await store.jobs.steps(id)).map((step) => shownStep(step, data)),
+    history: (await store.jobs.history(id)).map(({ atMs, event, detail }) => ({ atMs, event, detail })),
+    audit: (await (await store.inspector?.())?.audit(id)) ?? null,
+  }
+}
+
+async function find({ jobs }: Store<unknown>, reference: ShowReference): Promise<string | undefined> {
+  if (typeof reference !== 'object' || reference === null || !('providerKey' in reference)) return idOf(reference)
+  if (jobs.effect === undefined) throw new TypeError('once.admin.show: this store cannot search by providerKey')
+  const { providerKey } = reference
+  return isName('once.admin.show providerKey', providerKey) ? (await jobs.effect({ providerKey }))?.id : undefined
+}
+
+function progressOf(job: JobRecord): ShownOperation['unfinished'] {
+  const { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason } = job
+  return { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason }
+}
+
+function shownStep({ name, type, state, result, effect }: StepRecord, withData: boolean): ShownStep {
+  const { providerKey, attempts, lastAttemptAgeMs, looks, request } = effect ?? {}
+  const shown = state === 'intended' && looks === LOOKS_PROVEN ? 'not-applied' : state
+  const data = withData ? { request, result: result ?? undefined } : {}
+  return { name, type, state: shown, providerKey, attempts, lastAttemptAgeMs, ...data }
+}

@@ -1,0 +1,98 @@
+/**
+ * Standstills: all work that does not continue, in groups.
+ *
+ * One look at the store cannot separate a standstill from the backlog of a busy process. So a place with such a group is
+ * read again after a pause, and the group counts only if its queue has not moved.
+ *
+ * @module
+ */
+
+import type { Standstill, StandstillPlace, StandstillState } from '../../contracts/store/inspector.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { causeOf } from '../../shared/cause.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { pause } from '../../shared/waiting.ts'
+
+export interface StandstillFilter {
+  /** Only this place. Default: all. */
+  readonly of?: StandstillPlace | undefined
+  /** Most groups of each state. Default 20; 1 to 1_000. */
+  readonly limit?: number | undefined
+  /** Milliseconds that a call, a handler or a due job may take before it is listed. Default 3_000; 0 to 86_400_000. */
+  readonly stillMs?: number | undefined
+}
+
+/** Nothing needs attention if both lists are empty. */
+export interface Standstills {
+  /** By place, oldest first. */
+  readonly standstills: readonly Standstill[]
+  /** Places that could not be read, and why. */
+  readonly unread: readonly { readonly of: StandstillPlace; readonly cause: string }[]
+}
+
+export const PLACES: readonly StandstillPlace[] = ['transactions', 'operations', 'effects', 'outbox', 'inbox']
+export const NO_INSPECTOR = 'this store has no inspector'
+
+/** The pause before the second look. A process that holds work gets more time than one that is between two claims. */
+const WATCH_MS: Partial<Record<StandstillState, number>> = {
+  'no-relay': 500,
+  'no-consumer': 500,
+  'no-worker': 500,
+  'relay-stalled': 1_500,
+  'handler-hangs': 3_000,
+}
+
+export async function standstills(store: Store<unknown>, filter: StandstillFilter = {}): Promise<Standstills> {
+  refuseUnknownOptions('once.admin.standstills', filter, ['of', 'limit', 'stillMs'])
+  const places = PLACES.filter((place) => filter.of === undefined || place === filter.of)
+  if (places.length === 0) {
+    throw new TypeError(`once.admin.standstills of takes ${PLACES.join(' | ')}, got ${describe(filter.of)}`)
+  }
+  const limit = integerOption('limit', filter.limit, { min: 1, max: 1_000, default: 20 })
+  const stillMs = integerOption('stillMs', filter.stillMs, { min: 0, max: 86_400_000, default: 3_000 })
+  const inspector = await store.inspector?.()
+  if (inspector === undefined) return { standstills: [], unread: places.map((of) => ({ of, cause: NO_INSPECTOR })) }
+
+  const errors = new Map<StandstillPlace, unknown>()
+  const look = (of: StandstillPlace) =>
+    inspector.standstills(of, { limit, stillMs }).catch((error: unknown) => {
+      // The question about transactions waits for no lock, so the database is away, and each further look would time out too.
+      if (of === 'transactions' && isOnceError(error, 'STORE_UNAVAILABLE')) throw error
+      errors.set(of, error)
+      return []
+    })
+  // One place after the other, so that the application loses only one connection of its pool.
+  const found = new Map<StandstillPlace, readonly Standstill[]>()
+  for (const of of places) found.set(of, await look(of))
+  if (errors.size === places.length) throw [...errors.values()].at(-1)
+  const pauseMs = Math.min(stillMs, watchMs([...found.values()].flat()))
+  if (pauseMs > 0) await pause(pauseMs)
+  for (const [of, before] of found) {
+    if (watchMs(before) > 0) found.set(of, unmoved(before, await look(of)))
+  }
+  return {
+    standstills: [...found.values()].flat(),
+    unread: [...errors].map(([of, error]) => ({ of, cause: causeOf(error) })),
+  }
+}
+
+function watchMs(groups: readonly Standstill[]): number {
+  return Math.max(0, ...groups.map(({ state }) => WATCH_MS[state] ?? 0))
+}
+
+/** Topics, types and kinds share a queue. A group further back is moving if the oldest group of its queue is. */
+function unmoved(before: readonly Standstill[], now: readonly Standstill[]): readonly Standstill[] {
+  const stayed = ({ consumer, first }: Standstill) =>
+    before.some((former) => former.consumer === consumer && former.first.id === first.id)
+  const kept = now.filter((group) => {
+    if (WATCH_MS[group.state] === undefined) return true
+    const front = now.find(({ state, consumer }) => state === group.state && consumer === group.consumer)
+    return stayed(group) && stayed(front ?? group)
+  })
+  const moving = now.filter((group) => !kept.includes(group))
+  return kept.map((group) => ({
+    ...group,
+    groups: group.groups - moving.filter(({ state }) => state === group.state).length,
+  }))
+}

@@ -1,0 +1,76 @@
+/**
+ * The next step for each state of `list` and `show`. docs/cli.md has the same states.
+ *
+ * @module
+ */
+
+import type { StandstillState } from '../../../contracts/store/inspector.ts'
+import { actCommand, command, type NextStep } from '../table.ts'
+
+/** States whose operations and messages `list` shows one by one, because an operator acts on each. */
+type EntryState = 'unknown' | 'parked' | 'needs-caller' | 'unaccounted' | 'quarantined'
+
+export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep> = {
+  'no-worker': [
+    'No worker takes these jobs. Start once.worker with this kind and version, or raise concurrency if all workers are busy',
+  ],
+  'job-fails': [
+    'Workers retry these jobs until they are parked. Fix the cause. To retry one at once',
+    actCommand('redrive ID'),
+  ],
+  'call-hangs': [
+    'The provider gives no result, or the calling process has just died. Check the provider, and do not repeat the call by hand',
+    command('show ID'),
+  ],
+  'no-relay': [
+    'No relay runs, or it cannot reach the broker and says why in its log. Start once.relay, once.listen or',
+    command('relay'),
+  ],
+  'relay-stalled': [
+    'A relay holds these events but publishes none: its broker is away, a transaction blocks it, or it has just died. Read its log',
+  ],
+  'other-cluster': [
+    'This database is a copy, and the original may publish the same events. If the copy replaces the original, run in your program',
+    'await store.outbox.adoptCluster({ actor, reason })',
+  ],
+  'no-queue': [
+    'No queue or listener takes this topic. Bind a queue or add a listener, and the relay retries. To retry one at once',
+    actCommand('redrive ID --outbox'),
+  ],
+  'broker-refuses': [
+    'Make room in the queue or correct the rights at the broker, and the relay retries. To retry one at once',
+    actCommand('redrive ID --outbox'),
+  ],
+  unconfirmed: ['The broker does not confirm these events. Check the queues of this topic; the relay retries'],
+  'no-consumer': ['No process takes these messages. Start the consumer or listener with this name'],
+  'no-handler': ["The consumer has no handler for this type. Add one to handlers, or set otherTypes: 'ignore'"],
+  'handler-fails': ['The handler throws. Fix it; the consumer retries, and quarantines the message after attemptsMax'],
+  'handler-hangs': [
+    'The handler has not returned, or its process has just died. Check that process; the message is retried after handlerTimeoutMs or leaseMs',
+  ],
+  'key-stopped': ['Fix the message that they wait for, which another table explains. They then follow in their order'],
+  blocking: [
+    'Other sessions wait for its locks. End it in its program, or roll it back in psql',
+    'select pg_terminate_backend(PID);',
+  ],
+  'left-open': [
+    'It holds back its events, or keeps deleted rows from being removed. Commit it in its program, or roll it back in psql',
+    'select pg_terminate_backend(PID);',
+  ],
+}
+
+export function resolveStep(id = 'ID', effect = 'NAME'): NextStep {
+  return [
+    'Look up a call without a known result at the provider, then store its result',
+    actCommand(`resolve ${id} --effect ${effect} --found JSON`),
+    actCommand(`resolve ${id} --effect ${effect} --not-applied`),
+  ]
+}
+
+export function redriveStep(id = 'ID'): NextStep {
+  return ['Fix the cause of a parked operation, then let it continue', actCommand(`redrive ${id}`)]
+}
+
+export function callerStep(_id = 'ID'): NextStep {
+  return ['No worker continues a request or once.run. Its caller must repeat it with the same key']
+}

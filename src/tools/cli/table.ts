@@ -1,0 +1,74 @@
+/**
+ * Tables for a terminal. Cells hold text of senders, handlers and brokers. Titles and commands never do, so a command can be
+ * pasted into a shell.
+ *
+ * @module
+ */
+
+/** A task for the reader, and the commands that do it. */
+export type NextStep = readonly [task: string, ...commands: string[]]
+
+export interface Table {
+  readonly title: string
+  /** The first column holds our own text, so that no user decides how a line begins. */
+  readonly columns: readonly string[]
+  /** A column without any value is left out. */
+  readonly rows: readonly (readonly (string | number | null | undefined)[])[]
+  readonly next?: readonly NextStep[]
+}
+
+const CELL_CHARS_MAX = 300
+/** A longer cell shifts the rest of its own row, instead of widening all rows. */
+const COLUMN_CHARS_MAX = 72
+
+export const command = (words: string): string => `npx --no effectively-once ${words}`
+export const actCommand = (words: string): string => command(`${words} --actor YOU --reason WHY`)
+
+/** Empty for a table without rows. */
+export function tableText({ title, columns, rows, next = [] }: Table): string {
+  if (rows.length === 0) return ''
+  const isUsed = columns.map((_, column) => rows.some((row) => (row[column] ?? null) !== null))
+  const lines = [columns, ...rows].map((row) =>
+    row.filter((_, column) => isUsed[column]).map((cell) => shortened(printable(String(cell ?? '-')))),
+  )
+  const widths = columns.map((_, column) =>
+    Math.min(COLUMN_CHARS_MAX, Math.max(...lines.map((cells) => cells[column]?.length ?? 0))),
+  )
+  const aligned = lines.map((cells) => cells.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  '))
+  return [title, ...aligned.map((line) => line.trimEnd()), ...next.map(stepText)].join('\n')
+}
+
+export function stepText([task, ...commands]: NextStep): string {
+  return commands.length === 0 ? `${task}.` : [`${task}:`, ...commands].join('\n  ')
+}
+
+export function paragraphs(texts: readonly string[]): string {
+  return texts.filter((text) => text !== '').join('\n\n')
+}
+
+/** Text that cannot break a line, imitate a column or control the terminal. */
+export function printable(text: string): string {
+  return text.replace(/[\p{C}\p{Z}]+/gu, ' ').trim()
+}
+
+/** JSON that is safe on a terminal: `JSON.stringify` leaves C1 controls and changes of direction as they are. */
+export function jsonLine(value: unknown): string {
+  const escaped = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return JSON.stringify(value).replace(/[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, escaped)
+}
+
+function shortened(text: string): string {
+  return text.length > CELL_CHARS_MAX ? `${text.slice(0, CELL_CHARS_MAX).toWellFormed()}...` : text
+}
+
+const UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+] as const
+
+/** `38 s`, `12 min`, `3 h`: one unit is enough to spot old entries. */
+export function age(ms: number): string {
+  const [unit, unitMs] = UNITS.find(([, length]) => ms >= 2 * length) ?? ['s', 1_000]
+  return `${Math.round(ms / unitMs)} ${unit}`
+}
