@@ -7,7 +7,7 @@
  * @module
  */
 
-import { tell } from './listener.ts'
+import { failureOf, tell } from './listener.ts'
 import { Troubles } from './troubles.ts'
 
 /** A mistake or failure that no caller gets as an error, or the end of such a failure (code `recovered`). */
@@ -42,6 +42,8 @@ export class Reporter {
   readonly #quiet: boolean
   readonly #reported: Map<string, Set<string>> = new Map()
   readonly #troubles: Troubles = new Troubles((code, message, count) => this.#say(code, message, count))
+  /** Takes the warnings for which `onEvent` throws. */
+  #console: Reporter | undefined
 
   constructor({ onEvent, quiet = false }: ReporterOptions = {}) {
     this.#onEvent = onEvent
@@ -82,8 +84,15 @@ export class Reporter {
 
   #say(code: string, message: string, count?: number): void {
     const warning = { event: 'warning', kind: 'warning', code, message } as const
-    if (this.#onEvent !== undefined) tell(this.#onEvent, count === undefined ? warning : { ...warning, count })
-    else if (!this.#quiet) print(message)
+    if (this.#onEvent === undefined) {
+      if (!this.#quiet) print(message)
+      return
+    }
+    tell(this.#onEvent, count === undefined ? warning : { ...warning, count }, (error) => {
+      this.#console ??= new Reporter({ quiet: this.#quiet })
+      failureOf('onEvent of createOnce', this.#console)(error)
+      this.#console.#say(code, message)
+    })
   }
 }
 

@@ -1,7 +1,9 @@
 /** An owner's local deadline. */
+
 import { expect, test } from 'vitest'
 import type { RenewAnswer } from '../../src/contracts/store/job.ts'
 import { HeldLease, LeaseKeeper } from '../../src/domain/job/lease.ts'
+import { Reporter } from '../../src/shared/reporter.ts'
 
 const LEASE = { id: '00000000-0000-4000-8000-000000000000', token: '11111111-1111-4111-8111-111111111111', fence: 3n }
 
@@ -25,13 +27,16 @@ test('B25: a renewal counts from before it was sent', async () => {
   const asked = new Promise<void>((resolve) => {
     ask = resolve
   })
-  const keeper = new LeaseKeeper({
-    renew: () =>
-      new Promise((resolve) => {
-        answer = resolve
-        ask()
-      }),
-  })
+  const keeper = new LeaseKeeper(
+    {
+      renew: () =>
+        new Promise((resolve) => {
+          answer = resolve
+          ask()
+        }),
+    },
+    new Reporter(),
+  )
   const startedMs = performance.now()
   const held = keeper.hold(LEASE, 1_200, startedMs)
   // The keeper's timer alone keeps no process alive.

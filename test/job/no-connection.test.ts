@@ -76,7 +76,7 @@ for (const mode of ['atomic', 'run'] as const) {
   test(`SC50: a delivery for which this process has no connection, ${mode}, comes again and is no failed attempt`, async () => {
     const { once, hold } = narrow()
     const options = { scope: 'charge', key: (job: { order: string }) => job.order, mode }
-    const facts = { own: [], dataOf: (job: object) => job, leaseMaxMs: 60_000 }
+    const facts = { own: [], nameOf: () => 'A job', dataOf: (job: object) => job, leaseMaxMs: 60_000 }
     const job = { order: randomUUID() }
     const delivery = () => deliver(once, guarded('test', options, facts), () => 'done', job, { waitMs: 0 })
     const release = await hold()

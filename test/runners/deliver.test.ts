@@ -9,7 +9,7 @@ interface Order {
 }
 
 const options = { scope: 'invoice', key: (job: Order) => job.order, mode: 'run' } as const
-const facts = { own: [], dataOf: (job: Order) => job, leaseMaxMs: 60_000 }
+const facts = { own: [], nameOf: () => 'A job', dataOf: (job: Order) => job, leaseMaxMs: 60_000 }
 
 test('R37, B21: a second job whose result was too large to be kept is done as well, and its work does not run again', async () => {
   const once = createOnce({ store: memory() })

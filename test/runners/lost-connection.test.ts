@@ -46,7 +46,12 @@ const options = {
   attemptsMax: 1,
   onPoison: (job: Job) => void poisoned.push(job),
 }
-const checked = guarded<Job>('test', options, { own: [], dataOf: (job) => job, leaseMaxMs: 60_000 })
+const checked = guarded<Job>('test', options, {
+  own: [],
+  nameOf: () => 'A job',
+  dataOf: (job) => job,
+  leaseMaxMs: 60_000,
+})
 
 test(`SC54: a job whose statement crashes the server is poison after ${LOSSES_MAX} deliveries, and not before`, async () => {
   const { pool, once } = open(server.url)

@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { tell } from '../../src/shared/listener.ts'
 
-test('errors and rejections of a listener are ignored', async () => {
+test('errors and rejections of a listener do not reach its caller or the process', async () => {
   const unhandled: unknown[] = []
   const note = (error: unknown) => unhandled.push(error)
   process.on('unhandledRejection', note)

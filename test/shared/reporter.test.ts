@@ -65,7 +65,7 @@ describe('createOnce', () => {
     expect(lines).toEqual([])
   })
 
-  test('onEvent gets warnings in place of the console, and one that throws changes nothing', async () => {
+  test('onEvent gets the warnings, and the console gets those for which it throws', async () => {
     const events: Warning[] = []
     const listens = createOnce({
       store: memory(),
@@ -78,7 +78,10 @@ describe('createOnce', () => {
     expect(events).toMatchObject([{ kind: 'warning', code: 'scope-of-nobody' }])
     expect(JSON.parse(JSON.stringify(events))).toEqual(events)
     await createOnce({ store: memory(), quiet: true }).transaction(nobody, () => 1)
-    expect(lines).toEqual([])
+    expect(lines).toEqual([
+      expect.stringContaining('onEvent of createOnce threw'),
+      expect.stringContaining('The scope'),
+    ])
   })
 
   test('wrong values of onEvent and quiet are named', () => {

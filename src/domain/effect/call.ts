@@ -4,12 +4,15 @@
  * @module
  */
 
+import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
+import { Watch } from '../job/watch.ts'
 import { refuseFailed } from './fetched.ts'
 import { type CallContext, isReconciled } from './options.ts'
 import { type Classified, classifyFailure, isAnswerKind } from './provider/index.ts'
 import type { EffectSettings } from './settings.ts'
+import { type Caller, reportClassify, reportFailure, reportReconcile, reportSlow, reportSuccess } from './trouble.ts'
 
 export type CallEnd =
   | { readonly kind: 'result'; readonly value: unknown }
@@ -21,16 +24,24 @@ export type CallEnd =
  * @param givenUp - Gets a call that did not end in time: it may end all the same.
  */
 export async function attemptCall<Request, Result>(
+  caller: Caller,
   settings: EffectSettings<Request, Result>,
   context: CallContext,
   givenUp: (running: Promise<Result>) => void = ignore,
 ): Promise<CallEnd> {
   const call = async (inner: CallContext) => refuseFailed(await settings.call(frozen(settings.request), inner))
+  const watch = new Watch(settings.warnAfterMs, () => reportSlow(caller, settings, 'call'))
   try {
     const value = await inTime(settings, context, call, givenUp)
+    reportSuccess(caller, settings)
     return { kind: 'result', value }
   } catch (error) {
-    return { kind: 'failed', failure: classified(settings, error), error }
+    const failure = classified(caller, settings, error)
+    // A call that its owner aborted is no failure of the provider.
+    if (!context.signal.aborted) reportFailure(caller, settings, failure, error)
+    return { kind: 'failed', failure, error }
+  } finally {
+    watch.end()
   }
 }
 
@@ -41,12 +52,14 @@ export type Reconciliation =
 
 /** Calls `reconcile` once. Never rejects: a failure leaves the effect unknown. */
 export async function askReconcile<Request, Result>(
+  caller: Caller,
   settings: EffectSettings<Request, Result>,
   context: CallContext,
 ): Promise<Reconciliation> {
   const { reconcile } = settings
   if (reconcile === undefined)
     return { kind: 'stillUnknown', reason: 'the provider cannot be queried (no `reconcile`)' }
+  const watch = new Watch(settings.warnAfterMs, () => reportSlow(caller, settings, 'reconcile'))
   try {
     const answer: unknown = await inTime(settings, context, (inner) => reconcile(frozen(settings.request), inner))
     if (!isReconciled(answer)) {
@@ -57,19 +70,27 @@ export async function askReconcile<Request, Result>(
       ? { kind: 'notApplied' }
       : { kind: 'stillUnknown', reason: 'the provider does not know yet' }
   } catch (error) {
+    if (!context.signal.aborted) reportReconcile(caller, settings, error)
     const name = error instanceof Error ? error.name : typeof error
     return { kind: 'stillUnknown', reason: `reconcile failed (${name.slice(0, 64)})` }
+  } finally {
+    watch.end()
   }
 }
 
-function classified<Request, Result>(settings: EffectSettings<Request, Result>, error: unknown): Classified {
+function classified<Request, Result>(
+  caller: Caller,
+  settings: EffectSettings<Request, Result>,
+  error: unknown,
+): Classified {
   const byProfile = classifyFailure(settings.profile, error)
   let kind: Classified['kind'] | undefined
   try {
     const said: unknown = settings.classify?.(error)
     if (isAnswerKind(said)) kind = said
-  } catch {
-    // If `classify` throws or returns an invalid value, such as a promise, the profile decides.
+    else if (said !== undefined) reportClassify(caller, settings, 'returned an invalid value')
+  } catch (thrown) {
+    reportClassify(caller, settings, `threw ${causeOf(thrown)}`)
   }
   return kind === undefined ? byProfile : { ...byProfile, kind, decides: 'attempt' }
 }

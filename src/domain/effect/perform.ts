@@ -180,7 +180,7 @@ class Effect<Request, Result> {
       attempt: known.attempts,
       signal,
     }
-    const answer = await attemptCall(this.#settings, call, (running) => {
+    const answer = await attemptCall(this.#port, this.#settings, call, (running) => {
       const submitted = running.then((value) => this.#submitAnswer(known, value))
       this.#port.held.pending.add(submitted).catch(() => {})
     })
@@ -208,7 +208,7 @@ class Effect<Request, Result> {
 
   async #reconcile(known: Known): Promise<Turn> {
     this.#port.held.check()
-    const answer = await askReconcile(this.#settings, {
+    const answer = await askReconcile(this.#port, this.#settings, {
       idempotencyKey: known.providerKey,
       attempt: known.attempts,
       signal: this.#port.held.signal,

@@ -8,9 +8,10 @@ import type { EffectCall, EffectChange, EffectProof, JobStore, NewStep, StepReco
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { HeldLease } from '../job/lease.ts'
+import { reportNotStored } from '../job/trouble.ts'
+import { type Caller, reportAnswerLost, reportUnaccounted } from './trouble.ts'
 
-export interface EffectPort {
-  readonly operationId: string
+export interface EffectPort extends Caller {
   readonly held: HeldLease
   readonly store: Pick<JobStore<unknown>, 'writeStep' | 'changeEffect' | 'steps' | 'resolveEffect' | 'resolveCall'>
   /** Largest result, bytes. */
@@ -44,9 +45,13 @@ export async function changeEffect(
  * second effect. Not fenced, because a fact needs no lease. Never rejects: if it fails, the call stays listed as
  * possibly applied.
  */
-export async function submitProof({ store }: EffectPort, providerKey: string, proof: EffectProof): Promise<void> {
+export async function submitProof(port: EffectPort, providerKey: string, proof: EffectProof): Promise<void> {
   const act = { actor: 'effectively-once', reason: 'the provider answered the call with this key' }
-  await store.resolveEffect({ providerKey }, proof, act).catch(() => {})
+  try {
+    if ((await port.store.resolveEffect({ providerKey }, proof, act)) === 'unaccounted') reportUnaccounted(port)
+  } catch (error) {
+    reportAnswerLost(port, error)
+  }
 }
 
 /**
@@ -56,7 +61,7 @@ export async function submitProof({ store }: EffectPort, providerKey: string, pr
  * @param startedMs - Monotonic: when the call was made.
  */
 export async function submitAnswer(
-  { store, operationId: id }: EffectPort,
+  port: EffectPort,
   call: Omit<EffectCall, 'id' | 'ageMs'>,
   startedMs: number,
   result: Pick<StepRecord, 'result' | 'resultVersion'>,
@@ -65,13 +70,22 @@ export async function submitAnswer(
     actor: 'effectively-once',
     reason: 'the provider answered the call, but the answer could not be stored',
   }
+  const { store, operationId: id } = port
   const untilMs = performance.now() + WRITE_MS
   for (;;) {
     const ageMs = Math.floor(performance.now() - startedMs)
-    // The lease was often lost because the store is unavailable, so keep trying.
-    const answer = await store.resolveCall({ ...call, id, ageMs }, result, act).catch(isTransient)
-    const isAway = answer === true || answer === 'busy'
-    if (!isAway || performance.now() > untilMs) return
+    let failure: unknown
+    try {
+      const answer = await store.resolveCall({ ...call, id, ageMs }, result, act)
+      if (answer === 'unaccounted') reportUnaccounted(port)
+      if (answer !== 'busy') return
+    } catch (error) {
+      // The lease was often lost because the store is unavailable, so keep trying.
+      if (!isTransient(error)) return reportAnswerLost(port, error)
+      reportNotStored(port.reporter, id, 'store the answer of a provider', error)
+      failure = error
+    }
+    if (performance.now() > untilMs) return reportAnswerLost(port, failure)
     await pause(PAUSE_MS)
   }
 }
@@ -113,6 +127,7 @@ async function untilAnswered<Answer>(
       } else if (answer !== 'unresolved') return answer as Exclude<Answer, 'fenced' | 'unresolved'>
     } catch (error) {
       if (!isTransient(error)) throw error
+      reportNotStored(port.reporter, port.operationId, 'store a step', error)
       failure = error
     }
     // A process that ends may have closed its pool permanently.

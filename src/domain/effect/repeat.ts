@@ -39,7 +39,7 @@ export async function repeatEffect<Request, Result>(
     const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
       (await writeStep(port, { ...step, ...answer })) === 'stored'
     patience.count()
-    const answer = await attemptCall(settings, { idempotencyKey: providerKey, attempt, signal: held.signal })
+    const answer = await attemptCall(port, settings, { idempotencyKey: providerKey, attempt, signal: held.signal })
     held.check()
     const existingId = answer.kind === 'failed' ? answer.failure.existingId : undefined
     if (answer.kind === 'result' || existingId !== undefined) {

@@ -6,8 +6,10 @@
 
 import { canonicalJson } from '../../fingerprint/canonical-value.ts'
 import { hash } from '../../shared/crypto.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { AS_GIVEN, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 import { describe } from '../../shared/options.ts'
+import { WARN_AFTER_MS } from '../job/settings.ts'
 import type { Delivery, EffectOptions } from './options.ts'
 import { checkProfile, keyLifetimeOf, type ProviderName, type ProviderProfile, providers } from './provider/index.ts'
 
@@ -31,6 +33,7 @@ export const EFFECT_OPTIONS: OptionTable<EffectOptions<unknown, unknown>, Unset>
     looks: integer(1, 5, 1),
     timeoutMs: integer(1, 3_600_000, 30_000),
     patienceMs: integer(0, 600_000, 10_000),
+    warnAfterMs: integer(100, 3_600_000, WARN_AFTER_MS),
     classify: AS_GIVEN,
     keep: AS_GIVEN,
   }),
@@ -38,6 +41,7 @@ export const EFFECT_OPTIONS: OptionTable<EffectOptions<unknown, unknown>, Unset>
 
 export interface EffectSettings<Request, Result>
   extends Settings<Omit<EffectOptions<Request, Result>, 'request' | 'provider' | 'keyLifetimeMs' | 'keep'>, Unset> {
+  readonly name: string
   /** Canonical JSON. */
   readonly request: string
   readonly requestHash: string
@@ -56,6 +60,18 @@ export function effectSettings<Request, Result>(
   name: string,
   options: EffectOptions<Request, Result>,
 ): EffectSettings<Request, Result> {
+  try {
+    return checkedSettings(name, options)
+  } catch (error) {
+    // A job has no caller, so its warning has to name the option. Other errors come from the request and may quote it.
+    throw error instanceof TypeError && error.message.includes('op.effect(') ? inOwnWords(error) : error
+  }
+}
+
+function checkedSettings<Request, Result>(
+  name: string,
+  options: EffectOptions<Request, Result>,
+): EffectSettings<Request, Result> {
   const where = `op.effect("${name}")`
   const checked = EFFECT_OPTIONS.read<typeof options>(where, options, `${where} `)
   if (typeof options.call !== 'function') throw new TypeError(`${where} needs call, a function`)
@@ -71,8 +87,9 @@ export function effectSettings<Request, Result>(
     throw new TypeError(`${where}: delivery "keyed" needs a provider that takes keys, and ${profile.name} takes none`)
   }
   const request = canonicalJson(options.request === undefined ? null : options.request)
-  const { call, reconcile, settleAfterMs, looks, timeoutMs, patienceMs, classify } = checked
+  const { call, reconcile, settleAfterMs, looks, timeoutMs, patienceMs, warnAfterMs, classify } = checked
   return {
+    name,
     call,
     delivery,
     reconcile,
@@ -80,6 +97,7 @@ export function effectSettings<Request, Result>(
     looks,
     timeoutMs,
     patienceMs,
+    warnAfterMs,
     classify,
     request,
     requestHash: hash('sha256', request, 'hex'),

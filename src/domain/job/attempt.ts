@@ -12,6 +12,7 @@ import type { JobRecord, Lease, Release } from '../../contracts/store/job.ts'
 import { type Attempt, isFinished, type NewRecord, type OperationRecord } from '../../contracts/store/operation.ts'
 import { nameOfError, stored } from '../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import { EffectRefused, type RefusedEffect, Suspended } from '../effect/failure.ts'
 import { Ending, endingOf } from '../operation/ending.ts'
@@ -24,8 +25,18 @@ import { StepHistory } from './history.ts'
 import { saveLate } from './late-save.ts'
 import type { HeldLease, LeaseKeeper } from './lease.ts'
 import { type Op, OpRun } from './op.ts'
-import type { LeaseSettings } from './settings.ts'
+import { type LeaseSettings, WARN_AFTER_MS } from './settings.ts'
 import { Stopping } from './stopping.ts'
+import {
+  named,
+  reportFailed,
+  reportNotStored,
+  reportRefused,
+  reportSlow,
+  reportWaiting,
+  type Subject,
+} from './trouble.ts'
+import { Watch } from './watch.ts'
 
 /** A claimed operation. */
 export interface Claimed {
@@ -36,6 +47,8 @@ export interface Claimed {
   /** The operation before this claim; undefined for the first claim. */
   readonly job: JobRecord | undefined
   readonly key: string
+  /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
+  readonly workerReporter?: Reporter
 }
 
 /** How an attempt ended. `released`: given back; `error` is thrown to its caller. */
@@ -97,6 +110,10 @@ class JobAttempt<Tx> {
     this.#settings = settings
   }
 
+  get #subject(): Subject {
+    return { id: this.#claimed.lease.id, kind: this.#claimed.job?.kind ?? null }
+  }
+
   async run(handler: (op: Op<Tx>) => unknown): Promise<Attempted> {
     try {
       const ending = await this.#handle(handler)
@@ -109,14 +126,23 @@ class JobAttempt<Tx> {
 
   /** Runs the handler to its end, to the end of its time, or to the loss of its lease. */
   async #handle(handler: (op: Op<Tx>) => unknown): Promise<Ending | { readonly cause: unknown }> {
-    const { job, lease, key } = this.#claimed
-    const { version, unordered, timeoutMs, finishes = false } = this.#settings
+    const { job, lease, key, workerReporter } = this.#claimed
+    const { reporter } = this.#engine
+    const { version, unordered, timeoutMs, warnAfterMs, finishes = false } = this.#settings
     const steps = job === undefined ? [] : await this.#engine.store.jobs.steps(lease.id)
     refuseEncrypted(steps)
     // Without an order, a retry would not notice the steps that a finishing job has stored under other names.
     const isShared = finishes || (unordered && finisherOf(job?.kind) !== undefined)
     const history = new StepHistory(steps, !unordered, isShared)
-    const run = new OpRun(this.#engine, this.#held, history, { key, version: job?.version ?? version })
+    const watch = new Watch(warnAfterMs, () => {
+      // An effect reports its own provider, and a route its own requests unless `run.warnAfterMs` is set.
+      const isReported = run.isInEffect || (this.#settings.saveLater === true && warnAfterMs === WARN_AFTER_MS)
+      if (!isReported) reportSlow(reporter, this.#subject, history.lastStarted, this.#settings)
+    })
+    const run: OpRun<Tx> = new OpRun(this.#engine, this.#held, history, watch, {
+      key,
+      version: job?.version ?? version,
+    })
     try {
       const value: unknown = await this.#inTime(() => handler(run.op), timeoutMs)
       await this.#leftRunning(run)
@@ -130,6 +156,7 @@ class JobAttempt<Tx> {
       if (run.suspended !== undefined) return { cause: run.suspended }
       if (error instanceof EffectRefused) {
         const refused: RefusedEffect = { effect: error.effect, ...error.refusal }
+        if (workerReporter !== undefined) reportRefused(reporter, named(this.#subject), refused)
         return new Ending('rejected', refused)
       }
       return { cause: error }
@@ -204,7 +231,8 @@ class JobAttempt<Tx> {
   #saveLate(record: NewRecord): Promise<OperationRecord | undefined> | undefined {
     const { lease } = this.#claimed
     const stopping = () => this.#held.isEnding
-    return saveLate(this.#engine.store, { record, lease, leaseMs: this.#settings.leaseMs, stopping })
+    const { store, reporter } = this.#engine
+    return saveLate(store, { record, lease, leaseMs: this.#settings.leaseMs, stopping, reporter })
   }
 
   async #isCompleted(): Promise<boolean> {
@@ -229,13 +257,18 @@ class JobAttempt<Tx> {
         if (answer === 'fenced') return tries > 1 ? this.#released(release, cause) : this.#lost()
         await pause(backoffMs(tries, WRITE_PAUSE))
       }
-    } catch {
+    } catch (error) {
       // The lease runs out by itself.
+      reportNotStored(this.#engine.reporter, this.#claimed.lease.id, 'give its lease back', error)
     }
     return this.#released(release, cause)
   }
 
-  #released({ state, reason }: Release, cause: unknown): Attempted {
+  #released(release: Release, cause: unknown): Attempted {
+    const { state, reason } = release
+    const { workerReporter } = this.#claimed
+    reportWaiting(workerReporter ?? this.#engine.reporter, this.#subject, release, cause)
+    if (workerReporter !== undefined) reportFailed(workerReporter, this.#subject, release, cause)
     const lease = cause instanceof Suspended || cause instanceof Stopping
     return { kind: 'released', state, reason, error: lease ? this.#callerError(cause, state) : cause }
   }

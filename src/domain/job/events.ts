@@ -5,6 +5,7 @@
  */
 
 import { type FormerName, formerName } from '../../shared/former-name.ts'
+import { loggable } from '../../shared/loggable.ts'
 
 export type WorkerReport =
   /** The outcome is stored. */
@@ -41,10 +42,10 @@ type WithDeprecated<Report> = Report extends WorkerReport
     }
   : never
 
-/** An event of a worker. `event` is its name. */
+/** An event of a worker. `event` is its name. In JSON, `fence` is a string. */
 export type WorkerEvent = WithDeprecated<WorkerReport>
 
-/** Adds the deprecated members. */
+/** Adds the deprecated members and `toJSON`. */
 export function workerEvent(report: WorkerReport): WorkerEvent {
-  return { type: formerName(report.event, RENAMED), ...report } as WorkerEvent
+  return loggable({ type: formerName(report.event, RENAMED), ...report }) as WorkerEvent
 }

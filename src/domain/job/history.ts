@@ -9,6 +9,7 @@
  */
 
 import type { StepRecord, StepType } from '../../contracts/store/job.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 
 /** Most steps of one operation. */
@@ -46,6 +47,10 @@ export class StepHistory {
     this.#byPosition = stored.length === 0 ? NO_POSITIONS : new Map(stored.map((step) => [step.position, step]))
   }
 
+  get lastStarted(): string | undefined {
+    return [...this.#started].at(-1)
+  }
+
   /**
    * The handler starts a step.
    *
@@ -54,10 +59,11 @@ export class StepHistory {
    */
   start(name: string, type: StepType): StartedStep {
     if (typeof name !== 'string' || name.length > STEP_NAME_MAX || !NAME.test(name)) {
-      throw new TypeError(`a step's name takes 1 to ${STEP_NAME_MAX} of letters, digits and . : / _ -`)
+      throw inOwnWords(new TypeError(`a step's name takes 1 to ${STEP_NAME_MAX} of letters, digits and . : / _ -`))
     }
-    if (this.#started.has(name)) throw new TypeError(`two steps have the name "${name}"; each name is used once`)
-    if (this.#started.size >= STEPS_MAX) throw new TypeError(`an operation has at most ${STEPS_MAX} steps`)
+    if (this.#started.has(name))
+      throw inOwnWords(new TypeError(`two steps have the name "${name}"; each name is used once`))
+    if (this.#started.size >= STEPS_MAX) throw inOwnWords(new TypeError(`an operation has at most ${STEPS_MAX} steps`))
     const position = this.#started.size
     this.#started.add(name)
     const stored = this.#byName.get(name)

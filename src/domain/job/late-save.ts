@@ -11,8 +11,10 @@
 import type { Lease } from '../../contracts/store/job.ts'
 import { isFinished, type NewRecord, type OperationRecord } from '../../contracts/store/operation.ts'
 import { randomUUID } from '../../shared/crypto.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { OwnerStore } from './encrypted.ts'
+import { reportNotStored, reportOutcomeLost } from './trouble.ts'
 
 /** How long an outcome is offered to the store, milliseconds. */
 const SAVE_MAX_MS = 600_000
@@ -28,6 +30,7 @@ export interface Unsaved {
   readonly record: NewRecord
   readonly lease: Lease
   readonly leaseMs: number
+  readonly reporter: Reporter
   /** Whether the process ends its work: then the outcome is offered once more. */
   readonly stopping: () => boolean
 }
@@ -56,7 +59,7 @@ export function saveLate<Tx>(
 
 async function offer<Tx>(
   { jobs, operations }: Pick<OwnerStore<Tx>, 'jobs' | 'operations'>,
-  { record, lease, leaseMs, stopping }: Unsaved,
+  { record, lease, leaseMs, stopping, reporter }: Unsaved,
 ): Promise<OperationRecord | undefined> {
   const untilMs = performance.now() + SAVE_MAX_MS
   /** A write whose answer was lost may have stored the outcome under any of these. */
@@ -80,12 +83,15 @@ async function offer<Tx>(
         isLast = false
       } else if (taken.kind === 'unresolved') owned = (await ourTakeOver(jobs, record.id, token)) ?? owned
       else if ((await jobs.find(record.id))?.token !== owned.token) return undefined
-    } catch {
-      // The store cannot be asked, or refuses for now.
+    } catch (error) {
+      reportNotStored(reporter, record.id, 'store the response that its caller already got', error)
     }
   }
+  reportOutcomeLost(reporter, record.id)
   const reason = 'its answer was told and could not be stored'
-  await jobs.release(owned, { state: 'unknown', dueInMs: null, failed: false, reason }).catch(() => {})
+  await jobs
+    .release(owned, { state: 'unknown', dueInMs: null, failed: false, reason })
+    .catch((error: unknown) => reportNotStored(reporter, record.id, 'give its lease back', error))
   return undefined
 }
 

@@ -11,8 +11,10 @@
 import type { JobStore, Lease, RenewAnswer } from '../../contracts/store/job.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import type { Engine } from '../operation/engine.ts'
 import { Pending } from './pending.ts'
+import { reportNotStored } from './trouble.ts'
 
 /** Renewed when a third of it has passed. */
 const RENEW_SHARE = 3
@@ -118,14 +120,16 @@ export class HeldLease {
 /** Renews the leases of one process. */
 export class LeaseKeeper {
   readonly #store: Pick<JobStore<unknown>, 'renew'>
+  readonly #reporter: Reporter
   readonly #held: Set<HeldLease> = new Set()
   /** Of all owners that this keeper has had. */
   readonly pending: Pending = new Pending()
   #timer: NodeJS.Timeout | undefined
   #tickMs = TICK_MAX_MS
 
-  constructor(store: Pick<JobStore<unknown>, 'renew'>) {
+  constructor(store: Pick<JobStore<unknown>, 'renew'>, reporter: Reporter) {
     this.#store = store
+    this.#reporter = reporter
   }
 
   /** How many are held at the moment. */
@@ -189,8 +193,10 @@ export class LeaseKeeper {
     let answers: readonly RenewAnswer[] = []
     try {
       answers = await this.#store.renew(due)
-    } catch {
-      // Unavailable: asked again with the next tick, until the deadline decides.
+    } catch (error) {
+      // Asked again with the next tick, until the deadline decides.
+      const held = due.find((one) => this.#held.has(one))
+      if (held !== undefined) reportNotStored(this.#reporter, held.lease.id, 'renew its lease', error)
     }
     due.forEach((held, index) => {
       held.renewing = false
@@ -214,7 +220,7 @@ const keepers = /* @__PURE__ */ processWide('keepers', () => new WeakMap<object,
 export function keeperOf<Tx>(engine: Engine<Tx>): LeaseKeeper {
   let keeper = keepers.get(engine)
   if (keeper === undefined) {
-    keeper = new LeaseKeeper(engine.store.jobs)
+    keeper = new LeaseKeeper(engine.store.jobs, engine.reporter)
     keepers.set(engine, keeper)
   }
   return keeper

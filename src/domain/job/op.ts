@@ -6,6 +6,7 @@
  */
 
 import type { StepRecord } from '../../contracts/store/job.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'
 import { EffectRefused } from '../effect/failure.ts'
@@ -23,6 +24,7 @@ import type { StartedStep, StepHistory } from './history.ts'
 import type { HeldLease } from './lease.ts'
 import type { StepTransactionOptions } from './settings.ts'
 import { runStepTransaction } from './step-transaction.ts'
+import type { Watch } from './watch.ts'
 
 /** The argument of a handler: the steps of an operation. */
 export interface Op<Tx> {
@@ -104,6 +106,9 @@ export class OpRun<Tx> {
   readonly #held: HeldLease
   readonly #history: StepHistory
   readonly #port: EffectPort
+  /** Restarted by each step that ends. */
+  readonly #watch: Watch
+  #openEffects = 0
   #suspended: Error | undefined
   #ended = false
   /** Steps that have been started and have not ended. */
@@ -114,13 +119,16 @@ export class OpRun<Tx> {
     engine: OwnerEngine<Tx>,
     held: HeldLease,
     history: StepHistory,
+    watch: Watch,
     facts: { readonly key: string; readonly version: number },
   ) {
     this.#engine = engine
     this.#held = held
     this.#history = history
+    this.#watch = watch
     const { id } = held.lease
-    this.#port = { operationId: id, held, store: engine.store.jobs, resultBytesMax: engine.outcomeBytesMax }
+    const { store, reporter, outcomeBytesMax } = engine
+    this.#port = { operationId: id, held, store: store.jobs, reporter, resultBytesMax: outcomeBytesMax }
     this.op = new OpOf<Tx>(held, facts, {
       transaction: (name, work, options) => this.#counted(this.#transaction(name, work, options)),
       effect: (name, options) => this.#counted(held.pending.add(this.#effect(name, options))),
@@ -137,6 +145,11 @@ export class OpRun<Tx> {
   /** Refuses acts that come after the handler has ended. */
   end(): void {
     this.#ended = true
+    this.#watch.end()
+  }
+
+  get isInEffect(): boolean {
+    return this.#openEffects > 0
   }
 
   /** Whether no step is left that the handler has started and not waited for. */
@@ -174,6 +187,7 @@ export class OpRun<Tx> {
 
   #closed(): void {
     this.#open -= 1
+    if (!this.#ended) this.#watch.restart()
     if (this.#open === 0) this.#onIdle?.()
   }
 
@@ -182,7 +196,7 @@ export class OpRun<Tx> {
     work: (context: WorkContext<Tx>) => unknown,
     options?: StepTransactionOptions,
   ): Promise<T> {
-    if (typeof work !== 'function') throw new TypeError('op.transaction takes a name and a work function')
+    if (typeof work !== 'function') throw inOwnWords(new TypeError('op.transaction takes a name and a work function'))
     const started = this.#start(name, 'transaction')
     if (this.#history.isShared) await this.#admit(started)
     if (started.stored !== undefined) return decoded(started.stored) as T
@@ -201,6 +215,7 @@ export class OpRun<Tx> {
     if (this.#history.isShared) await this.#admit(started)
     const { stored } = started
     const { reconcile } = settings
+    this.#openEffects += 1
     try {
       if (stored?.effect !== undefined && stored.effect.requestHash !== settings.requestHash) {
         throw new OnceError('STEP_CHANGED', `Effect "${name}" was started with another request`)
@@ -214,11 +229,13 @@ export class OpRun<Tx> {
       // A handler may continue only after a refusal. After any other error the effect may have happened.
       if (!(error instanceof EffectRefused)) this.#suspended ??= error as Error
       throw error
+    } finally {
+      this.#openEffects -= 1
     }
   }
 
   async #memo<T>(name: string, compute: () => unknown): Promise<T> {
-    if (typeof compute !== 'function') throw new TypeError('op.memo takes a name and a function')
+    if (typeof compute !== 'function') throw inOwnWords(new TypeError('op.memo takes a name and a function'))
     const started = this.#start(name, 'memo')
     if (this.#history.isShared) await this.#admit(started)
     if (started.stored !== undefined) return decoded(started.stored) as T
@@ -265,6 +282,6 @@ function decoded({ result, resultVersion }: Pick<StepRecord, 'result' | 'resultV
 }
 
 function requireName(name: string): string {
-  if (typeof name !== 'string' || name === '') throw new TypeError('op.downstreamKey takes a name')
+  if (typeof name !== 'string' || name === '') throw inOwnWords(new TypeError('op.downstreamKey takes a name'))
   return name
 }

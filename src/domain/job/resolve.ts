@@ -11,6 +11,7 @@ import type { Act } from '../../contracts/store/act.ts'
 import type { EffectProof, JobEvent, JobRecord, JobSummary, ResolveAnswer } from '../../contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../contracts/store/unaccounted.ts'
 import { randomUUID } from '../../shared/crypto.ts'
+import { loggable } from '../../shared/loggable.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { isReconciled, type Reconciled } from '../effect/options.ts'
 import type { Engine } from '../operation/engine.ts'
@@ -127,11 +128,11 @@ export async function unfinished<Tx>(
   }
   const limit = limitOf(filter)
   if (filter.after !== undefined) checkId(filter.after)
-  return await engine.store.jobs.list({ states, limit, after: filter.after })
+  return (await engine.store.jobs.list({ states, limit, after: filter.after })).map((job) => loggable({ ...job }))
 }
 
 export async function history<Tx>(engine: Engine<Tx>, reference: OperationReference): Promise<readonly JobEvent[]> {
-  return await engine.store.jobs.history(idOf(reference))
+  return (await engine.store.jobs.history(idOf(reference))).map((event) => loggable({ ...event }))
 }
 
 function limitOf({ limit }: { readonly limit?: number | undefined }): number {

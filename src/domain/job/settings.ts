@@ -8,6 +8,9 @@ import { boolean, choice, integer, OptionTable, type Settings, SIGNAL } from '..
 import { RETENTION } from '../operation/options.ts'
 import type { Encryption } from './encrypted.ts'
 
+/** Work that hangs is reported after this time, milliseconds. */
+export const WARN_AFTER_MS = 4_000
+
 /** Options of `once.run` and `once.define`. */
 export interface LeaseOptions {
   /**
@@ -17,6 +20,11 @@ export interface LeaseOptions {
   readonly leaseMs?: number | undefined
   /** Time limit of one attempt, milliseconds. Default 3_600_000; 100 to 86_400_000. */
   readonly timeoutMs?: number | undefined
+  /**
+   * Warn if the handler neither ends nor finishes a step within this time, milliseconds. Effects have their own option.
+   * Default 4_000; 100 to 86_400_000.
+   */
+  readonly warnAfterMs?: number | undefined
   /** Version of the handler's code. Each operation stores the version that started it. Default 1; 1 to 1_000_000. */
   readonly version?: number | undefined
   /**
@@ -52,6 +60,7 @@ type WaitOptions = Omit<RunOptions, keyof LeaseOptions>
 export const LEASE_OPTIONS: OptionTable<LeaseOptions> = /* @__PURE__ */ new OptionTable(() => ({
   leaseMs: integer(1_000, 3_600_000, 30_000),
   timeoutMs: integer(100, 86_400_000, 3_600_000),
+  warnAfterMs: integer(100, 86_400_000, WARN_AFTER_MS),
   version: integer(1, 1_000_000, 1),
   claimsMax: integer(1, 1_000, 10),
   failuresMax: integer(1, 1_000, 20),

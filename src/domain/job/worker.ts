@@ -9,10 +9,10 @@
 
 import type { ClaimableKind, DueJob } from '../../contracts/store/job.ts'
 import type { Attempt } from '../../contracts/store/operation.ts'
-import { describeError } from '../../shared/error-name.ts'
-import { tell } from '../../shared/listener.ts'
+import { failureOf, tell } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { integerOption, refuseBound, waitOptions } from '../../shared/options.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { Engine } from '../operation/engine.ts'
@@ -23,15 +23,18 @@ import { finisherOf, finishingKind } from './finish/caller.ts'
 import { finishingWork, reportLeft, type Work } from './finish/work.ts'
 import { type DefinedKind, jobOf, type KindHandler } from './kind.ts'
 import { LeaseKeeper } from './lease.ts'
+import { Outage } from './outage.ts'
 import { endOutdated } from './outdated.ts'
 import { IdlePoll } from './poll.ts'
 import type { LeaseSettings } from './settings.ts'
 import { Stopping } from './stopping.ts'
+import { reportCrashes, reportLost, reportNotStored } from './trouble.ts'
+import { Unclaimed } from './unclaimed.ts'
 import type { DrainOptions, WorkerSettings } from './worker-options.ts'
 
 export interface Worker {
   /**
-   * Starts the worker. If the database is not available, the worker reports that to `onEvent` and tries again.
+   * Starts the worker. If the database is not available, the worker reports that and tries again.
    *
    * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
    */
@@ -55,8 +58,6 @@ export interface WorkerHealth {
   readonly lastAnswerAgeMs: number | null
 }
 
-/** Interval of the check for jobs that no worker takes, and how long they must be overdue, milliseconds. */
-const UNCLAIMED_MS = 60_000
 /** How often a drain looks whether it is over, milliseconds. */
 const DRAIN_POLL_MS = 20
 /** How long an aborted handler is waited for before its lease is given back all the same. */
@@ -69,10 +70,14 @@ export class JobWorker<Tx> implements Worker {
   readonly #claimable: readonly ClaimableKind[]
   readonly #settings: WorkerSettings
   readonly #keeper: LeaseKeeper
+  /** For failures that `onEvent` gets too. */
+  readonly #unheard: Reporter
+  readonly #outage: Outage
+  readonly #unclaimed: Unclaimed
+  readonly #onEventFailed: (error: unknown) => void
   readonly #loop: Loop = new Loop('worker')
   readonly #running: Set<Promise<void>> = new Set()
   #answeredMs: number | null = null
-  #lookedAroundMs = Number.NEGATIVE_INFINITY
   /** Number of the last look for due jobs, and of the last one that found nothing. */
   #look = 0
   #quietLook = 0
@@ -87,18 +92,22 @@ export class JobWorker<Tx> implements Worker {
     this.#wakes = wakes
     this.#kinds = kinds
     this.#settings = settings
-    this.#keeper = new LeaseKeeper(engine.store.jobs)
+    this.#keeper = new LeaseKeeper(engine.store.jobs, engine.reporter)
     this.#claimable = [...kinds.values()].flatMap(({ name, handlers, settings: { leaseMs, claimsMax } }) =>
       [...handlers.keys()].flatMap((version) =>
         [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax })),
       ),
     )
+    this.#unheard = engine.reporter.unlessHeardBy(settings.onEvent)
+    this.#outage = new Outage('Jobs', engine.reporter, this.#unheard)
+    this.#unclaimed = new Unclaimed(engine.store.jobs, this.#claimable, this.#unheard, (event) => this.#emit(event))
+    this.#onEventFailed = failureOf('onEvent of once.worker', engine.reporter)
   }
 
   async start(...given: readonly never[]): Promise<void> {
     refuseBound('worker.start', given, 'call worker.stop() to stop it')
     await this.#loop.start(
-      () => this.#engine.store.check(),
+      () => this.#outage.watched(this.#engine.store.check()),
       () => this.#work(),
     )
   }
@@ -143,12 +152,14 @@ export class JobWorker<Tx> implements Worker {
     let failures = 0
     this.#wakes.add(this.#loop.wake)
     while (this.#loop.state === 'running') {
-      await this.#lookAround()
+      // The claim that follows reports a store that cannot be asked.
+      if (this.#unclaimed.isDue) await this.#outage.watched(this.#unclaimed.look()).catch(() => {})
       const free = this.#settings.concurrency - this.#running.size
       let sleepMs = this.#settings.pollMs
       if (free > 0) {
         try {
-          const { taken, nextDueInMs } = await this.#take(free)
+          const { taken, nextDueInMs } = await this.#outage.watched(this.#take(free))
+          this.#outage.answered()
           failures = 0
           if (taken > 0) idle.reset()
           sleepMs = idle.next()
@@ -158,6 +169,7 @@ export class JobWorker<Tx> implements Worker {
         } catch (error) {
           failures += 1
           sleepMs = lookAgainMs(failures, this.#settings.pollMs)
+          this.#outage.failed(error)
           this.#emit({ event: 'storeUnavailable', error, retryInMs: sleepMs })
         }
       }
@@ -172,6 +184,7 @@ export class JobWorker<Tx> implements Worker {
     const { claimed, parked, nextDueInMs } = await this.#engine.store.jobs.claimDue(this.#claimable, free)
     this.#answeredMs = performance.now()
     for (const { id, kind, claims } of parked) this.#emit({ event: 'parked', id, kind, claims })
+    for (const job of parked) reportCrashes(this.#unheard, job)
     for (const job of claimed) {
       const run = this.#run(job, startedMs).finally(() => {
         this.#running.delete(run)
@@ -183,20 +196,6 @@ export class JobWorker<Tx> implements Worker {
     return { taken: claimed.length, nextDueInMs }
   }
 
-  /** Reports jobs for which no process seems to have a handler. */
-  async #lookAround(): Promise<void> {
-    const nowMs = performance.now()
-    if (this.#settings.onEvent === undefined || nowMs - this.#lookedAroundMs < UNCLAIMED_MS) return
-    // The claim that follows reports a store that cannot be asked.
-    const waiting = await this.#engine.store.jobs.overdue().catch(() => undefined)
-    if (waiting === undefined) return
-    this.#lookedAroundMs = nowMs
-    for (const { kind, version, overdueMs } of waiting) {
-      const isOurs = this.#claimable.some((one) => one.kind === kind && one.version === version)
-      if (!isOurs && overdueMs >= UNCLAIMED_MS) this.#emit({ event: 'unclaimed', kind, version, overdueMs })
-    }
-  }
-
   async #run(job: DueJob, startedMs: number): Promise<void> {
     const name = job.kind ?? ''
     const facts = { id: job.id, kind: name, fence: job.lease.fence }
@@ -204,9 +203,11 @@ export class JobWorker<Tx> implements Worker {
     try {
       ended = await this.#attempt(job, startedMs)
     } catch (error) {
-      // Nothing could be reported: the lease runs out by itself.
+      // The store has not learned of this end: the lease runs out by itself.
+      reportNotStored(this.#unheard, job.id, 'start', error)
       ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
     }
+    if (ended.kind === 'lost') reportLost(this.#unheard, job, job.leaseMs)
     if (ended.kind === 'completed') this.#emit({ event: 'completed', ...facts })
     else if (ended.kind === 'lost') this.#emit({ event: 'leaseLost', ...facts })
     else this.#emit({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
@@ -237,6 +238,7 @@ export class JobWorker<Tx> implements Worker {
         startedMs,
         job,
         key: work.key,
+        workerReporter: this.#unheard,
       },
       work.run,
       { ...work.settings, leaseMs: job.leaseMs },
@@ -244,13 +246,9 @@ export class JobWorker<Tx> implements Worker {
   }
 
   #emit(event: WorkerReport): void {
-    tell(this.#settings.onEvent, workerEvent(event))
-    if (event.event === 'released' && reportLeft(this.#engine.reporter, event)) return
-    if (this.#settings.onEvent !== undefined || event.event !== 'released' || event.error === undefined) return
-    const { kind, state, error } = event
-    const next = state === 'processing' ? 'It will be tried again' : '`npx --no effectively-once list` shows it'
-    const hint = 'The onEvent option of once.worker gets the error itself'
-    this.#engine.reporter.report('job-failed', `job ${kind} failed: ${describeError(error)}. ${next}. ${hint}`)
+    const { onEvent } = this.#settings
+    if (onEvent !== undefined) tell(onEvent, workerEvent(event), this.#onEventFailed)
+    if (event.event === 'released') reportLeft(this.#engine.reporter, event)
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { type FormerName, formerName } from '../../shared/former-name.ts'
+import { loggable } from '../../shared/loggable.ts'
 import type { Tick } from './schedule.ts'
 
 export type SchedulerReport =
@@ -24,7 +25,7 @@ export type SchedulerReport =
   | { readonly event: 'clockSetBack'; readonly name: string; readonly byMs: number }
   /** The job of this tick already exists with another payload. */
   | { readonly event: 'mismatch'; readonly name: string; readonly tick: Tick }
-  /** The database is not available. The schedule tries again. */
+  /** The database is not available, or the payload of a tick cannot be made. The schedule tries again. */
   | { readonly event: 'storeUnavailable'; readonly name: string; readonly error: unknown; readonly retryInMs: number }
 
 const RENAMED = { storeUnavailable: 'unavailable' } as const
@@ -39,7 +40,7 @@ type WithDeprecated<Report> = Report extends SchedulerReport
 /** An event of a schedule. `event` is its name. */
 export type SchedulerEvent = WithDeprecated<SchedulerReport>
 
-/** Adds the deprecated members. */
+/** Adds the deprecated members and `toJSON`. */
 export function schedulerEvent(report: SchedulerReport): SchedulerEvent {
-  return { type: formerName(report.event, RENAMED), ...report } as SchedulerEvent
+  return loggable({ type: formerName(report.event, RENAMED), ...report }) as SchedulerEvent
 }

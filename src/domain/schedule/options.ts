@@ -40,7 +40,7 @@ export interface SchedulerOptions<Tx, Payload> {
   readonly catchUpMaxMs?: number | undefined
   /** Longest pause between two looks at the clock, milliseconds. Default 30_000; 10 to 3_600_000. */
   readonly pollMs?: number | undefined
-  /** Called with each event. Errors that it throws are ignored. */
+  /** Called with each event. Failures that it gets are not written to the console. If it throws, that is reported once. */
   readonly onEvent?: ((event: SchedulerEvent) => void) | undefined
 }
 

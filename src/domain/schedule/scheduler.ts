@@ -11,11 +11,13 @@
 import type { JobRecord } from '../../contracts/store/job.ts'
 import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { tell } from '../../shared/listener.ts'
+import { failureOf, tell } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { refuseBound } from '../../shared/options.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import { backoffMs, lookAgainMs } from '../../shared/waiting.ts'
 import type { Started } from '../job/kind.ts'
+import { Outage } from '../job/outage.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import { advance } from '../progress/progress.ts'
@@ -24,6 +26,7 @@ import { type SchedulerReport, schedulerEvent } from './events.ts'
 import type { SchedulerOptions } from './options.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
 import type { Schedule, Tick } from './schedule.ts'
+import { reportEvent, reportTickFailed } from './trouble.ts'
 
 export interface Scheduler {
   readonly name: string
@@ -55,7 +58,12 @@ export class TickLoop<Tx, Payload> implements Scheduler {
   readonly #workers: { ring(): void }
   readonly #settings: SchedulerSettings
   readonly #options: SchedulerOptions<Tx, Payload>
+  /** For failures that `onEvent` gets too. */
+  readonly #unheard: Reporter
+  readonly #outage: Outage
   readonly #loop: Loop = new Loop('schedule')
+  /** The last error that a payload caused. It arrives like an error of the database, but needs another warning. */
+  #payloadError: unknown
 
   constructor(
     engine: Engine<Tx>,
@@ -69,12 +77,14 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     this.#workers = workers
     this.#settings = settings
     this.#options = options
+    this.#unheard = engine.reporter.unlessHeardBy(options.onEvent)
+    this.#outage = new Outage('Schedules', engine.reporter, this.#unheard)
   }
 
   async start(...given: readonly never[]): Promise<void> {
     refuseBound('schedule.start', given, 'call schedule.stop() to stop it')
     await this.#loop.start(
-      () => this.#engine.store.check(),
+      () => this.#outage.watched(this.#engine.store.check()),
       () => this.#work(),
     )
   }
@@ -89,13 +99,16 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     while (this.#loop.state === 'running') {
       let sleepMs = 0
       try {
-        sleepMs = await this.#turn()
+        sleepMs = await this.#outage.watched(this.#turn())
+        this.#outage.answered()
         failures = 0
       } catch (error) {
         failures += 1
         // Another process is advancing the schedule.
         const busy = isOnceError(error, 'OPERATION_IN_PROGRESS')
         sleepMs = busy ? backoffMs(failures, BUSY) : lookAgainMs(failures, this.#settings.pollMs)
+        if (error === this.#payloadError) reportTickFailed(this.#unheard, this.name, error)
+        else if (!busy) this.#outage.failed(error)
         if (!busy) this.#emit({ event: 'storeUnavailable', name: this.name, error, retryInMs: sleepMs })
       }
       if (sleepMs > 0) await this.#loop.wake.sleep(sleepMs)
@@ -173,16 +186,27 @@ export class TickLoop<Tx, Payload> implements Scheduler {
 
   /** @returns `mismatch` if a job with another payload has the key. */
   async #startIn(tx: Tx, tick: Tick, events: SchedulerReport[]): Promise<Started | 'mismatch'> {
-    const { kind, payload } = this.#options
-    const given = typeof payload === 'function' ? (payload as (tick: Tick) => Payload)(tick) : payload
+    const { kind } = this.#options
+    const given = this.#payloadOf(tick)
     try {
       const key = this.#keyOf(tick.at.toISOString())
       return await kind.startIn(tx, { scope: this.#settings.scope, key, payload: given })
     } catch (error) {
+      if (isInvalidPayload(error)) this.#payloadError = error
       // This tick was started by hand, with other content: it must not hold up the ticks to come.
       if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) throw error
       events.push({ event: 'mismatch', name: this.name, tick })
       return 'mismatch'
+    }
+  }
+
+  #payloadOf(tick: Tick): Payload {
+    const { payload } = this.#options
+    try {
+      return typeof payload === 'function' ? (payload as (tick: Tick) => Payload)(tick) : payload
+    } catch (error) {
+      this.#payloadError = error
+      throw error
     }
   }
 
@@ -197,8 +221,13 @@ export class TickLoop<Tx, Payload> implements Scheduler {
   }
 
   #emit(event: SchedulerReport): void {
-    tell(this.#options.onEvent, schedulerEvent(event))
+    reportEvent(this.#unheard, event)
+    tell(this.#options.onEvent, schedulerEvent(event), failureOf('onEvent of once.schedule', this.#engine.reporter))
   }
+}
+
+function isInvalidPayload(error: unknown): boolean {
+  return error instanceof TypeError || (isOnceError(error) && /NOT_REPRESENTABLE|TOO_LARGE/.test(error.code))
 }
 
 /** Up to which instant ticks were seen to, and the instant of the last one that was started. */

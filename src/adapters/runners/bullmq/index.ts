@@ -25,6 +25,7 @@ export type { AtomicOptions, IntentOptions, LeasedOptions, OnPoison } from '../d
 /** The part of a BullMQ job that this package uses. */
 export interface BullJob {
   readonly data: unknown
+  readonly queueName?: string
   moveToDelayed(timestamp: number, token?: string): Promise<void>
 }
 
@@ -79,6 +80,7 @@ export function processor<Tx, Job extends BullJob>(
   const checked = guarded<Job>('processor', options, {
     own: ['lockDurationMs'],
     dataOf: ({ data }) => data,
+    nameOf: ({ queueName = '' }) => `A job of BullMQ queue "${queueName}"`,
     leaseMaxMs,
   })
   if (typeof handler !== 'function') throw new TypeError('processor takes a handler function')

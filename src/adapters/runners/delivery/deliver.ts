@@ -11,6 +11,7 @@
 import { Suspended } from '../../../domain/effect/failure.ts'
 import type { Op } from '../../../domain/job/op.ts'
 import { Stopping } from '../../../domain/job/stopping.ts'
+import { Watch } from '../../../domain/job/watch.ts'
 import type { Operation, Outcome } from '../../../domain/operation/operation.ts'
 import { isNotKept } from '../../../domain/operation/outcome.ts'
 import { wasAtWork } from '../../../domain/operation/transaction.ts'
@@ -20,6 +21,7 @@ import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { countLoss } from './lost.ts'
 import type { Guarded } from './options.ts'
 import { comesAgain, isPoison, type Poison } from './poison.ts'
+import { troubleOf } from './trouble.ts'
 
 export type AtomicHandler<Tx, Job, Result> = (context: WorkContext<Tx>, job: Job) => Result
 export type LeasedHandler<Tx, Job, Result> = (op: Op<Tx>, job: Job) => Result
@@ -69,23 +71,36 @@ export async function deliver<Tx, Job>(
 ): Promise<Delivered> {
   const limits = limitsOf(guarded, allowance.expiresInMs)
   const stop = new Stop(allowance.signal, limits.deadlineMs)
+  const trouble = troubleOf(once, guarded)
+  // `once.run` watches its own handler, and a delivery that waits for another one does not hang.
+  const watch = new Watch(guarded.warnAfterMs, () => {
+    if (stop.entered ? guarded.mode === 'atomic' : allowance.waitMs === 0) trouble.slow(job, guarded.warnAfterMs)
+  })
   try {
     const outcome = await perform(once, guarded, handler, job, { ...limits, waitMs: allowance.waitMs }, stop)
+    trouble.ended(job, outcome)
     return delivered(outcome, guarded.whenRejected)
   } catch (error) {
+    watch.end()
     if (allowance.signal?.aborted === true) return { kind: 'stopped', error: abortReason(allowance.signal) }
     // An earlier delivery completed the job, but its result is not stored.
     if (isNotKept(error) && !stop.entered) return { kind: 'done', result: undefined, replayed: true }
+    // Before the loss is counted, which waits for the database.
+    if (comesAgain(error, stop.entered)) trouble.delayed(job, error)
     const poison = isPoison(error) ? error : await poisonByLoss(once, guarded, job, error, stop.signal)
     if (poison !== undefined) {
-      await guarded.onPoison?.(job, poison)
+      await trouble.poisoned(job, poison, guarded.onPoison)
       return { kind: 'poison', error: poison }
     }
     if (isOnceError(error, 'OUTCOME_UNKNOWN')) return { kind: 'again', retryAfterMs: askAgainInMs(error), error }
-    if (!comesAgain(error, stop.entered)) throw error
+    if (!comesAgain(error, stop.entered)) {
+      trouble.failed(job, error)
+      throw error
+    }
     const retryAfterMs = Math.min(RETRY.maxMs, Math.max(RETRY.minMs, error.retryAfterMs ?? RETRY.minMs))
     return { kind: 'again', retryAfterMs, error }
   } finally {
+    watch.end()
     stop.end()
   }
 }

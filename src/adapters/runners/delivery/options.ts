@@ -34,6 +34,8 @@ export interface AtomicOptions extends Pick<TransactionOptions, 'isolation' | 'a
   readonly mode?: 'atomic' | undefined
   /** Time limit of one attempt, milliseconds. Default 30_000; 100 to 3_600_000. */
   readonly timeoutMs?: number | undefined
+  /** Warn if the transaction is not finished after this time, milliseconds. Default 4_000; 100 to 86_400_000. */
+  readonly warnAfterMs?: number | undefined
 }
 
 /** Options for `mode: 'run'`: the handler works in steps. */
@@ -48,7 +50,7 @@ export interface LeasedOptions extends LeaseOptions {
 export type OnPoison<Job> = (job: Job, poison: Poison) => void | Promise<void>
 
 const INTENT_OPTIONS = ['scope', 'key', 'payload', 'whenRejected', 'onPoison'] as const
-const ATOMIC_OPTIONS = ['mode', 'timeoutMs', 'isolation', 'attemptsMax', 'retentionMs'] as const
+const ATOMIC_OPTIONS = ['mode', 'timeoutMs', 'warnAfterMs', 'isolation', 'attemptsMax', 'retentionMs'] as const
 const LEASED_OPTIONS = ['mode', ...Object.keys(LEASE_OPTIONS.rows())] as (keyof LeasedOptions)[]
 
 /** Options that were checked. */
@@ -59,6 +61,9 @@ export interface Guarded<Job> {
   readonly whenRejected: 'complete' | 'fail'
   readonly onPoison: OnPoison<Job> | undefined
   readonly mode: 'atomic' | 'run'
+  /** Names a job in warnings. */
+  readonly nameOf: (job: Job) => string
+  readonly warnAfterMs: number
   readonly leaseMs: number
   /** undefined = not given. */
   readonly timeoutMs: number | undefined
@@ -80,6 +85,7 @@ export function guarded<Job>(
   facts: {
     readonly own: readonly string[]
     readonly dataOf: (job: Job) => unknown
+    readonly nameOf: (job: Job) => string
     readonly leaseMaxMs: number
   },
 ): Guarded<Job> {
@@ -103,6 +109,8 @@ export function guarded<Job>(
     whenRejected: choiceOption('whenRejected', options.whenRejected, ['complete', 'fail'], 'complete'),
     onPoison,
     mode,
+    nameOf: facts.nameOf,
+    warnAfterMs: LEASE_OPTIONS.read(where, { warnAfterMs: options.warnAfterMs }).warnAfterMs,
     leaseMs: integerOption('leaseMs', leased.leaseMs, { min: 1_000, max, default: Math.min(30_000, max) }),
     timeoutMs: options.timeoutMs,
     atomic: options.mode === 'run' ? {} : pick(options, ['isolation', 'attemptsMax', 'retentionMs']),

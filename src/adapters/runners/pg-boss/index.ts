@@ -113,6 +113,7 @@ export function workHandler<Tx, Job extends BossJob>(
   const checked = guarded<Job>('workHandler', options, {
     own: ['waitMs', 'schema'],
     dataOf: ({ data }) => data,
+    nameOf: ({ name }) => `A job of pg-boss queue "${name}"`,
     leaseMaxMs: Number.POSITIVE_INFINITY,
   })
   if (typeof handler !== 'function') throw new TypeError('workHandler takes a handler function')

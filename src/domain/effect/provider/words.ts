@@ -1,0 +1,55 @@
+/**
+ * Words: a provider's failure as text for a log.
+ *
+ * Providers quote the API key and the request in their messages. So a message is shown only up to its first word that is
+ * not in a fixed vocabulary.
+ *
+ * @module
+ */
+
+import { causeOf } from '../../../shared/cause.ts'
+import { codesIn, readBody } from './body.ts'
+import { answerOf } from './failure.ts'
+import type { ProviderProfile } from './profile.ts'
+
+const CODES_MAX = 3
+const CODE = /^[\w.:#-]{1,64}$/
+const MESSAGES_AT = ['error.message', 'message', 'error_description', 'errors.*.message', 'errors.*.detail', 'error']
+const WORDS_MAX = 20
+const VOCABULARY: ReadonlySet<string> = new Set(
+  `a access account an api authentication authorization bad been client credentials denied did disabled does down error
+  exceeded expired failed for forbidden found gateway has have header incorrect insufficient internal invalid is key limit
+  maintenance many missing no not or overloaded parameter permission permissions provide provided quota rate request
+  requests required revoked scope server service signature suspended temporarily the this timeout token too unauthorized
+  unavailable unknown valid wrong you your`.split(/\s+/),
+)
+
+/** For example `HTTP 401 invalid_request_error, "Invalid API Key provided ..."`. */
+export function failureWords(profile: ProviderProfile, error: unknown): string {
+  const answer = answerOf(error)
+  if (answer === undefined) return causeOf(error)
+  const body = readBody(answer.body)
+  const head = statusAndCodes(answer.status, codesIn(body, profile.codesAt))
+  const words = harmlessStart(typeof body === 'string' ? body : (codesIn(body, MESSAGES_AT)[0] ?? ''))
+  return words === '' ? head : `${head}, "${words}"`
+}
+
+export function statusAndCodes(status: number | null, codes: readonly string[]): string {
+  const shown = [...new Set(codes)].filter((code) => CODE.test(code)).slice(0, CODES_MAX)
+  return (status === null ? shown : [`HTTP ${status}`, ...shown]).join(' ')
+}
+
+function harmlessStart(message: string): string {
+  const words = message.trim().split(/\s+/, WORDS_MAX)
+  const end = words.findIndex((word) => !isHarmless(word))
+  if (end === -1) return words.join(' ')
+  return end === 0 ? '' : `${words.slice(0, end).join(' ')} ...`
+}
+
+function isHarmless(word: string): boolean {
+  const parts = word
+    .toLowerCase()
+    .replace(/[.,:]$/, '')
+    .split('_')
+  return parts.every((part) => VOCABULARY.has(part))
+}

@@ -1,0 +1,98 @@
+/**
+ * Trouble: the warnings about calls to providers. docs/warnings.md lists their codes.
+ *
+ * No caller and no `onEvent` of a worker sees a single attempt, so these are always reported.
+ *
+ * @module
+ */
+
+import { causeOf } from '../../shared/cause.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { commandOf, LIST } from '../job/trouble.ts'
+import type { Classified, ProviderProfile } from './provider/index.ts'
+import { failureWords } from './provider/words.ts'
+
+/** The operation that makes a call. */
+export interface Caller {
+  readonly reporter: Reporter
+  readonly operationId: string
+}
+
+interface Effect {
+  readonly name: string
+  readonly profile: ProviderProfile
+  readonly timeoutMs: number
+  readonly warnAfterMs: number
+}
+
+const DENIED: ReadonlySet<number | undefined> = new Set([401, 403, 407])
+const TOO_MANY_REQUESTS = 429
+/** Effects whose recovery is awaited. Names may contain ids, so there can be any number of them. */
+const FAILING_MAX = 100
+
+/** The first cause of each failing effect. It stands for the outage, so that one line ends it. */
+const failing = new WeakMap<Reporter, Map<string, string>>()
+
+export function reportFailure(caller: Caller, effect: Effect, failure: Classified, error: unknown): void {
+  // Both are answers: the handler gets the refusal or the result.
+  if (failure.kind === 'refused' || failure.kind === 'applied') return
+  const { reporter } = caller
+  const code = String(failure.status ?? failure.codes[0])
+  const causes = failing.get(reporter) ?? new Map<string, string>()
+  if (causes.size >= FAILING_MAX) causes.clear()
+  const first = causes.get(effect.name) ?? code
+  failing.set(reporter, causes.set(effect.name, first))
+  const about = code === first ? effect.name : `${effect.name} ${code}`
+  const cause = `The call of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
+  reporter.trouble('provider-failed', isOnceError(error) ? cause : `${cause}. ${cureOf(failure)}`, about)
+}
+
+function cureOf({ kind, status, codes }: Classified): string {
+  if (DENIED.has(status)) return 'Check the API key that call sends, and its permissions'
+  if (status === TOO_MANY_REQUESTS) return 'Lower the concurrency, or ask the provider for a higher limit'
+  if (kind === 'mismatch') return 'The provider knows its key with other data: send only the stored request in call'
+  if (status !== undefined) return 'Check the status of the provider'
+  return codes.length > 0 ? 'Check the address of the provider, and that it is up' : 'Check the code of call'
+}
+
+export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
+  if (failing.get(reporter)?.delete(name) !== true) return
+  reporter.recovered('provider-failed', `Calls of effect "${name}" succeed again`, name)
+}
+
+export function reportSlow(caller: Caller, effect: Effect, callback: 'call' | 'reconcile'): void {
+  const cause = `The provider has not answered the ${callback} of ${named(caller, effect)} for ${effect.warnAfterMs} ms`
+  const next = 'Check the provider, or raise warnAfterMs of the effect if this is normal'
+  const limit = `it is given up after ${effect.timeoutMs} ms (timeoutMs)`
+  caller.reporter.trouble('provider-slow', `${cause}; ${limit}. ${next}`, effect.name)
+}
+
+export function reportReconcile(caller: Caller, effect: Effect, error: unknown): void {
+  const cause = `The reconcile of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
+  const next = 'Check its code and the provider; the effect stays unknown until reconcile works'
+  caller.reporter.trouble('reconcile-failed', `${cause}. ${next}`, effect.name)
+}
+
+/** @param fault - Completes "The classify of this effect". */
+export function reportClassify({ reporter }: Caller, { name, profile }: Effect, fault: string): void {
+  const next = `Make it return a kind such as 'transient', or undefined, without a promise; until then profile ${profile.name} decides`
+  reporter.report('classify-failed', `The classify of effect "${name}" ${fault}. ${next}`, fault)
+}
+
+export function reportUnaccounted({ reporter, operationId }: Caller): void {
+  const cause = `A call of operation ${operationId} may have taken effect in addition to its recorded result, such as a second charge`
+  const next = `${LIST} shows its key. Undo or accept it at the provider, then run ${commandOf('account KEY')}`
+  reporter.trouble('call-unaccounted', `${cause}. ${next}`)
+}
+
+/** @param error - undefined if the operation's row stayed locked. */
+export function reportAnswerLost({ reporter, operationId }: Caller, error: unknown): void {
+  const why = error === undefined ? 'its row stayed locked' : causeOf(error)
+  const cause = `The provider answered a call of operation ${operationId}, but the answer could not be stored: ${why}`
+  reporter.trouble('answer-not-stored', `${cause}. Look the call up at the provider; ${LIST} shows it if it stays open`)
+}
+
+function named({ operationId }: Caller, { name }: Effect): string {
+  return `effect "${name}" (operation ${operationId})`
+}

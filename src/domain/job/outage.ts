@@ -1,0 +1,72 @@
+/**
+ * Outage: reports that a worker or a schedule cannot use the database, and that it can again.
+ *
+ * Workers share their warnings, and so do schedules: twenty schedules must not write twenty lines.
+ *
+ * @module
+ */
+
+import { causeOf } from '../../shared/cause.ts'
+import { nameOfError } from '../../shared/error-name.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { WARN_AFTER_MS } from './settings.ts'
+import { Watch } from './watch.ts'
+
+const CODES = { Jobs: 'jobs-unavailable', Schedules: 'schedules-unavailable' } as const
+
+export class Outage {
+  readonly #subject: keyof typeof CODES
+  readonly #reporter: Reporter
+  readonly #unheard: Reporter
+  /** The cause with which this outage began, for each reporter. */
+  readonly #firstCauses: Map<Reporter, string> = new Map()
+  #failures = 0
+
+  /** @param unheard - For errors, which the part's own listener gets too. */
+  constructor(subject: keyof typeof CODES, reporter: Reporter, unheard: Reporter) {
+    this.#subject = subject
+    this.#reporter = reporter
+    this.#unheard = unheard
+  }
+
+  /** Reports if the database leaves `asking` without an answer. */
+  async watched<T>(asking: Promise<T>): Promise<T> {
+    const watch = new Watch(WARN_AFTER_MS, () => {
+      const next = 'Check the connection settings, the free connections of the pool, and locks in pg_stat_activity'
+      this.#report(this.#reporter, 'silent', `The database has not answered for ${WARN_AFTER_MS} ms. ${next}`)
+    })
+    try {
+      return await asking
+    } finally {
+      watch.end()
+    }
+  }
+
+  /** A single failure is not reported: an idle connection was closed, and the next try follows at once. */
+  failed(error: unknown): void {
+    this.#failures += 1
+    if (this.#failures === 1) return
+    if (isOnceError(error)) this.#report(this.#unheard, nameOfError(error.cause ?? error), causeOf(error))
+    else this.#report(this.#unheard, nameOfError(error), `${causeOf(error)}. Check the log of the database`)
+  }
+
+  answered(): void {
+    this.#failures = 0
+    for (const reporter of this.#firstCauses.keys()) {
+      reporter.recovered(CODES[this.#subject], `${this.#subject} continue: the database is available again`)
+    }
+    this.#firstCauses.clear()
+  }
+
+  /** The first cause stands for the outage, so that one line ends it. Each later cause gets its own line. */
+  #report(reporter: Reporter, cause: string, words: string): void {
+    const first = this.#firstCauses.get(reporter) ?? cause
+    this.#firstCauses.set(reporter, first)
+    reporter.trouble(
+      CODES[this.#subject],
+      `${this.#subject} wait for the database. ${words}`,
+      cause === first ? '' : cause,
+    )
+  }
+}

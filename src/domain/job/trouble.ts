@@ -1,0 +1,129 @@
+/**
+ * Trouble: the warnings about jobs and operations of `once.run`. docs/warnings.md lists their codes.
+ *
+ * @module
+ */
+
+import type { ClaimableKind, Release } from '../../contracts/store/job.ts'
+import { causeOf } from '../../shared/cause.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { type RefusedEffect, Suspended } from '../effect/failure.ts'
+import { statusAndCodes } from '../effect/provider/words.ts'
+import { finisherOf } from './finish/caller.ts'
+
+const COMMAND = 'npx --no effectively-once'
+export const LIST: string = `\`${COMMAND} list\``
+const PAYMENT_DECLINED = 402
+
+/** A job, or an operation of a caller, which has no kind. */
+export interface Subject {
+  readonly id: string
+  readonly kind: string | null
+}
+
+/** The command for an operator's act. */
+export function commandOf(act: string): string {
+  return `\`${COMMAND} ${act} --actor YOU --reason WHY\``
+}
+
+/** Reports an operation that was given back and now waits for a person or a provider. Its caller does not learn what to do. */
+export function reportWaiting(reporter: Reporter, subject: Subject, { state }: Release, cause: unknown): void {
+  if (state === 'unknown' && cause instanceof Suspended) reportUnknown(reporter, subject, cause)
+  if (state !== 'parked') return
+  const last = cause instanceof Suspended ? cause.message : causeOf(cause)
+  reportParked(reporter, subject, `it failed too often (failuresMax), last with: ${last}`)
+}
+
+export function reportFailed(reporter: Reporter, subject: Subject, { state, failed }: Release, cause: unknown): void {
+  // The effect has reported its provider.
+  if (state !== 'processing' || !failed || cause instanceof Suspended) return
+  const why = causeOf(cause)
+  const next = 'Fix the cause; the job is tried again. The onEvent option of once.worker gets the error itself'
+  reporter.trouble('job-failed', `${named(subject)} failed: ${why}. ${next}`, `${subject.kind} ${why}`)
+}
+
+export function reportCrashes(reporter: Reporter, job: Subject & { readonly claims: number }): void {
+  reportParked(reporter, job, `its process crashed or lost its lease in ${job.claims} attempts (claimsMax)`)
+}
+
+function reportParked(reporter: Reporter, subject: Subject, why: string): void {
+  const next = `Fix the cause, then run ${commandOf(`redrive ${subject.id}`)}. ${LIST} shows all that are parked`
+  reporter.trouble('job-parked', `${named(subject)} is parked, because ${why}. ${next}`, subject.kind ?? '')
+}
+
+function reportUnknown(reporter: Reporter, subject: Subject, { effect, message, dueInMs }: Suspended): void {
+  const resolve = commandOf(`resolve ${subject.id} --effect ${effect} --found JSON`)
+  const next = `look the call up at the provider (${LIST} shows its key) and run ${resolve}; use --not-applied instead of --found if it did not happen`
+  if (dueInMs === null) {
+    reporter.trouble('effect-unknown', `${named(subject)} needs a person: ${message}. To continue, ${next}`, effect)
+    return
+  }
+  const when = subject.kind === null ? 'with the next retry' : `in ${Math.ceil(dueInMs / 1_000)} s`
+  const waits = `${named(subject)} waits: ${message}. The provider is asked again ${when}`
+  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner, ${next}`, effect)
+}
+
+/** Reports a job that ends as rejected while no caller reads its outcome. A declined payment is ordinary business. */
+export function reportRefused(reporter: Reporter, job: string, { effect, status, codes }: RefusedEffect): void {
+  if (status === PAYMENT_DECLINED) return
+  const cause = `the provider refused effect "${effect}" (${statusAndCodes(status, codes) || 'by classify'})`
+  const next = 'Correct the request and start a job with a new key, or catch EffectRefused if this is expected'
+  reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`)
+}
+
+export function reportLost(reporter: Reporter, subject: Subject, leaseMs: number): void {
+  const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the database did not answer, or a newer job replaced it`
+  const next =
+    'Unless it was replaced, it continues after its last stored step. If this repeats, raise leaseMs of once.define'
+  reporter.trouble('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '')
+}
+
+/** @param step - The step that the handler started last. */
+export function reportSlow(
+  reporter: Reporter,
+  subject: Subject,
+  step: string | undefined,
+  { warnAfterMs, timeoutMs }: { readonly warnAfterMs: number; readonly timeoutMs: number },
+): void {
+  const where = step === undefined ? 'before its first step' : `in or after step "${step}"`
+  const cause = `has made no progress for ${warnAfterMs} ms, ${where}, and is aborted after ${timeoutMs} ms (timeoutMs)`
+  const next = 'Check what its handler waits for, or raise its option warnAfterMs if this is normal'
+  reporter.trouble('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '')
+}
+
+export function reportUnclaimed(
+  reporter: Reporter,
+  kind: string,
+  version: number,
+  ours: readonly ClaimableKind[],
+): void {
+  const known = ours.filter((one) => one.kind === kind).map((one) => one.version)
+  const cure = known.some((one) => one > version)
+    ? `Add earlier: { ${version}: handler } to its once.define`
+    : 'Deploy a worker with that version'
+  const next =
+    known.length === 0
+      ? 'Add the kind to kinds of once.worker, or start the worker that has it'
+      : `This worker knows version ${known.join(' and ')}. ${cure}`
+  const cause = `Jobs "${finisherOf(kind) ?? kind}" of version ${version} are due, and no worker takes them`
+  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`)
+}
+
+/**
+ * Reports a write of an owner that no caller sees fail. All such writes share one warning, because they fail together.
+ *
+ * @param act - Completes "cannot": `renew its lease`.
+ */
+export function reportNotStored(reporter: Reporter, id: string, act: string, error: unknown): void {
+  const effect = 'If this lasts, its next attempt continues after the last stored step'
+  reporter.trouble('progress-not-stored', `Operation ${id} cannot ${act}: ${causeOf(error)}. ${effect}`)
+}
+
+export function reportOutcomeLost(reporter: Reporter, id: string): void {
+  const cause = `The caller of operation ${id} got its response, but the database did not store it`
+  reporter.trouble('outcome-not-stored', `${cause}. A retry continues after the last stored step; ${LIST} shows it`)
+}
+
+export function named({ id, kind }: Subject): string {
+  return kind === null ? `Operation ${id}` : `Job "${finisherOf(kind) ?? kind}" (${id})`
+}

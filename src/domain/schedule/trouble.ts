@@ -1,0 +1,34 @@
+/**
+ * Trouble: the warnings about schedules. docs/warnings.md lists their codes.
+ *
+ * @module
+ */
+
+import { causeOf } from '../../shared/cause.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import type { SchedulerReport } from './events.ts'
+
+export function reportEvent(reporter: Reporter, event: SchedulerReport): void {
+  const { name } = event
+  const report = (code: string, text: string) => reporter.trouble(code, `Schedule "${name}" ${text}`, name)
+  const unfinished = 'Check that a worker has its kind, and that a job takes less time than the interval'
+  if (event.event === 'ticked') reporter.recovered('tick-failed', `Schedule "${name}" starts its jobs again`, name)
+  else if (event.event === 'skipped') {
+    const cause = `its previous job is unfinished (overlap: 'skip')`
+    report('tick-skipped', `skipped the tick of ${event.tick.at.toISOString()}, because ${cause}. ${unfinished}`)
+  } else if (event.event === 'replaced' && event.earlier === 'ended') {
+    report('tick-replaced', `ended its previous job, which was unfinished (overlap: 'replace'). ${unfinished}`)
+  } else if (event.event === 'mismatch') {
+    const cause = `a job with its key and another payload exists`
+    const next = 'If you did not start that job by hand, give the schedule its own name or scope'
+    report('tick-mismatch', `started no job for ${event.tick.at.toISOString()}, because ${cause}. ${next}`)
+  } else if (event.event === 'clockSetBack') {
+    const cause = `found the clock of the database set back by ${Math.round(event.byMs / 1_000)} s`
+    report('clock-set-back', `${cause}. Ticks that were started are not repeated. Check the clock of that server`)
+  }
+}
+
+export function reportTickFailed(reporter: Reporter, name: string, error: unknown): void {
+  const next = 'Check its option payload, which must yield plain JSON data; no tick starts until then'
+  reporter.trouble('tick-failed', `Schedule "${name}" cannot start its job: ${causeOf(error)}. ${next}`, name)
+}
