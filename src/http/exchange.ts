@@ -58,6 +58,8 @@ export interface Exchange<Tx, Req> {
    * @param passUnstorable - Whether a response that cannot be stored will be sent all the same.
    */
   run(context: HandlerContext<Tx>, passUnstorable: boolean): Promise<Produced>
+  /** The result of `run`, as soon as there is one. */
+  produced?(): Produced | undefined
 }
 
 /**
@@ -77,6 +79,8 @@ export type GuardAnswer =
 export interface Instead {
   readonly kind: 'instead'
   readonly response: WholeResponse
+  /** The response is a problem of the guard, in any format. */
+  readonly isRefusal?: true
   readonly raised?: Raised
 }
 

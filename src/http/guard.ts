@@ -16,6 +16,9 @@ import { LeasedFlow } from './flows/leased.ts'
 import { Observer } from './flows/observer.ts'
 import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'
+import { isConsequence, quotedStoreError } from './reports/causes.ts'
+import type { RoutedRequest } from './reports/trouble.ts'
+import { Watch } from './reports/watch.ts'
 import { newRouteAttempt } from './request/attempt.ts'
 import { fingerprintOfRequest, tenantOf } from './request/intent.ts'
 import { type KeyError, parseKey } from './request/key.ts'
@@ -23,9 +26,9 @@ import { type Shares, sharesOf } from './request/share.ts'
 import { invalidKeyProblem, problemOrRethrow, tooLargeProblem } from './response/failure.ts'
 import { isProblem, type ProblemResponse } from './response/problem.ts'
 import { formattedRefusal } from './response/refusal.ts'
-import { headerOf } from './response/response.ts'
+import { headerOf, headOf } from './response/response.ts'
 import { countRefusal, countRequest } from './routes/counts.ts'
-import { awaitHook, isPromise } from './routes/hooks.ts'
+import { callScope, isPromise } from './routes/hooks.ts'
 import { routesOf } from './routes/registry.ts'
 import { checkTablesSoon } from './routes/start-check.ts'
 
@@ -36,6 +39,11 @@ export class Guard<Tx, Req> {
   readonly #flow: AtomicFlow<Tx, Req> | LeasedFlow<Tx, Req>
   readonly #keyless: KeylessFlow<Tx, Req>
   readonly #observer: Observer<Req> | undefined
+  /** undefined: the route has declared that it is slow. */
+  readonly #handling: Watch<Exchange<Tx, Req>> | undefined
+  /** Requests whose key is being claimed. undefined: they may wait for another request meanwhile. */
+  readonly #claiming: Watch<Exchange<Tx, Req>> | undefined
+  readonly #hasDefaultMethods: boolean
 
   /** @throws {TypeError} An option is wrong, or `once` is not from createOnce. */
   constructor(where: string, once: Once<Tx>, options: RouteOptions<Req>) {
@@ -47,6 +55,11 @@ export class Guard<Tx, Req> {
     this.#flow = policy.run === undefined ? new AtomicFlow(engine, policy) : new LeasedFlow(engine, policy, policy.run)
     this.#keyless = new KeylessFlow(engine, policy)
     this.#observer = policy.observe ? new Observer(engine, policy) : undefined
+    const isSlow = options.timeoutMs !== undefined || policy.whenInProgress === 'accept'
+    this.#handling = isSlow ? undefined : new Watch((exchange) => this.#overdue(exchange))
+    this.#claiming =
+      policy.whenInProgress === 'wait' ? undefined : new Watch((exchange) => policy.trouble.stalled(exchange))
+    this.#hasDefaultMethods = options.methods === undefined
     routesOf(engine).add(policy.uniqueWithin === 'tenant' ? undefined : policy.operation, policy)
     if (!policy.observe) checkTablesSoon(engine)
   }
@@ -58,28 +71,46 @@ export class Guard<Tx, Req> {
 
   /** Handles one request. Rejects with an error of the handler or of a hook, which the framework has to answer. */
   handle(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
-    if (!this.guards(exchange.method)) return Promise.resolve({ kind: 'unguarded' })
+    if (!this.guards(exchange.method)) return Promise.resolve(this.#skip(exchange))
     const counts = countRequest(this.#engine, this.policy, exchange)
     if (this.#observer !== undefined) return this.#observer.observe(exchange, counts)
-    const { request, keyLines } = exchange
-    const { key, error } = parseKey(keyLines, this.policy.strictKeys)
+    const { key, error } = parseKey(exchange.keyLines, this.policy.strictKeys)
     return (key === undefined ? this.#withoutValidKey(exchange, error) : this.#withKey(exchange, key)).then(
-      (answer) => this.#countAndFormat(answer, request, counts),
-      (thrown: unknown) => this.#refuse(problemOrRethrow(this.#engine, this.policy, request, thrown), request, counts),
+      (answer) => this.#answered(answer, exchange, counts),
+      (thrown: unknown) => this.#failed(thrown, exchange, counts),
     )
+  }
+
+  /** Called by `exchange.run`. */
+  handlerStarts(exchange: Exchange<Tx, Req>): void {
+    this.#claiming?.delete(exchange)
+    this.#handling?.add(exchange)
+  }
+
+  /** Reports an error of the handler that no framework gets. `answer` is the result of `handle`. */
+  handlerFailed(error: unknown, exchange: Exchange<Tx, Req>, answer: GuardAnswer): void {
+    const { trouble, transaction } = this.policy
+    if (answer.kind !== 'instead') return trouble.failed(error, exchange)
+    const { response, isRefusal = false } = answer
+    // With `mode: 'run'` the handler's own 5xx comes back with Retry-After.
+    if (response.status >= 500 && !isRefusal) return trouble.failed(error, exchange)
+    if (isConsequence(this.#engine, error)) return
+    if (response.status >= 500) trouble.alsoFailed('the handler', error, exchange)
+    // With `gate: 'first-statement'` the handler of every duplicate fails.
+    else if (transaction.eager) trouble.failed(error, exchange)
   }
 
   /** Instead of `handle`, for an adapter that has found the body too large before the request was authenticated. */
   refuseTooLarge(exchange: Pick<Exchange<Tx, Req>, 'request' | 'method' | 'template' | 'keyLines'>): Instead {
     const counts = countRequest(this.#engine, this.policy, exchange)
-    return this.#refuse(tooLargeProblem(this.policy), exchange.request, counts)
+    return this.#refuse(tooLargeProblem(this.policy), exchange, counts)
   }
 
   /** Only promises are awaited, because each await runs the hooks of AsyncLocalStorage. Most values here are ready. */
   async #withKey(exchange: Exchange<Tx, Req>, key: string): Promise<GuardAnswer> {
     const { policy } = this
-    const scope = policy.scopeOf(exchange.request)
-    const tenant = tenantOf(policy, exchange, isPromise(scope) ? await awaitHook(policy, scope) : scope)
+    const scope = callScope(policy, exchange)
+    const tenant = tenantOf(policy, isPromise(scope) ? await scope : scope)
 
     const reading = exchange.body(policy.bodyBytesMax)
     const body = isPromise(reading) ? await reading : reading
@@ -87,6 +118,7 @@ export class Guard<Tx, Req> {
     if (body === 'too-large') return instead(tooLargeProblem(policy))
 
     const intent = { tenant, key, fingerprint: fingerprintOfRequest(policy, exchange, body) }
+    this.#claiming?.add(exchange)
     const making = newRouteAttempt(this.#engine, policy, exchange, intent)
     const { attempt, references } = isPromise(making) ? await making : making
 
@@ -103,16 +135,50 @@ export class Guard<Tx, Req> {
     return Promise.resolve(instead(invalidKeyProblem(this.policy, error)))
   }
 
-  #countAndFormat(answer: GuardAnswer, request: Req, counts: RouteCounts): GuardAnswer {
-    if (answer.kind !== 'instead') return answer
-    const { response } = answer
-    if (isProblem(response)) return this.#refuse(response, request, counts)
-    if (headerOf(response.headers, this.policy.replayHeader) !== undefined) counts.replayed += 1
+  #skip(exchange: Exchange<Tx, Req>): GuardAnswer {
+    const { method, keyLines } = exchange
+    const expectsGuard = keyLines.length > 0 && (method === 'PUT' || method === 'DELETE')
+    if (expectsGuard && this.#hasDefaultMethods) this.policy.trouble.skipsMethod(exchange)
+    return { kind: 'unguarded' }
+  }
+
+  /** A slow commit is not the handler's fault. */
+  #overdue(exchange: Exchange<Tx, Req>): void {
+    if (exchange.produced?.() === undefined) this.policy.trouble.overdue(exchange)
+  }
+
+  #answered(answer: GuardAnswer, exchange: Exchange<Tx, Req>, counts: RouteCounts): GuardAnswer {
+    this.#claiming?.delete(exchange)
+    this.#handling?.delete(exchange)
+    const { trouble, replayHeader, scope, authorizeReplay } = this.policy
+    if (answer.kind === 'instead') {
+      const { response } = answer
+      if (isProblem(response)) return this.#refuse(response, exchange, counts)
+      if (headerOf(response.headers, replayHeader) !== undefined) counts.replayed += 1
+      if (response.status < 500) {
+        trouble.outage.served(false)
+        return answer
+      }
+    }
+    const produced = exchange.produced?.()
+    if (produced === undefined) return answer
+    const quoted = quotedStoreError(produced)
+    if (quoted !== undefined) return this.#failed(quoted, exchange, counts)
+    const { status } = headOf(produced)
+    if (status === 401 && typeof scope === 'function' && authorizeReplay === undefined)
+      trouble.authenticatesLate(exchange)
+    trouble.outage.served(status < 400)
     return answer
   }
 
-  #refuse(problem: ProblemResponse, request: Req, counts: RouteCounts): Instead {
+  #failed(thrown: unknown, exchange: Exchange<Tx, Req>, counts: RouteCounts): Instead {
+    this.#claiming?.delete(exchange)
+    this.#handling?.delete(exchange)
+    return this.#refuse(problemOrRethrow(this.#engine, this.policy, exchange, thrown), exchange, counts)
+  }
+
+  #refuse(problem: ProblemResponse, routed: RoutedRequest<Req>, counts: RouteCounts): Instead {
     countRefusal(counts, problem.facts.code)
-    return formattedRefusal(this.policy, request, problem)
+    return formattedRefusal(this.policy, routed, problem)
   }
 }

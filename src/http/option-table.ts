@@ -6,6 +6,7 @@
 
 import { ISOLATION } from '../domain/operation/options.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/operation/retention.ts'
+import { inOwnWords } from '../shared/error-name.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, type Settings } from '../shared/option-table.ts'
 import { describe } from '../shared/options.ts'
 import type { RouteOptions } from './options.ts'
@@ -89,7 +90,7 @@ function synchronousHook(where: string, value: AnyHook): AnyHook {
     const result = value(...args)
     if (!(result instanceof Promise)) return result
     result.catch(() => {})
-    throw new TypeError(`${where} must return its result, not a promise`)
+    throw inOwnWords(new TypeError(`${where} must return its result, not a promise`))
   }
 }
 

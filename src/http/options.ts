@@ -201,7 +201,8 @@ export interface RouteOptions<Req> {
   readonly replayHeader?: string | undefined
   /**
    * Time limit of a handler until its response is complete, milliseconds. After that everything is rolled back and the
-   * caller gets 503. Default 30_000, or 60_000 with `mode: 'run'`; 100 to 3_600_000.
+   * caller gets 503. Without this option, a handler that takes more than four seconds is reported.
+   * Default 30_000, or 60_000 with `mode: 'run'`; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
   /**
@@ -225,6 +226,9 @@ export interface RouteOptions<Req> {
   readonly writes?: 'none' | undefined
   /** Isolation level of the transaction. Default: the setting of the database. */
   readonly isolation?: Isolation | undefined
-  /** Called with errors that the caller does not see. Default: one line on the console for each cause. */
+  /**
+   * Called once with the cause of each 5xx that the guard answers, and with other errors that neither the caller nor the
+   * framework gets. Default: a warning, with repeats summed up.
+   */
   readonly onError?: ((error: unknown, request: Req) => void) | undefined
 }

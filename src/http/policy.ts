@@ -8,11 +8,11 @@ import { LEASE_OPTIONS, type RunSettings } from '../domain/job/settings.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { TransactionSettings } from '../domain/operation/transaction.ts'
 import { type KeyRing, keyRing } from '../encryption/key-ring.ts'
-import { describeError } from '../shared/error-name.ts'
 import { describe, refuseUnknownOptions } from '../shared/options.ts'
 import type { Reporter } from '../shared/reporter.ts'
 import { ROUTE_OPTIONS, type RouteSettings } from './option-table.ts'
 import type { RouteOptions } from './options.ts'
+import { RouteTrouble } from './reports/trouble.ts'
 import type { ProblemSettings } from './response/problem.ts'
 
 const RUN_TIMEOUT_DEFAULT_MS = 60_000
@@ -41,7 +41,7 @@ export interface Policy<Req> extends Omit<RouteSettings<Req>, Converted> {
   readonly transaction: TransactionSettings
   /** undefined: the route is atomic. */
   readonly run: RunSettings | undefined
-  readonly onError: (error: unknown, request: Req) => void
+  readonly trouble: RouteTrouble<Req>
 }
 
 /**
@@ -86,7 +86,7 @@ export function readPolicy<Req>(where: string, options: RouteOptions<Req>, repor
       signal: undefined,
     },
     run,
-    onError: errorListener(where, options.onError, reporter),
+    trouble: new RouteTrouble(where, options, reporter),
   }
 }
 
@@ -137,35 +137,6 @@ function refuseWrongDoubleSubmit<Req>(where: string, { doubleSubmitMs, required,
         "With an anonymous scope, two people who send the same body would get each other's response",
     )
   }
-}
-
-/** An `onError` that throws or rejects must not fail the request or crash the process. */
-function errorListener<Req>(
-  where: string,
-  onError: ((error: unknown, request: Req) => unknown) | undefined,
-  reporter: Reporter,
-): Policy<Req>['onError'] {
-  const report = (prefix: string, error: unknown): void => {
-    const message = messageOf(error)
-    reporter.report('route-error', message.startsWith(`${where}:`) ? message : `${prefix}: ${message}`)
-  }
-  if (onError === undefined) return (error) => report(where, error)
-  const failed = (error: unknown): void => report(`${where}: the onError callback failed`, error)
-  return (error, request) => {
-    try {
-      const answer = onError(error, request)
-      if (answer instanceof Promise) answer.catch(failed)
-    } catch (own) {
-      failed(own)
-    }
-  }
-}
-
-/** For the log. PostgreSQL and JSON.parse quote the value that they refuse, which may be a card number. */
-function messageOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
-  const quotes = error instanceof SyntaxError || /^(?=.*\d)[0-9A-Z]{5}$/.test(String(Reflect.get(error, 'code')))
-  return quotes ? `${describeError(error)}. The route's onError gets the whole error` : error.message
 }
 
 function scopeFunction<Req>(where: string, scope: RouteOptions<Req>['scope']): Policy<Req>['scopeOf'] {

@@ -24,7 +24,7 @@ import { readableFor } from './response/coding.ts'
 import { jsonResponse, lookAgain, plainProblem, problemOf } from './response/problem.ts'
 import { responseMetaOf, type StoredAnswerRules, storedAnswer } from './response/replay.ts'
 import { groupedHeaders, type HeaderList, type WholeResponse } from './response/response.ts'
-import { awaitHook } from './routes/hooks.ts'
+import { callScope } from './routes/hooks.ts'
 import { type Routes, routesOf } from './routes/registry.ts'
 
 /** Give the same values as to the routes whose operations are asked for. */
@@ -42,6 +42,7 @@ interface StatusResult {
   readonly body_base64?: string
 }
 
+const ROUTE = { method: 'GET', template: 'status route' }
 const RETRY_AFTER: HeaderList = [['retry-after', '1']]
 
 export class StatusResource<Tx, Req> {
@@ -64,17 +65,24 @@ export class StatusResource<Tx, Req> {
       return await this.#answer(request, path)
     } catch (error) {
       if (!isOnceError(error)) throw error
-      if (error.status === null || error.status === 500) this.policy.onError(error, request)
+      if ((error.status ?? 500) >= 500) this.failed(error, request)
       return problemOf(error, this.policy.problems)
     }
   }
 
+  /** Reports the cause of a 5xx. */
+  failed(error: unknown, request: Req): void {
+    this.policy.trouble.failed(error, { ...ROUTE, request })
+  }
+
   async #answer(request: Req, path: string): Promise<WholeResponse> {
-    const tenant = await awaitHook(this.policy, this.policy.scopeOf(request))
+    const tenant = await callScope(this.policy, { ...ROUTE, request })
+    if (isMissing(tenant)) this.policy.trouble.statusLacksTenant(ROUTE)
     const ref = lastSegment(path)
     const id = await (await this.#routes.references()).idOf(ref)
     if (id === undefined || isMissing(tenant)) return notFound(ref, id)
     const record = await this.#engine.store.operations.lookup(id)
+    this.policy.trouble.outage.served(false)
     if (record === undefined) {
       const running = this.#engine.inFlight.get(id) !== undefined || (await this.#engine.store.operations.running(id))
       return running ? jsonResponse(200, { operation_ref: ref, state: 'in-progress' }, RETRY_AFTER) : notFound(ref, id)

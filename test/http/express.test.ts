@@ -248,7 +248,7 @@ describe.each([
         (app) => app.post('/orders', guarded({ onError, storeIf }), (_req, res) => res.sendStatus(400)),
         async (post) => expect((await post()).status).toBe(500),
       )
-      expect(lines).toEqual([expect.stringContaining('the log is away')])
+      expect(lines).toEqual([expect.stringContaining('the onError callback failed too: Error at http/express')])
     } finally {
       console.mockRestore()
     }

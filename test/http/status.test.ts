@@ -1,4 +1,5 @@
 /** References and the status resource: who can name an operation, and under which rules its answer is given out. */
+
 import { randomUUID } from 'node:crypto'
 import express, { type Request } from 'express'
 import pg from 'pg'
@@ -7,6 +8,7 @@ import { idempotency, onceOf, operationStatus } from '../../src/adapters/framewo
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
+import { outageOf } from '../../src/http/reports/outage.ts'
 import { References } from '../../src/http/routes/references.ts'
 import { createOnce, type Once, type Warning } from '../../src/index.ts'
 import { createDatabase } from '../database.ts'
@@ -67,7 +69,9 @@ describe('references', () => {
   test('while the secret cannot be read, references stay as they were and that is reported', async () => {
     const warnings: Warning[] = []
     const store = postgres(pool, { schema: 'not_migrated' })
-    const refs = await references(createOnce({ store, onEvent: (event) => warnings.push(event) }))
+    const once = createOnce({ store, onEvent: (event) => warnings.push(event) })
+    const refs = await references(once)
+    outageOf(engineOf('test', once).reporter).served(true)
     const id = randomUUID()
     expect(refs.of(id)).toBe(formerRef(id))
     expect(await refs.idOf(formerRef(id))).toBe(id)

@@ -4,9 +4,10 @@
  * @module
  */
 
+import { inOwnWords } from '../../shared/error-name.ts'
 import type { Exchange, GuardAnswer, HandlerContext, Raised, RequestBody } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
-import { headOf, RECORDED, sharedHeaders, type WholeResponse } from '../response/response.ts'
+import { headOf, type Produced, RECORDED, sharedHeaders, type WholeResponse } from '../response/response.ts'
 import { whenReady } from '../routes/hooks.ts'
 import { SetupError } from '../routes/setup-error.ts'
 import { consumeBody, readClonedBody, withBody } from './body.ts'
@@ -44,13 +45,13 @@ export interface HandlerRequest {
 export function guardFetch<Tx, Req>(
   guard: Guard<Tx, Req>,
   exchange: FetchExchange<Req>,
-  start: (context: HandlerContext<Tx>, readable: HandlerRequest) => Promise<Response>,
+  start: (context: HandlerContext<Tx>, readable: HandlerRequest) => Promise<Response | undefined>,
 ): Promise<Response | undefined> {
   const { raw } = exchange
   const { responseBytesMax } = guard.policy
   let read: Uint8Array | undefined
   let captured: Captured | undefined
-  let started = false
+  let running: Promise<Produced> | undefined
   const key = raw.headers.get('idempotency-key')
   const facts: Exchange<Tx, Req> = {
     request: exchange.request,
@@ -70,16 +71,22 @@ export function guardFetch<Tx, Req>(
     },
     peekBody: async (bytesMax) => await (raw.bodyUsed ? facts.body(bytesMax) : readClonedBody(raw, bytesMax)),
     run(context, passUnstorable) {
-      started = true
       const bytes = read
       const request = () => (bytes === undefined ? raw : withBody(raw, bytes))
-      return start(context, { bytes, request }).then((response) =>
-        whenReady(captureResponse(response, responseBytesMax, passUnstorable), (ready) => {
+      guard.handlerStarts(facts)
+      running = start(context, { bytes, request }).then((response) => {
+        if (response === undefined) {
+          guard.policy.trouble.returnedNothing(facts, 'Return a Response')
+          throw inOwnWords(new TypeError('The guarded handler returned no Response: it must return a Response'))
+        }
+        return whenReady(captureResponse(response, responseBytesMax, passUnstorable), (ready) => {
           captured = ready
           return ready.produced
-        }),
-      )
+        })
+      })
+      return running
     },
+    produced: () => captured?.produced,
   }
   return guard.handle(facts).then((answer) => {
     switch (answer.kind) {
@@ -89,7 +96,9 @@ export function guardFetch<Tx, Req>(
         if (captured === undefined) return new Response(null, { status: 500 })
         return answer.recorded ? marked(captured.response()) : captured.response()
       case 'instead':
-        if (answer.raised !== undefined && !started) exchange.raise?.(answer.raised, answer.response)
+        // The host gets this response, so it does not see an error of the handler.
+        running?.catch((error: unknown) => guard.handlerFailed(error, facts, answer))
+        if (answer.raised !== undefined && running === undefined) exchange.raise?.(answer.raised, answer.response)
         return replacing(captured, answer.response)
       case 'gone':
         // The caller has hung up, but the host needs a Response.

@@ -16,7 +16,7 @@ import { type Exchange, type GuardAnswer, instead } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
-import { newRouteAttempt } from '../request/attempt.ts'
+import { newRouteAttempt, refuseGuardInWork } from '../request/attempt.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { type Intent, routeOf, tenantIfAny } from '../request/intent.ts'
 import { type Shares, sharesOf } from '../request/share.ts'
@@ -43,6 +43,7 @@ export class KeylessFlow<Tx, Req> {
   async answer(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
     const policy = this.#policy
     if (policy.required) throw new OnceError('IDEMPOTENCY_KEY_MISSING', 'The header Idempotency-Key is missing')
+    refuseGuardInWork()
     const tenant = await tenantIfAny(policy, exchange)
     if (this.#doubleSubmits !== undefined) {
       const intent = await doubleSubmitIntent(this.#engine, policy, exchange, tenant)
@@ -57,7 +58,9 @@ export class KeylessFlow<Tx, Req> {
       return await this.#runUnrecorded(exchange)
     } catch (error) {
       if (!isOnceError(error, 'COMMIT_UNRESOLVED')) throw error
-      policy.onError(error, exchange.request)
+      const hint = 'A retry would run again, so check whether the request took effect.'
+      const message = 'The database did not confirm the commit of a request without a key'
+      policy.trouble.failed(new OnceError('COMMIT_UNRESOLVED', message, { cause: error, hint }), exchange)
       return instead(unresolvedWithoutKey(policy.problems))
     } finally {
       this.#shares.leave(share)

@@ -13,6 +13,7 @@ import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, type HandlerContext, instead, type RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
@@ -69,7 +70,7 @@ export class LeasedFlow<Tx, Req> {
       if (ending === undefined)
         throw headOf(produced).status < 500 ? new LeftToCaller('RequestRefused') : new NotFinal()
       if (produced.kind === 'unstorable' && this.#policy.tellsUnstorable) {
-        this.#policy.onError(notStorable(produced.reason), exchange.request)
+        this.#policy.trouble.failed(notStorable(produced.reason), exchange)
       }
       return ending
     }
@@ -133,7 +134,7 @@ function retryLater(own: WholeResponse): GuardAnswer {
 
 function leasedContext<Tx>(op: Op<Tx>, key: string, operationRef: string): HandlerContext<Tx> {
   const noTransaction = (): never => {
-    throw new TypeError("This route has mode: 'run'. Write in op.transaction() instead")
+    throw inOwnWords(new TypeError("This route has mode: 'run'. Write in op.transaction() instead"))
   }
   return {
     op,

@@ -59,14 +59,14 @@ export class Observer<Req> {
       if (this.#policy.required) return this.#wouldRefuse(counts, 'IDEMPOTENCY_KEY_MISSING')
       return await this.#withoutKey(exchange, counts)
     } catch (error) {
-      this.#policy.onError(error, exchange.request)
+      this.#policy.trouble.failed(error, exchange)
       return this.#wouldRefuse(counts, PLAIN_CODES[500])
     }
   }
 
   async #withKey(exchange: Exchange<unknown, Req>, counts: RouteCounts, key: string): Promise<GuardAnswer> {
     const policy = this.#policy
-    const tenant = tenantOf(policy, exchange, await awaitHook(policy, policy.scopeOf(exchange.request)))
+    const tenant = tenantOf(policy, await awaitHook(policy, policy.scopeOf(exchange.request)))
     const body = await exchange.peekBody(policy.bodyBytesMax)
     if (body === 'gone') return PASS
     if (body === 'too-large') return this.#wouldRefuse(counts, PLAIN_CODES[413])
@@ -114,7 +114,7 @@ export class Observer<Req> {
         own.running = false
         own.untilMs = isStored ? performance.now() + policy.transaction.retentionMs : 0
       } catch (error) {
-        policy.onError(error, exchange.request)
+        policy.trouble.failed(error, exchange)
       }
     }
     return { kind: 'unguarded', ended }

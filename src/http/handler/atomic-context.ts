@@ -8,6 +8,7 @@
 
 import type { Op } from '../../domain/job/op.ts'
 import type { WorkContext } from '../../domain/transaction/context.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import type { HandlerContext } from '../exchange.ts'
 import type { References } from '../routes/references.ts'
 
@@ -46,6 +47,6 @@ export class AtomicContext<Tx> implements HandlerContext<Tx> {
   }
 
   get op(): Op<Tx> {
-    throw new TypeError("op is for routes with mode: 'run'")
+    throw inOwnWords(new TypeError("op is for routes with mode: 'run'"))
   }
 }

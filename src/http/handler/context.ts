@@ -4,8 +4,11 @@
  * @module
  */
 
+import { engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import type { HandlerContext } from '../exchange.ts'
+import { placeOfCaller } from '../reports/place.ts'
 
 /** A member and no WeakMap: entries of one for each request are work for the garbage collector. */
 const CONTEXT = Symbol.for('effectively-once context')
@@ -48,14 +51,21 @@ const MEMBERS: PropertyDescriptorMap = Object.fromEntries(
 /**
  * Returns the context of a guarded handler: `tx`, `outbox`, `now`, `signal`, `key` and `operationRef`.
  *
- * @param _once - The object from `createOnce`. It determines the type of `tx`.
+ * @param once - The object from `createOnce`. It determines the type of `tx`.
  * @throws {TypeError} The request is not guarded.
  */
-export function onceOf<Tx>(_once: Once<Tx>, request: object): HandlerContext<Tx> {
-  const context = (request as { readonly [CONTEXT]?: HandlerContext<unknown> })[CONTEXT]
-  if (context === undefined)
-    throw new TypeError(
-      'onceOf: this request is not guarded. Add idempotency() to the route, or the method to its option methods, or remove observe: true',
-    )
-  return context as HandlerContext<Tx>
+export function onceOf<Tx>(once: Once<Tx>, request: object): HandlerContext<Tx> {
+  const context = lentContext(request)
+  if (context !== undefined) return context as HandlerContext<Tx>
+  const message =
+    'onceOf: this request is not guarded. Put idempotency() before the handler, add the method to its option methods, or remove observe: true'
+  // Some frameworks log no errors by default.
+  const place = placeOfCaller()
+  engineOf('onceOf', once).reporter.report('not-guarded', place === undefined ? message : `${place}: ${message}`)
+  throw inOwnWords(new TypeError(message))
+}
+
+/** undefined: no guard has started a handler for this request. */
+export function lentContext(request: unknown): HandlerContext<unknown> | undefined {
+  return (request as { readonly [CONTEXT]?: HandlerContext<unknown> } | undefined)?.[CONTEXT]
 }

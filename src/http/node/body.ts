@@ -147,7 +147,9 @@ function keptBody(
   const bytes = bytesOf(rawBody) ?? bytesOf(body)
   if (bytes !== undefined) return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: true }
   if (body !== undefined && isWhole(body, headers)) return { parsed: body }
-  throw new SetupError('the body of the request was read before and not all of it was kept; put idempotency first')
+  throw new SetupError(
+    'the body of the request was read before and not all of it was kept; put idempotency first, before the body parser',
+  )
 }
 
 /** Longest body that may parse to `{}`, in bytes, with room for compression. */

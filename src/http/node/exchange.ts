@@ -30,8 +30,8 @@ export interface NodeExchange<Req> {
 
 /** The adapter's callbacks for one request. */
 export interface NodeAdapter<Tx> {
-  /** Starts the handler on the held response; does not throw. */
-  start(context: HandlerContext<Tx>, held: HeldResponse): void
+  /** Starts the handler on the held response; does not throw. `failed` takes its error if no framework does. */
+  start(context: HandlerContext<Tx>, failed: (error: unknown) => void): void
   /** Runs the handler as if nothing were there. */
   unguarded(): void
   /** Takes an error of a hook; nothing was started. */
@@ -50,7 +50,7 @@ const ANSWERED_ALREADY: Produced = { kind: 'whole', response: { status: 408, hea
 /** Guards one request. */
 export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange<Req>, adapter: NodeAdapter<Tx>): void {
   const { raw, response } = exchange
-  const { responseBytesMax: bytesMax, problems, onError } = guard.policy
+  const { responseBytesMax: bytesMax, problems, trouble } = guard.policy
   let held: HeldResponse | undefined
   const facts: Exchange<Tx, Req> = {
     request: exchange.request,
@@ -65,9 +65,19 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
       if (response.writableEnded) return Promise.resolve(ANSWERED_ALREADY)
       if (!raw.readableEnded) bindEvents(raw)
       held = new HeldResponse(response, { bytesMax, passUnstorable })
-      adapter.start(context, held)
+      guard.handlerStarts(facts)
+      adapter.start(context, handlerFailed)
       return held.produced
     },
+    produced: () => held?.result,
+  }
+  const handlerFailed = (error: unknown): void => {
+    held?.fail(failureProblem(problems, 'The request failed.'))
+    // Only the guard's answer shows whether the error is the cause or a consequence.
+    answering.then(
+      (answer) => guard.handlerFailed(error, facts, answer),
+      (cause: unknown) => cause === error || trouble.alsoFailed('the handler', error, facts),
+    )
   }
   const answered = (answer: GuardAnswer): void => {
     if (answer.kind === 'unguarded') {
@@ -83,13 +93,12 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
       adapter.failed(error)
     }
   }
-  guard.handle(facts).then(answered, (error: unknown) => {
+  const answering = guard.handle(facts)
+  answering.then(answered, (error: unknown) => {
     if (held === undefined) return adapter.failed(error)
     // The handler has started, so the framework cannot take the error any more.
-    onError(error, exchange.request)
-    answered(
-      formattedRefusal(guard.policy, exchange.request, failureProblem(problems, 'The request was not processed.')),
-    )
+    trouble.failed(error, facts)
+    answered(formattedRefusal(guard.policy, facts, failureProblem(problems, 'The request was not processed.')))
   })
 }
 

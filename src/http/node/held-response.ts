@@ -15,6 +15,7 @@
 
 import { type ServerResponse, STATUS_CODES } from 'node:http'
 import { currentWork, isInside } from '../../domain/transaction/running.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { addPiece, joinPieces } from '../request/pieces.ts'
 import { type Produced, sharedHeaders, type UnstorableReason, type WholeResponse } from '../response/response.ts'
 import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './connection.ts'
@@ -76,6 +77,8 @@ export class HeldResponse implements Holder {
   /** Changes of headers come too late and are dropped. */
   #frozen = false
   #hangUp: HangUp | undefined
+  /** The value of `produced`, as soon as it has one. */
+  result: Produced | undefined
   hasHead = false
   hasEnded = false
 
@@ -287,6 +290,7 @@ export class HeldResponse implements Holder {
   #report(produced: Produced): void {
     if (this.#settled) return
     this.#settled = true
+    this.result = produced
     this.#resolve(produced)
   }
 
@@ -296,7 +300,7 @@ export class HeldResponse implements Holder {
     if (this.#phase === 'open') return Reflect.apply(this.#native.destroy, response, [error]) as ServerResponse
     if (this.#phase === 'holding') {
       if (this.#settled) this.#cut = true
-      else this.#abandon(error ?? new Error('the handler destroyed its response before it was complete'))
+      else this.#abandon(error ?? inOwnWords(new Error('the handler destroyed its response before it was complete')))
     }
     return response
   }
@@ -311,7 +315,7 @@ export class HeldResponse implements Holder {
   /** The handler, or its framework, closes it instead of answering; or the caller has gone, and that is hidden. */
   connectionCloses(error: Error | undefined): void {
     if (this.#phase === 'holding' && !this.#settled && this.#work !== undefined && isInside(this.#work)) {
-      this.#abandon(new Error('the handler closed the connection before its response was complete'))
+      this.#abandon(inOwnWords(new Error('the handler closed the connection before its response was complete')))
     }
     const hide = () => {
       if (this.isHolding) this.#hangingUp().hideConnection()
@@ -333,7 +337,7 @@ export class HeldResponse implements Holder {
   #hideHangUp(): void {
     const hangUp = this.#hangingUp()
     if (hangUp.isOurs && this.#phase === 'holding' && this.hasHead && !this.#settled) {
-      this.#abandon(new Error('the connection closed before the response was complete'))
+      this.#abandon(inOwnWords(new Error('the connection closed before the response was complete')))
     }
     hangUp.hide()
   }

@@ -8,7 +8,9 @@ import type { Attempt } from '../../contracts/store/operation.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'
 import { refuseNesting } from '../../domain/transaction/running.ts'
+import { OnceError } from '../../shared/errors.ts'
 import type { Exchange } from '../exchange.ts'
+import { lentContext } from '../handler/context.ts'
 import type { Policy } from '../policy.ts'
 import { whenReady } from '../routes/hooks.ts'
 import type { References } from '../routes/references.ts'
@@ -27,8 +29,7 @@ export function newRouteAttempt<Tx, Req>(
   exchange: Exchange<Tx, Req>,
   { tenant, key, fingerprint }: Intent,
 ): RouteAttempt | Promise<RouteAttempt> {
-  // Inside its own work a second guard would find the operation busy, and that answer would be stored.
-  refuseNesting()
+  refuseGuardInWork()
   const attemptUnder = (route: string | undefined): Attempt => {
     const scope = route === undefined ? tenant : [...tenant, route]
     try {
@@ -42,11 +43,29 @@ export function newRouteAttempt<Tx, Req>(
   return whenReady(named, (route) =>
     whenReady(routes.references(), (references) => {
       const attempt = attemptUnder(route?.name)
+      // A guard with `mode: 'run'` has no transaction, so only its context shows it.
+      const outer = lentContext(exchange.request)
+      if (outer !== undefined && outer.operationRef === references.of(attempt.id)) throw guardedTwice()
       if (route === undefined || route.former.length === 0) return { attempt, references }
       const candidates = [attempt, ...route.former.map(attemptUnder)]
       return firstRecorded(engine, candidates).then((recorded) => ({ attempt: recorded ?? attempt, references }))
     }),
   )
+}
+
+/** Inside its own work a second guard would find the operation busy, and that answer would be stored. */
+export function refuseGuardInWork(): void {
+  try {
+    refuseNesting()
+  } catch {
+    throw guardedTwice()
+  }
+}
+
+function guardedTwice(): OnceError {
+  return new OnceError('NESTED_OPERATION', 'This guard runs inside another guard or operation', {
+    hint: 'If the route has two guards, for example its own and one of the application, remove one.',
+  })
 }
 
 async function firstRecorded<Tx>({ store }: Engine<Tx>, attempts: readonly Attempt[]): Promise<Attempt | undefined> {

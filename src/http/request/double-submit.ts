@@ -55,7 +55,7 @@ export async function doubleSubmitIntent<Req>(
     // Keys of callers are ASCII, so none of them is equal to this one.
     return { tenant, key: `§${digest}`, fingerprint }
   } catch (error) {
-    policy.onError(error, exchange.request)
+    policy.trouble.failed(error, exchange)
     return undefined
   }
 }

@@ -34,7 +34,7 @@ export function routeOf({ operation }: Named, { method, template }: Matched): st
 export function operationOf(policy: Named, exchange: Matched): string {
   if (policy.operation !== undefined || exchange.template !== undefined) return routeOf(policy, exchange)
   throw new SetupError(
-    `${policy.where} does not know the path pattern here; put it on the route itself, or give the option operation`,
+    `${policy.where} does not know the path pattern here, as with app.use() or router.use(); put it on the route itself, or give the option operation`,
   )
 }
 
@@ -43,12 +43,12 @@ export function isMissing(tenant: ScopeInput | null | undefined): boolean {
 }
 
 /** The parts of the tenant that the route's `scope` has returned. */
-export function tenantOf({ where }: Named, { method, template }: Matched, tenant: ScopeInput): readonly string[] {
+export function tenantOf({ where }: Named, tenant: ScopeInput): readonly string[] {
   if (isMissing(tenant)) {
-    const route = template === undefined ? `a ${method} request` : `${method} ${template}`
     throw new SetupError(
-      `${where}: scope returned ${describe(tenant)} for ${route}, so the request cannot be guarded. ` +
-        'Return whose keys these are, such as the id of the signed-in customer',
+      `${where}: scope returned ${describe(tenant)}, so the request cannot be guarded. ` +
+        'Put authentication before the guard, and return the id of the signed-in user or tenant. ' +
+        "A route without authentication takes scope: { anonymous: 'name' }",
     )
   }
   try {
@@ -64,7 +64,7 @@ export async function tenantIfAny<Req>(
   exchange: Exchange<unknown, Req>,
 ): Promise<readonly string[] | undefined> {
   try {
-    return tenantOf(policy, exchange, await awaitHook(policy, policy.scopeOf(exchange.request)))
+    return tenantOf(policy, await awaitHook(policy, policy.scopeOf(exchange.request)))
   } catch {
     return undefined
   }

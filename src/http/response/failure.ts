@@ -7,25 +7,30 @@
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Policy } from '../policy.ts'
+import { fullDiskError, isTimeOut } from '../reports/causes.ts'
+import type { RoutedRequest } from '../reports/trouble.ts'
 import type { KeyError } from '../request/key.ts'
 import { SetupError } from '../routes/setup-error.ts'
 import { type ProblemResponse, plainProblem, problemOf } from './problem.ts'
 
-/** Returns the problem for an error of this package, and throws an error of the application again. */
+/** Returns the problem for an error of this package and reports the cause of a 5xx. Throws an error of the application again. */
 export function problemOrRethrow<Tx, Req>(
   { store }: Engine<Tx>,
-  { onError, problems, mismatchStatus }: Policy<Req>,
-  request: Req,
+  { trouble, problems, mismatchStatus, run, transaction }: Policy<Req>,
+  routed: RoutedRequest<Req>,
   thrown: unknown,
 ): ProblemResponse {
   if (thrown instanceof SetupError) {
-    onError(thrown, request)
+    trouble.failed(thrown, routed)
     return plainProblem(problems, 500, 'Internal Server Error', 'The request was not processed.')
   }
-  const error = store.operations.failureOf(thrown) === 'retry' ? conflicted(thrown) : thrown
+  const error = store.operations.failureOf(thrown) === 'retry' ? conflicted(thrown) : (fullDiskError(thrown) ?? thrown)
   if (!isOnceError(error)) throw error
-  // A missing secret is normal during a deploy, but permanent if a key was removed too early.
-  if (error.status === null || error.status === 500 || error.code === 'SECRET_MISSING') onError(error, request)
+  if (isTimeOut(error)) {
+    trouble.timedOut(error, (run ?? transaction).timeoutMs, routed)
+    return problemOf(error, problems, { title: 'The request timed out' })
+  }
+  if ((error.status ?? 500) >= 500) trouble.failed(error, routed)
   return problemOf(error, problems, { status: error.code === 'IDEMPOTENCY_KEY_REUSED' ? mismatchStatus : undefined })
 }
 
@@ -42,5 +47,5 @@ export function invalidKeyProblem({ problems }: Policy<never>, reason: KeyError)
 
 function conflicted(cause: unknown): OnceError {
   const message = 'The transaction was rolled back by a deadlock or a serialization failure'
-  return new OnceError('STORE_UNAVAILABLE', message, { cause })
+  return new OnceError('STORE_UNAVAILABLE', message, { cause, hint: 'Retry with the same key.' })
 }

@@ -13,6 +13,7 @@ import {
   type ResponseMeta,
 } from '../../domain/operation/response.ts'
 import { encodeResponse } from '../../domain/operation/stored-response.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
 import type { Policy } from '../policy.ts'
@@ -74,7 +75,8 @@ export function endingOfResponse<Req>(produced: Produced, id: string, policy: Po
 /** Checks the result of the option `reference`. A number would be lost silently. */
 function checkedReference(reference: unknown): string | undefined {
   if (reference === undefined || reference === null) return undefined
-  if (typeof reference !== 'string') throw new TypeError(`reference returns text, got ${describe(reference)}`)
+  if (typeof reference !== 'string')
+    throw inOwnWords(new TypeError(`reference returns text, got ${describe(reference)}`))
   return reference
 }
 

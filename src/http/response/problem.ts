@@ -185,6 +185,7 @@ export function problemOf(
   settings: ProblemSettings,
   options: {
     readonly status?: number | undefined
+    readonly title?: string
     readonly members?: ProblemMembers
     readonly headers?: HeaderList
   } = {},
@@ -199,7 +200,7 @@ export function problemOf(
   return problem(settings, {
     code,
     type: settings.typeBase + name,
-    title,
+    title: options.title ?? title,
     status: options.status ?? error.status ?? 500,
     detail,
     members: {

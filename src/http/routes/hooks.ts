@@ -4,9 +4,11 @@
  * @module
  */
 
+import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
 import type { Policy } from '../policy.ts'
+import type { RoutedRequest } from '../reports/trouble.ts'
 
 /** A hook has the same time limit as the handler. */
 export async function awaitHook<T>(
@@ -20,6 +22,20 @@ export async function awaitHook<T>(
     'TOO_BUSY',
     `A function in the options of the route ran longer than ${transaction.timeoutMs} ms (timeoutMs)`,
   )
+}
+
+/** Calls the route's `scope`, and returns a promise only if that does. */
+export function callScope<Req>(policy: Policy<Req>, routed: RoutedRequest<Req>): ScopeInput | Promise<ScopeInput> {
+  const failed = (error: unknown): never => {
+    policy.trouble.scopeThrew(error, routed)
+    throw error
+  }
+  try {
+    const scope = policy.scopeOf(routed.request)
+    return isPromise(scope) ? awaitHook(policy, scope).catch(failed) : scope
+  } catch (error) {
+    return failed(error)
+  }
 }
 
 export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {

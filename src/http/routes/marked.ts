@@ -35,6 +35,6 @@ export async function requireTables<Tx>(
   } catch (error) {
     // A database that is down comes back by itself, and routes that do not need it must work meanwhile.
     if (!isOnceError(error, 'STORE_UNAVAILABLE')) throw error
-    reporter.report('not-checked', `${where} could not check its tables, because the database did not answer`)
+    reporter.report('not-checked', `${where} could not check its tables. ${error.message}`)
   }
 }

@@ -10,6 +10,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { outageOf } from '../reports/outage.ts'
 import { routeIdentity } from './identity.ts'
 
 /** New operations use `name`. `former` is empty unless the route was renamed before table file 0015. */
@@ -64,7 +65,7 @@ export class RouteNames {
   #withoutTable(operation: string, error: unknown): RouteName {
     if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
     const message = `A route that is renamed now forgets its keys. ${error.message}`
-    this.#engine.reporter.report('route-names-missing', message, '')
+    outageOf(this.#engine.reporter).reportIfServed('route-names-missing', message)
     setTimeout(() => this.#known.delete(operation), READ_AGAIN_MS).unref()
     return { name: operation, former: [] }
   }

@@ -12,6 +12,7 @@ import { createCipheriv, createDecipheriv } from 'node:crypto'
 import type { ReferenceStore } from '../../contracts/store/reference.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { outageOf } from '../reports/outage.ts'
 
 /** Encrypted ones are longer by their first character. */
 const REF = /^op_(2?)([A-Za-z0-9_-]{22})$/
@@ -36,7 +37,7 @@ export class References {
       return new References(store.references, await store.references?.secret(), true)
     } catch (error) {
       if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
-      reporter.report(
+      outageOf(reporter).reportIfServed(
         'reference-secret-missing',
         `the tables are missing or older than this release; run \`npx --no effectively-once migrate\`. (${error.message})`,
       )

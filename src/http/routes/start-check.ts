@@ -6,6 +6,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { withoutWork } from '../../domain/transaction/running.ts'
+import { outageOf } from '../reports/outage.ts'
 
 /** Applications often define their routes first and call `migrate` a moment later. Milliseconds. */
 const CHECK_AFTER_MS = 500
@@ -25,8 +26,5 @@ function checkTables({ tables, store, reporter }: Engine<unknown>): void {
   store
     .check()
     .then(() => store.routes?.names(''))
-    .catch((error: unknown) => {
-      const cause = error instanceof Error ? error.message : String(error)
-      reporter.report('tables-not-ready', `The database is not ready for guarded routes. ${cause}`)
-    })
+    .catch((error: unknown) => outageOf(reporter).failed(error))
 }

@@ -13,6 +13,7 @@ import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
+import { watchOrder } from './order.ts'
 import { templateOf } from './template.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -74,7 +75,7 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
   options: RouteOptions<Req>,
 ): ExpressMiddleware {
   const guard = new Guard<Tx, Req>('idempotency', once, options)
-  return (request, response, next) => {
+  const guarding: ExpressMiddleware = (request, response, next) => {
     const exchange = {
       // The options of the route determine the type of its requests.
       request: request as Req,
@@ -93,6 +94,8 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
       failed: next,
     })
   }
+  watchOrder(guarding, guard.policy)
+  return guarding
 }
 
 /**

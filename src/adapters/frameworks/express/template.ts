@@ -9,14 +9,14 @@
 
 import { unescape as unescapeSegment } from 'node:querystring'
 
-interface MatchedRequest {
+export interface MatchedRequest {
   readonly app?: unknown
   readonly baseUrl?: string
   readonly route?: { readonly path?: unknown } | undefined
 }
 
 /** An application or a router. */
-interface Mounted {
+export interface Mounted {
   readonly stack?: readonly Layer[]
   readonly parent?: Mounted
   /** Express 4, where reading `router` throws. */
@@ -25,10 +25,12 @@ interface Mounted {
   readonly router?: Mounted
 }
 
-interface Layer {
+export interface Layer {
   readonly name?: string
   readonly route?: object
-  readonly handle?: Mounted
+  /** In a route: lower case, or undefined for all methods. */
+  readonly method?: string
+  readonly handle?: Mounted & { readonly length?: number }
   /** Older versions return true, and write the match on the layer. */
   match(path: string): boolean | Match
 }
@@ -84,12 +86,12 @@ function mountOf(
   return undefined
 }
 
-function layersOf(mounted: Mounted | undefined): readonly Layer[] {
+export function layersOf(mounted: Mounted | undefined): readonly Layer[] {
   const router = mounted?.lazyrouter === undefined ? (mounted?.router ?? mounted) : mounted._router
   return Array.isArray(router?.stack) ? router.stack : []
 }
 
-function matchOf(layer: Layer, path: string): Match | undefined {
+export function matchOf(layer: Layer, path: string): Match | undefined {
   // A copy, so that the layer keeps the match of the request that Express is routing.
   const copy = Object.create(layer) as Layer & Match
   try {

@@ -67,7 +67,7 @@ export function idempotency<Tx, Ctx extends HonoContext = HonoContext>(
       unguarded: async () => {
         ran = true
         await next()
-        return context.finalized === false ? undefined : context.res
+        return handlerResponse(context)
       },
       raise: (raised: Raised, problem: WholeResponse) => raise(context, raised, problem),
     }
@@ -102,10 +102,9 @@ export function operationStatus<Tx, Ctx extends HonoContext = HonoContext>(
   return async (context) => responseOf(await status.answer(context as Ctx, context.req.url))
 }
 
-function handlerResponse(context: HonoContext): Response {
+function handlerResponse(context: HonoContext): Response | undefined {
   // Reading `res` would make an empty 200.
-  if (context.finalized === false) throw new Error('The guarded handler returned no Response')
-  return context.res
+  return context.finalized === false ? undefined : context.res
 }
 
 /** Hono copies the headers of `res` to the error handler's response. Its default handler answers 500 unless the error has a response. */

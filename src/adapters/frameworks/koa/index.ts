@@ -10,6 +10,7 @@ import { lendContext } from '../../../http/handler/context.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
+import type { Policy } from '../../../http/policy.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
@@ -58,9 +59,6 @@ export function idempotency<Tx, Ctx extends KoaContext = KoaContext>(
   const guard = new Guard<Tx, Ctx>('idempotency', once, options)
   return (context, next) =>
     new Promise<void>((resolve, reject) => {
-      const run = () => {
-        next().then(() => resolve(), reject)
-      }
       const exchange = {
         request: context as Ctx,
         raw: context.req,
@@ -72,9 +70,14 @@ export function idempotency<Tx, Ctx extends KoaContext = KoaContext>(
       guardNode(guard, exchange, {
         start: (handed) => {
           lendContext(context, handed)
-          run()
+          next().then(() => {
+            // Without a router, a request for an unknown path ends in the same way.
+            const isExpected = exchange.template !== undefined || handed.key !== undefined
+            if (isExpected && isUnanswered(context)) reportIfUnanswered(guard.policy, context)
+            resolve()
+          }, reject)
         },
-        unguarded: run,
+        unguarded: () => void next().then(() => resolve(), reject),
         failed: reject,
         send: (answer) => {
           context.respond = false
@@ -101,6 +104,20 @@ export function operationStatus<Tx, Ctx extends KoaContext = KoaContext>(
     context.respond = false
     sendWhole(context.res, answer)
   }
+}
+
+/** Koa starts each response with 404, and notes when a status or a body is set. */
+function isUnanswered(context: KoaContext): boolean {
+  const { response } = context as { readonly response?: { readonly _explicitStatus?: boolean } }
+  return context.res.statusCode === 404 && context.respond !== false && response?._explicitStatus !== true
+}
+
+/** Waits for the end, because middleware around the guard may still set the body. */
+function reportIfUnanswered({ trouble }: Policy<never>, context: KoaContext): void {
+  const matched = { method: context.req.method ?? '', template: templateOf(context) }
+  context.res.once('close', () => {
+    if (context.res.statusCode === 404) trouble.returnedNothing(matched, 'Koa answered 404. Set ctx.body or ctx.status')
+  })
 }
 
 /** @koa/router stores the matched route on the context. */

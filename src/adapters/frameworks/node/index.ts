@@ -9,12 +9,12 @@ import type { HandlerContext } from '../../../http/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { ParsedRequest } from '../../../http/node/body.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
-import type { HeldResponse } from '../../../http/node/held-response.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { failureProblem } from '../../../http/response/problem.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type { AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
@@ -53,18 +53,11 @@ export function idempotency<Tx>(once: Once<Tx>, options: NodeRouteOptions, handl
   if (options.operation === undefined) throw new TypeError("idempotency needs operation, for example 'POST /orders'")
   if (typeof handler !== 'function') throw new TypeError('idempotency takes a handler')
   return (request, response) => {
-    const fail = (error: unknown, held?: HeldResponse) => {
-      guard.policy.onError(error, request)
-      const problem = failureProblem(guard.policy.problems, 'The request failed.')
-      if (held === undefined) sendWhole(response, problem)
-      else held.fail(problem)
+    const fail = (error: unknown) => {
+      guard.policy.trouble.failed(error, { request, method: request.method ?? '', template: undefined })
+      sendWhole(response, failureProblem(guard.policy.problems, 'The request failed.'))
     }
-    const start = (context: HandlerContext<Tx>, held?: HeldResponse) => {
-      run(
-        () => handler(request, response, context),
-        (error) => fail(error, held),
-      )
-    }
+    const start = (context: HandlerContext<Tx>, failed = fail) => run(() => handler(request, response, context), failed)
     const exchange = {
       request,
       raw: request,
@@ -89,7 +82,7 @@ export function operationStatus<Tx>(once: Once<Tx>, options: StatusOptions<Incom
     status.answer(request, request.url ?? '/').then(
       (answer) => sendWhole(response, answer),
       (error: unknown) => {
-        status.policy.onError(error, request)
+        status.failed(error, request)
         sendWhole(response, failureProblem(status.policy.problems, 'The request failed.'))
       },
     )
@@ -109,8 +102,10 @@ function run(handler: () => unknown, fail: (error: unknown) => void): void {
 function unguarded<Tx>(): HandlerContext<Tx> {
   return new Proxy({} as HandlerContext<Tx>, {
     get(_target, name) {
-      throw new TypeError(
-        `once.${String(name)}: requests with this method are not guarded (option methods), or the route has observe: true`,
+      throw inOwnWords(
+        new TypeError(
+          `once.${String(name)}: requests with this method are not guarded (option methods), or the route has observe: true`,
+        ),
       )
     },
   })

@@ -1,0 +1,56 @@
+/**
+ * Causes: distinguishes failures that share an error code, which callers rely on, but need different fixes.
+ *
+ * @module
+ */
+
+import { Suspended } from '../../domain/effect/failure.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { ERRORS, type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
+import type { Produced } from '../response/response.ts'
+import { OUTAGE_CODES } from './outage.ts'
+
+const STORE_CODES: readonly ErrorCode[] = [...OUTAGE_CODES, 'COMMIT_UNRESOLVED', 'TOO_BUSY']
+const CAUSES_DEPTH_MAX = 4
+const DISK_FULL = '53100'
+/** SQLSTATEs of a statement in a transaction that has failed already, and of a cancelled one. */
+const CUT_OFF: readonly unknown[] = ['25P02', '57014']
+
+/** A deadlock or a serialization failure, while the database is available. */
+export function isConflict(error: unknown): boolean {
+  return isOnceError(error, 'STORE_UNAVAILABLE') && error.message.startsWith('The transaction was rolled back')
+}
+
+/** A full disk refuses the commit with the driver's own error. */
+export function fullDiskError(cause: unknown): OnceError | undefined {
+  if (!(cause instanceof Error) || Reflect.get(cause, 'code') !== DISK_FULL) return undefined
+  const hint = 'Free space on the database server, then retry with the same key.'
+  return new OnceError('STORE_UNAVAILABLE', `The disk of the database is full (${DISK_FULL})`, { cause, hint })
+}
+
+/** The handler has used up `timeoutMs`, which says nothing about the server's load. */
+export function isTimeOut(error: unknown): boolean {
+  return isOnceError(error, 'TOO_BUSY') && /^The (work|handler) ran longer/.test(error.message)
+}
+
+/** Whether a handler has failed only because the guard or the database had ended its work. */
+export function isConsequence(engine: Engine<unknown>, error: unknown, depth = 0): boolean {
+  if (typeof error !== 'object' || error === null || depth > CAUSES_DEPTH_MAX) return false
+  if (isOnceError(error) || error instanceof Suspended) return true
+  const { code, cause, syscall } = error as Record<string, unknown>
+  // The transaction had its connection, so this one was to another service.
+  if (syscall === 'connect') return false
+  if (cause !== undefined) return isConsequence(engine, cause, depth + 1)
+  return code === DISK_FULL || CUT_OFF.includes(code) || engine.store.operations.failureOf(error) !== 'other'
+}
+
+/**
+ * The error for a response that quotes an error of the store. Error handlers, such as the default one of Fastify, copy the
+ * message into the body, and middleware never sees the error itself.
+ */
+export function quotedStoreError(produced: Produced): OnceError | undefined {
+  if (produced.kind !== 'whole' || produced.response.status < 500) return undefined
+  const text = Buffer.from(produced.response.body).toString('utf8')
+  const code = STORE_CODES.find((one) => text.includes(` [${one}]`))
+  return code && new OnceError(code, `A handler failed. ${ERRORS[code].when}`, { cause: new Error(text) })
+}

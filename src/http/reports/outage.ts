@@ -1,0 +1,63 @@
+/**
+ * Outage: a failure of the database concerns all routes, so they share one warning for it and one for its end.
+ *
+ * @module
+ */
+
+import { causeOf } from '../../shared/cause.ts'
+import { type ErrorCode, isOnceError } from '../../shared/errors.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+
+/** The messages of these errors name the host, the database or the role. */
+export const OUTAGE_CODES: readonly ErrorCode[] = [
+  'STORE_UNAVAILABLE',
+  'SCHEMA_MISSING',
+  'SCHEMA_NEWER',
+  'REPLICA_REFUSED',
+]
+
+export class Outage {
+  readonly #reporter: Reporter
+  /** Codes of the warnings whose end is not reported yet. */
+  readonly #open: Set<string> = new Set()
+  /** Messages by code. */
+  readonly #ifServed: Map<string, string> = new Map()
+
+  constructor(reporter: Reporter) {
+    this.#reporter = reporter
+  }
+
+  /** @param reporter - The route's, which is silent if `onError` takes its place. */
+  failed(error: unknown, reporter: Reporter = this.#reporter): void {
+    const [code, effect] = isOnceError(error, 'STORE_UNAVAILABLE')
+      ? ['routes-unavailable', 'Guarded routes answer 503']
+      : ['tables-not-ready', 'The database is not ready for guarded routes']
+    this.#ifServed.clear()
+    this.#open.add(code)
+    reporter.trouble(code, `${effect}. ${causeOf(error)}`)
+  }
+
+  /** For a table that routes can work without. If the request fails because all tables are missing, one warning is enough. */
+  reportIfServed(code: string, message: string): void {
+    this.#ifServed.set(code, message)
+  }
+
+  /** Only a commit ends an outage, because a standby or a server with a full disk still serves replays. */
+  served(hasCommitted: boolean): void {
+    if (this.#ifServed.size === 0 && this.#open.size === 0) return
+    for (const [code, message] of this.#ifServed) this.#reporter.report(code, message, '')
+    this.#ifServed.clear()
+    if (!hasCommitted) return
+    for (const code of this.#open) this.#reporter.recovered(code, 'Guarded routes can use the database again')
+    this.#open.clear()
+  }
+}
+
+const outages = /* @__PURE__ */ processWide('outages', () => new WeakMap<Reporter, Outage>())
+
+export function outageOf(reporter: Reporter): Outage {
+  const outage = outages.get(reporter) ?? new Outage(reporter)
+  outages.set(reporter, outage)
+  return outage
+}

@@ -1,0 +1,165 @@
+/**
+ * Trouble: passes the failures of one route to its `onError`, and has the sentences of its warnings.
+ *
+ * @module
+ */
+
+import { causeOf, wordsOf } from '../../shared/cause.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import type { RouteOptions } from '../options.ts'
+import { SetupError } from '../routes/setup-error.ts'
+import { isConflict } from './causes.ts'
+import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
+import { placeOfCaller } from './place.ts'
+import { OVERDUE_MS } from './watch.ts'
+
+interface Matched {
+  readonly method: string
+  readonly template: string | undefined
+}
+
+/** A request and its route. Every `Exchange` is one. */
+export interface RoutedRequest<Req> extends Matched {
+  readonly request: Req
+}
+
+const ANSWER =
+  'Check that every path of the handler sends or returns a response, and that no query or call in it hangs. ' +
+  'If the route is slow on purpose, set timeoutMs to the time that it needs.'
+
+export class RouteTrouble<Req> {
+  readonly outage: Outage
+  readonly #reporter: Reporter
+  /** For failures that `onError` gets too. */
+  readonly #unlessHeard: Reporter
+  readonly #onError: ((error: unknown, request: Req) => unknown) | undefined
+  readonly #where: string
+  readonly #operation: string | undefined
+  readonly #place: string | undefined = placeOfCaller()
+
+  constructor(where: string, { onError, operation }: RouteOptions<Req>, reporter: Reporter) {
+    this.outage = outageOf(reporter)
+    this.#reporter = reporter
+    this.#unlessHeard = reporter.unlessHeardBy(onError)
+    this.#onError = onError
+    this.#where = where
+    this.#operation = operation
+  }
+
+  /** Reports an error that neither the caller nor the framework gets. */
+  failed(error: unknown, routed: RoutedRequest<Req>): void {
+    this.#callOnError(error, routed)
+    const route = this.#nameOf(routed)
+    if (isConflict(error)) {
+      const cause = wordsOf(error) ?? 'a deadlock or a serialization failure'
+      const next = 'A retry is safe. If this happens often, lock rows in the same order in all handlers.'
+      this.#unlessHeard.trouble('route-conflict', `${route} was rolled back and answered 503: ${cause}. ${next}`, route)
+    } else if (isOnceError(error) && OUTAGE_CODES.includes(error.code)) {
+      this.outage.failed(error, this.#unlessHeard)
+    } else {
+      const cause = this.#causeOf(error)
+      // Limits and commits concern all routes, and the numbers in their messages vary.
+      const about =
+        isOnceError(error) && error.retryable ? cause.replaceAll(/\d+/g, '') : `${this.#place ?? route} ${cause}`
+      this.#unlessHeard.trouble(
+        isOnceError(error, 'TOO_BUSY') ? 'route-busy' : 'route-error',
+        `${route}: ${cause}`,
+        about,
+      )
+    }
+  }
+
+  /** Reports a further error of a request whose cause `onError` has got already. */
+  alsoFailed(part: string, error: unknown, matched: Matched): void {
+    const cause = `${part} failed too: ${causeOf(error)}`
+    this.#reporter.trouble('route-error', `${this.#nameOf(matched)}: ${cause}. Catch and log the error there.`, cause)
+  }
+
+  timedOut(cause: unknown, timeoutMs: number, routed: RoutedRequest<Req>): void {
+    const route = this.#nameOf(routed)
+    const message = `The handler of ${route} did not answer within ${timeoutMs} ms (timeoutMs), so the caller got 503.`
+    this.#callOnError(new OnceError('TOO_BUSY', message, { cause, hint: ANSWER }), routed)
+    this.#unlessHeard.trouble('route-timed-out', `${message} ${ANSWER}`, route)
+  }
+
+  overdue(matched: Matched): void {
+    this.#noResponse(matched, `has not answered after ${OVERDUE_MS / 1_000} s. ${ANSWER}`)
+  }
+
+  stalled(matched: Matched): void {
+    const cause = `has waited ${OVERDUE_MS / 1_000} s for the database before its handler could start`
+    const next = 'Check that the server answers, that no lock blocks it, and that the pool has free connections.'
+    this.#reporter.trouble('routes-stalled', `${this.#nameOf(matched)} ${cause}. ${next}`)
+  }
+
+  /** @param fix - How a handler answers in this framework. */
+  returnedNothing(matched: Matched, fix: string): void {
+    this.#noResponse(matched, `ended without a response. ${fix} on every path.`)
+  }
+
+  /** The framework gets the error. Only a TypeError is a mistake, because `scope` may throw to refuse a caller. */
+  scopeThrew(error: unknown, matched: Matched): void {
+    if (!(error instanceof TypeError)) return
+    const cause = `scope threw ${causeOf(error)}`
+    const next = 'If it reads the signed-in user, put authentication before the guard.'
+    this.#reporter.report('middleware-order', `${this.#nameOf(matched)}: ${cause}. ${next}`, cause)
+  }
+
+  statusLacksTenant(matched: Matched): void {
+    const cause = 'answered 404, because scope returned no tenant'
+    this.#reporter.report('middleware-order', `${this.#nameOf(matched)} ${cause}. Put authentication before it.`)
+  }
+
+  authenticatesLate(matched: Matched): void {
+    const cause = 'answered 401 after the guard. A replay skips that check and gets the stored response'
+    const next = 'Put authentication before the guard, or check replays with authorizeReplay.'
+    this.#reporter.report('middleware-order', `${this.#nameOf(matched)} ${cause}. ${next}`, this.#place)
+  }
+
+  comesAfterHandler(matched: Matched): void {
+    const cause = 'is not protected, because its handler comes before the guard'
+    this.#reporter.report(
+      'not-guarded',
+      `${this.#nameOf(matched)} ${cause}. Put the guard before the handler.`,
+      this.#place,
+    )
+  }
+
+  skipsMethod(matched: Matched): void {
+    const cause = 'ignores the Idempotency-Key, because by default only POST and PATCH are guarded'
+    this.#reporter.report(
+      'not-guarded',
+      `${this.#nameOf(matched)} ${cause}. Add ${matched.method} to the option methods.`,
+    )
+  }
+
+  #noResponse(matched: Matched, text: string): void {
+    const route = this.#nameOf(matched)
+    this.#reporter.trouble('no-response', `The handler of ${route} ${text}`, route)
+  }
+
+  /** An `onError` that throws or rejects must not fail the request or crash the process. */
+  #callOnError(error: unknown, routed: RoutedRequest<Req>): void {
+    const failed = (own: unknown): void => this.alsoFailed('the onError callback', own, routed)
+    try {
+      const answer = this.#onError?.call(undefined, error, routed.request)
+      if (answer instanceof Promise) answer.catch(failed)
+    } catch (own) {
+      failed(own)
+    }
+  }
+
+  #causeOf(error: unknown): string {
+    if (error instanceof SetupError) return error.message.replace(`${this.#where}: `, '')
+    if (!isOnceError(error)) return `${causeOf(error)}. The route's option onError gets the whole error.`
+    const words = wordsOf(error.cause)
+    return words === undefined || error.message.includes(words) ? error.message : `${error.message} Cause: ${words}`
+  }
+
+  /** For example `POST /orders (idempotency at src/app.ts:12)`. */
+  #nameOf({ method, template }: Matched): string {
+    const route = this.#operation ?? `${method} ${template ?? 'route'}`
+    return this.#place === undefined ? route : `${route} (${this.#where} at ${this.#place})`
+  }
+}
