@@ -6,6 +6,7 @@
 
 import type { Act } from './contracts/store/act.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
+import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 import type { Reconciled } from './domain/effect/options.ts'
 import type { ShownOperation, ShowOptions, ShowReference } from './domain/inspection/show.ts'
@@ -14,6 +15,7 @@ import type { FinishAnswer, FinishingJob } from './domain/job/finish/hand-over.t
 import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
+import type { ActOptions } from './domain/repair/act.ts'
 import type {
   DiscardedMessage,
   DiscardReference,
@@ -22,6 +24,7 @@ import type {
   QuarantineReference,
   RedrivenMessage,
 } from './domain/repair/quarantine.ts'
+import type { UndoReference } from './domain/repair/undo.ts'
 import type { PurgeOptions } from './domain/retention/options.ts'
 import type { PurgeReport } from './domain/retention/purge.ts'
 import { FirstUse } from './shared/first-use.ts'
@@ -48,11 +51,14 @@ export interface OnceAdmin {
    * For webhooks, scripts and people; written to the audit log. Every key that the provider ever got names its effect.
    *
    * @returns `unaccounted` if the effect already has another result, so that this call happened in addition. See
-   *   `unaccounted`.
+   *   `unaccounted`. `openCall` if the reference names no effect although one has no known result.
    */
-  resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: Act): Promise<ResolveAnswer>
-  /** Lets a parked operation run again, with new limits for crashes and failures. Written to the audit log. */
-  redrive(reference: OperationReference, act: Act): Promise<'redriven' | 'notFound' | 'busy'>
+  resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: ActOptions): Promise<ResolveAnswer>
+  /**
+   * Lets a parked operation run again, with new limits for crashes and failures. A job becomes due; a request or an
+   * operation of `run` continues only when its caller retries. Written to the audit log.
+   */
+  redrive(reference: OperationReference, act: ActOptions): Promise<RedriveAnswer>
   /**
    * Lets a job finish a request or an operation of `run` whose caller does not come back. A worker continues after the
    * stored steps. Call it again to correct the job or its payload. Written to the audit log.
@@ -65,7 +71,7 @@ export interface OnceAdmin {
    */
   unaccounted(filter?: UnaccountedFilter): Promise<readonly UnaccountedEffect[]>
   /** Marks such a call as handled, because it was refunded or accepted. Written to the audit log. */
-  accountFor(effect: { readonly providerKey: string }, act: Act): Promise<'accounted' | 'notFound' | 'busy'>
+  accountFor(effect: { readonly providerKey: string }, act: ActOptions): Promise<'accounted' | 'notFound' | 'busy'>
   /** Messages in quarantine: those that could not be published, and those that a consumer could not process. */
   quarantined(filter?: QuarantineFilter): Promise<Quarantined>
   /**
@@ -75,15 +81,24 @@ export interface OnceAdmin {
    * @returns One answer for each id.
    * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
    */
-  redriveMessages(reference: QuarantineReference, act: Act): Promise<readonly RedrivenMessage[]>
+  redriveMessages(reference: QuarantineReference, act: ActOptions): Promise<readonly RedrivenMessage[]>
   /**
-   * Deletes messages in quarantine permanently. Messages of the outbox that waited for them are published; a message
-   * that the broker delivers again is treated as new. Written to the audit log.
+   * Deletes messages in quarantine. Messages of the outbox that waited for them are published; a message
+   * that the broker delivers again is treated as new. Written to the audit log. Unless `final` is set, a copy for `undo`
+   * stays until the first `purge` after 24 hours.
    *
    * @returns One answer for each id.
    * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
    */
-  discardMessages(reference: DiscardReference, act: Act): Promise<readonly DiscardedMessage[]>
+  discardMessages(reference: DiscardReference, act: ActOptions): Promise<readonly DiscardedMessage[]>
+  /**
+   * Takes back a resolve, redrive, discard or account of the last 24 hours, unless something has built on it. An outcome
+   * that a caller may have got is never taken back. Written to the audit log.
+   *
+   * @example
+   * await once.admin.undo({ resolve: { id, effect: 'charge' } }, { actor: 'ann', reason: 'wrong order' })
+   */
+  undo(reference: UndoReference, act: ActOptions): Promise<UndoAnswer>
   /**
    * Deletes expired data in short batches: outcomes, stored responses, message ids of consumers and, if you ask for it,
    * published messages. It never deletes anything that is unfinished, waiting or in quarantine. Call it every few
@@ -114,8 +129,9 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     unaccounted: async (filter) => await (await upkeep.get()).unaccounted(engine, filter),
     accountFor: async (effect, act) => await (await upkeep.get()).accountFor(engine, effect, act),
     quarantined: async (filter) => await (await upkeep.get()).quarantined(store, filter),
-    redriveMessages: async (...given) => waking(relays, await (await upkeep.get()).redriveMessages(store, ...given)),
-    discardMessages: async (...given) => waking(relays, await (await upkeep.get()).discardMessages(store, ...given)),
+    redriveMessages: async (...given) => waking(relays, await (await upkeep.get()).redriveMessages(engine, ...given)),
+    discardMessages: async (...given) => waking(relays, await (await upkeep.get()).discardMessages(engine, ...given)),
+    undo: async (...given) => waking(workers, await (await upkeep.get()).undo(engine, ...given)),
     purge: async (options) => await (await upkeep.get()).purge(store, options),
     routeCounts: () => Array.from(engine.routeCounts.values(), (one) => ({ ...one, refused: { ...one.refused } })),
   }

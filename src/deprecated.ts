@@ -32,5 +32,6 @@ export interface DeprecatedMembers {
 export function deprecatedMembers(admin: OnceAdmin): DeprecatedMembers {
   const moved: DeprecatedMembers & Partial<OnceAdmin> = { ...admin }
   delete moved.routeCounts
+  delete moved.undo
   return moved
 }

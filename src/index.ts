@@ -23,6 +23,7 @@ export type { Act } from './contracts/store/act.ts'
 export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/inspector.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 export type { LibraryTransaction } from './contracts/store/library-transaction.ts'
+export type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 export type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 export { createOnce, type OnceOptions } from './create-once.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
@@ -101,6 +102,7 @@ export type { Relay, RelayHealth } from './domain/outbox/relay.ts'
 export type { RelayOptions } from './domain/outbox/relay-options.ts'
 export type { ClaimedBatch, RelaySteps } from './domain/outbox/steps.ts'
 export type { Checkpoint, Chunk, ChunkContext, ChunkOptions, StreamReference } from './domain/progress/chunk.ts'
+export type { ActNotice, ActOptions } from './domain/repair/act.ts'
 export type {
   DiscardedMessage,
   DiscardReference,
@@ -109,6 +111,7 @@ export type {
   QuarantineReference,
   RedrivenMessage,
 } from './domain/repair/quarantine.ts'
+export type { UndoReference } from './domain/repair/undo.ts'
 export type { PurgeOptions } from './domain/retention/options.ts'
 export type { PurgeReport } from './domain/retention/purge.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'

@@ -73,6 +73,11 @@ test('I11, I16: an unknown effect is listed with its age and resolved by a perso
   expect(await cli('resolve', id, '--effect', 'send', ...PERSON)).toMatchObject({ code: 2 })
   expect(await cli('resolve', ...proof, ...PERSON)).toMatchObject({ code: 2 })
   expect(await cli('resolve', id, '--found', '{', ...PERSON)).toMatchObject({ code: 2 })
+  expect(await cli('resolve', id, '--found', '1', ...PERSON)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('Did you mean --effect send?'),
+  })
+  expect(await cli('redrive', id, ...PERSON)).toMatchObject({ code: 1, err: expect.stringContaining('only a retry') })
   expect(await cli('resolve', id, ...proof, ...PERSON, '--json')).toMatchObject({
     code: 0,
     out: '{"answer":"resolved"}',
@@ -127,3 +132,15 @@ test('I11, I16: a payment that came after its refusal is listed, reported by res
   expect(await cli('account', String(providerKey), ...PERSON)).toMatchObject({ code: 1 })
   expect((await cli('list', '--only', 'effects')).out).toMatch(/^Nothing matches/)
 })
+
+test.each(['--whole-operation', '--effect=send'])(
+  'I16: the command that `resolve %s` prints undoes it',
+  async (flag) => {
+    await expect(letter(flag)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    const id = (await once.admin.unfinished()).at(-1)?.id ?? ''
+    const { err } = await cli('resolve', id, flag, '--found', '1', '--config', 'effectively-once.config.mjs', ...PERSON)
+    const words = /effectively-once (undo .* --config .*)`/.exec(err)?.[1]?.split(' ') ?? []
+    expect(await cli(...words)).toMatchObject({ code: 0, out: 'undone', err: expect.stringContaining('Next: ') })
+    await expect(letter(flag)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  },
+)

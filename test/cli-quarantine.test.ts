@@ -77,7 +77,11 @@ test('R45, I16: a quarantined message of the outbox is listed, and sent back by 
   expect(await cli('redrive', id, '--outbox')).toMatchObject({ code: 2, err: expect.stringContaining('--actor') })
   expect(await cli('redrive', id, ...PERSON)).toMatchObject({ code: 1, err: expect.stringContaining('--outbox') })
   expect(await audit('outbox.redrive')).toEqual([])
-  expect(await cli('redrive', id, '--outbox', ...PERSON)).toEqual({ code: 0, out: `${id}  redriven`, err: '' })
+  expect(await cli('redrive', id, '--outbox', ...PERSON)).toEqual({
+    code: 0,
+    out: `${id}  redriven`,
+    err: expect.stringContaining(`undo redrive --outbox ${id}`),
+  })
   expect(await audit('outbox.redrive')).toEqual([{ actor: 'ann', subject: id, reason: 'ticket 4711' }])
   expect(await cli('redrive', id, '--outbox', ...PERSON, '--json')).toEqual({
     code: 1,
@@ -172,7 +176,7 @@ test('I16: a person removes quarantined messages for good; a dry run lists them 
   expect(await cli('discard', message, '--outbox', ...PERSON)).toEqual({
     code: 0,
     out: `${message}  discarded`,
-    err: '',
+    err: expect.stringContaining(`undo discard --outbox ${message}`),
   })
   expect(await cli('discard', entry, '4711', '--inbox', ...PERSON, '--json')).toEqual({
     code: 1,
@@ -187,6 +191,8 @@ test('I16: a person removes quarantined messages for good; a dry run lists them 
   expect(await once.admin.quarantined()).toEqual({ outbox: [], inbox: [] })
   expect(await audit('outbox.discard')).toEqual([{ actor: 'ann', subject: message, reason: 'ticket 4711' }])
   expect(await audit('inbox.discard')).toMatchObject([{ actor: 'ann', subject: `audit/${inbox[0]?.markId}` }])
+  expect(await cli('undo', 'discard', entry, '--inbox', ...PERSON)).toMatchObject({ code: 0, out: `${entry}  undone` })
+  expect((await cli('discard', entry, '--inbox', '--final', ...PERSON)).err).toContain('Its content is removed')
 })
 
 test('invalid ids and conflicting flags are wrong use, and nothing is changed', async () => {
@@ -200,6 +206,11 @@ test('invalid ids and conflicting flags are wrong use, and nothing is changed', 
     ['redrive', '1', '--inbox', '--outbox', ...PERSON],
     ['redrive', '1', '--override', ...PERSON],
     ['discard', '1', ...PERSON],
+    ['undo', 'discard', '1', ...PERSON],
+    ['undo', 'discard', '1', 'x', '--inbox', ...PERSON],
+    ['undo', 'purge', ...PERSON],
+    ['undo', 'account', 'k', '--effect', 'charge', ...PERSON],
+    ['resolve', '--provider-key', 'k', '--not-applied', '--whole-operation', ...PERSON],
     ['discard', '1', '--outbox', '--inbox', ...PERSON],
     ['discard', '1', '--outbox', '--dry-run', ...PERSON],
     ['discard', '1', '--inbox', '--actor', 'ann'],

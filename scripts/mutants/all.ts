@@ -5,6 +5,7 @@ import { listenerMutants } from './listeners.ts'
 import { messageMutants } from './messages.ts'
 import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
+import { repairMutants } from './repairs.ts'
 import { tenureMutants } from './tenure.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -15,4 +16,5 @@ export const mutants: readonly Mutant[] = [
   ...listenerMutants,
   ...httpMutants,
   ...finishMutants,
+  ...repairMutants,
 ]

@@ -179,8 +179,8 @@ export const messageMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/inbox/quarantine.sql', {
     'delivery-discarded-without-audit': [
-      'from discarded\n',
-      'from discarded where false\n',
+      ')::text\n  from discarded\n',
+      ')::text\n  from discarded where false\n',
       INBOX,
       inbox('I16: a discarded delivery is gone with an audit row'),
     ],

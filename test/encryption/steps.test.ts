@@ -145,7 +145,7 @@ test('T4: the outcome that a person gives to an encrypted job is encrypted', asy
   const [job, once] = [jobOf(), setup.once()]
   await doubtful(job)
   const kind = resumed(once)
-  expect(await once.admin.resolve(job, found({ receipt: CARD }), ACT)).toBe('resolved')
+  expect(await once.admin.resolve({ ...job, wholeOperation: true }, found({ receipt: CARD }), ACT)).toBe('resolved')
   expect(await leaks(setup.admin)).toEqual([])
   expect(await kind.run(job)).toMatchObject({ value: { receipt: CARD } })
 })

@@ -144,7 +144,7 @@ describe('a process that died around its call', () => {
     await diedAt(charge, 'before')
     await expect(here(charge)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     const operation = { scope: SCOPE, key: charge.reference }
-    expect(await setup.once().admin.resolve(operation, notApplied(), ACT)).toBe('resolved')
+    expect(await setup.once().admin.resolve({ ...operation, wholeOperation: true }, notApplied(), ACT)).toBe('resolved')
     await expect(here(charge)).rejects.toMatchObject({ code: 'NOT_APPLIED' })
     await expect(setup.once().transaction(operationOf(charge), () => 'never')).rejects.toMatchObject({
       code: 'NOT_APPLIED',

@@ -51,6 +51,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   inbox_version: {},
   ledger_entry: {},
   ledger_movement: { account: 'n % 500', currency: `'EUR'` },
+  undo: { at: AT, former: `'{}'` },
   audit: { at: AT },
 }
 

@@ -275,8 +275,9 @@ export const ENCRYPTED = 1_000
  * - `unaccounted`: the call took effect, but the operation has another result. Nothing was changed; see `unaccounted`.
  * - `notFound`: there is no such effect or operation.
  * - `busy`: a process is working on it; nothing was changed.
+ * - `openCall`: the operation has a call without a result; nothing was changed. Name it, or set `wholeOperation`.
  */
-export type ResolveAnswer = 'resolved' | 'decided' | 'unaccounted' | 'notFound' | 'busy'
+export type ResolveAnswer = 'resolved' | 'decided' | 'unaccounted' | 'notFound' | 'busy' | 'openCall'
 
 /** A call to another service that may or may not have taken effect. Without its request, which may contain personal data. */
 export interface UnknownEffect {
@@ -318,6 +319,7 @@ export interface JobEvent {
     | 'replaced'
     | 'resolved'
     | 'redriven'
+    | 'undone'
     | 'unaccounted'
   readonly detail: string | null
 }

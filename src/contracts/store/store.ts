@@ -12,6 +12,7 @@ import type { OperationStore } from './operation.ts'
 import type { OutboxStore } from './outbox.ts'
 import type { ProgressStore } from './progress.ts'
 import type { ReferenceStore } from './reference.ts'
+import type { RepairStore } from './repair.ts'
 import type { RouteStore } from './route.ts'
 
 /** `Tx` is the user's own handle type, which every callback gets as `tx`. */
@@ -28,6 +29,8 @@ export interface Store<Tx> {
   readonly routes?: RouteStore | undefined
   /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
   inspector?(): Promise<Inspector>
+  /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */
+  readonly repairs?: RepairStore | undefined
   /** Creates or updates the tables. Safe to call in several processes at once. */
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**

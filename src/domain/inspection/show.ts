@@ -15,6 +15,7 @@ import {
 import type { Store } from '../../contracts/store/store.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { idOf, isName, type OperationReference } from '../job/resolve.ts'
+import { peek } from '../repair/peek.ts'
 
 /** Names an operation, also by any key that a provider got for one of its effects. */
 export type ShowReference = OperationReference | { readonly providerKey: string }
@@ -65,7 +66,7 @@ export async function show(
   const id = await find(store, reference)
   if (id === undefined) return undefined
   const job = await store.jobs.find(id)
-  const record = job ?? (await store.operations.lookup(id))
+  const record = job ?? (await peek(store, id))
   if (record === undefined) return undefined
   return {
     id,

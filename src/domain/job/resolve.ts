@@ -7,8 +7,16 @@
  * @module
  */
 
-import type { Act } from '../../contracts/store/act.ts'
-import type { EffectProof, JobEvent, JobRecord, JobSummary, ResolveAnswer } from '../../contracts/store/job.ts'
+import type {
+  EffectProof,
+  EffectReference,
+  JobEvent,
+  JobRecord,
+  JobSummary,
+  ResolveAnswer,
+} from '../../contracts/store/job.ts'
+import type { NewRecord } from '../../contracts/store/operation.ts'
+import { futileRedrive, type OperationResolving, type RedriveAnswer } from '../../contracts/store/repair.ts'
 import type { UnaccountedEffect } from '../../contracts/store/unaccounted.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { loggable } from '../../shared/loggable.ts'
@@ -18,16 +26,27 @@ import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
 import { RETENTION_DEFAULT_MS } from '../operation/retention.ts'
-import { checkAct } from '../repair/act.ts'
+import { type ActOptions, checkAct, flagOf } from '../repair/act.ts'
+import { afterProof, explain, nextLine, openCallsOf, undoLine } from '../repair/explain.ts'
+import { didYouMean, NOT_LISTED, notRedriven, openCalls, operationEnded, REFUSED, UNLISTED } from '../repair/notices.ts'
+import { peek } from '../repair/peek.ts'
 import { outcomeFromOutside, proofFromOutside } from './outside.ts'
 
 /** Names an effect by its operation and name or by the key that the provider got; or names an operation. */
 export type ResolveReference =
   | { readonly scope: ScopeInput; readonly key: string; readonly effect: string }
   | { readonly providerKey: string }
-  | { readonly scope: ScopeInput; readonly key: string; readonly effect?: undefined }
+  | ({ readonly scope: ScopeInput; readonly key: string; readonly effect?: undefined } & WholeOperation)
   /** As `once.admin.unfinished` lists it. */
-  | { readonly id: string; readonly effect?: string | undefined }
+  | ({ readonly id: string; readonly effect?: string | undefined } & WholeOperation)
+
+/** Options for resolving an operation instead of one of its calls. */
+export interface WholeOperation {
+  /** Ends the operation although a call has no known result. Its remaining steps never run. Default false. */
+  readonly wholeOperation?: boolean | undefined
+  /** The outcome cannot be undone, and processes of earlier releases return it at once. Default false. */
+  readonly final?: boolean | undefined
+}
 
 /** Names an operation. */
 export type OperationReference = { readonly scope: ScopeInput; readonly key: string } | { readonly id: string }
@@ -37,7 +56,7 @@ export async function resolve<Tx>(
   engine: Engine<Tx>,
   reference: ResolveReference,
   proof: Reconciled<unknown>,
-  act: Act,
+  act: ActOptions,
 ): Promise<ResolveAnswer> {
   checkAct(act)
   if (!isReconciled(proof) || proof.kind === 'stillUnknown') {
@@ -45,43 +64,83 @@ export async function resolve<Tx>(
   }
   const value = proof.kind === 'found' ? encodeOutcome(proof.value, engine.outcomeBytesMax) : null
   checkReference(reference)
-  const { jobs } = engine.store
-  if ('providerKey' in reference) {
-    if (!isName('once.admin.resolve providerKey', reference.providerKey)) return 'notFound'
-    return await jobs.resolveEffect(
-      reference,
-      await proofFromOutside(engine, reference, effectProof(proof, value)),
-      act,
-    )
+  const flags = reference as WholeOperation
+  const despiteCalls = flagOf('once.admin.resolve wholeOperation', flags.wholeOperation)
+  const final = flagOf('once.admin.resolve final', flags.final)
+  if ('providerKey' in reference || reference.effect !== undefined) {
+    if (despiteCalls || final)
+      throw new TypeError('once.admin.resolve takes wholeOperation and final only without a call')
+    return await resolveEffect(engine, effectOf('once.admin.resolve', reference), effectProof(proof, value), act)
   }
   const id = idOf(reference)
-  if (reference.effect !== undefined) {
-    if (!isName('once.admin.resolve effect', reference.effect)) return 'notFound'
-    const effect = { id, name: reference.effect }
-    return await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, effectProof(proof, value)), act)
-  }
-  const job = await jobs.find(id)
-  if (job === undefined) {
-    return (await engine.store.operations.lookup(id)) === undefined ? 'notFound' : 'decided'
-  }
-  const state = proof.kind === 'found' ? 'succeeded' : 'rejected'
-  const { scope, fingerprint } = job
-  const named = { id, scope, token: randomUUID(), state, fingerprint } as const
-  const outcome = { outcomeVersion: OUTCOME_VERSION, outcome: value }
-  const stored = proof.kind === 'found' ? outcomeFromOutside(engine, job, outcome) : outcome
-  const kept = { ...stored, retentionMs: RETENTION_DEFAULT_MS }
-  const record = { ...named, ...kept, ...(proof.kind === 'found' ? {} : { notApplied: true as const }) }
-  return await jobs.resolveOperation(record, act)
+  const { actor, reason } = act
+  const answer = await resolveOperation(engine, id, effectProof(proof, value), { actor, reason, despiteCalls, final })
+  await explain(engine, act, { answer }, async () => {
+    if (answer === 'openCall') return [openCalls(id, await openCallsOf(engine, id))]
+    if (answer !== 'resolved') return [REFUSED[answer]]
+    return [operationEnded(proof.kind === 'found'), await undoLine(engine, 'operation.resolve', id)]
+  })
+  return answer
 }
 
-/** Makes a parked or unknown operation due again, with a fresh budget. (SC54) */
+async function resolveEffect<Tx>(
+  engine: Engine<Tx>,
+  effect: EffectReference | undefined,
+  proof: EffectProof,
+  act: ActOptions,
+): Promise<ResolveAnswer> {
+  const { jobs } = engine.store
+  const answer =
+    effect === undefined
+      ? 'notFound'
+      : await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, proof), act)
+  await explain(engine, act, { answer }, async () => {
+    if (effect === undefined || answer === 'openCall') return [REFUSED.notFound]
+    if (answer === 'resolved') return await afterProof(engine, effect, proof.state === 'notApplied')
+    const calls = answer === 'notFound' && 'id' in effect ? await openCallsOf(engine, effect.id) : []
+    return calls.length === 0 ? [REFUSED[answer]] : [REFUSED[answer], didYouMean(calls)]
+  })
+  return answer
+}
+
+async function resolveOperation<Tx>(
+  engine: Engine<Tx>,
+  id: string,
+  proof: EffectProof,
+  options: OperationResolving,
+): Promise<ResolveAnswer> {
+  const { jobs, repairs } = engine.store
+  const job = await jobs.find(id)
+  if (job === undefined) return (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided'
+  const { scope, fingerprint } = job
+  const named = { id, scope, token: randomUUID(), fingerprint, retentionMs: RETENTION_DEFAULT_MS }
+  const empty = { outcomeVersion: OUTCOME_VERSION, outcome: null }
+  const record: NewRecord =
+    proof.state === 'notApplied'
+      ? { ...named, ...empty, state: 'rejected', notApplied: true }
+      : { ...named, ...outcomeFromOutside(engine, job, { ...empty, outcome: proof.result }), state: 'succeeded' }
+  if (repairs !== undefined) return await repairs.resolveOperation(record, options)
+  const isOpen = !options.despiteCalls && job.leaseLeftMs === null && (await openCallsOf(engine, id)).length > 0
+  return isOpen ? 'openCall' : await jobs.resolveOperation(record, options)
+}
+
+/** Makes a job due again, or lets a caller retry a parked operation, with a fresh budget. (SC54) */
 export async function redrive<Tx>(
   engine: Engine<Tx>,
   reference: OperationReference,
-  act: Act,
-): Promise<'redriven' | 'notFound' | 'busy'> {
+  act: ActOptions,
+): Promise<RedriveAnswer> {
   checkAct(act)
-  return await engine.store.jobs.redrive(idOf(reference), act)
+  const id = idOf(reference)
+  const { jobs, repairs } = engine.store
+  const job = repairs === undefined ? await jobs.find(id) : undefined
+  const answer = (job && futileRedrive(job)) ?? (await (repairs ?? jobs).redrive(id, act))
+  await explain(engine, act, { answer }, async () =>
+    answer === 'redriven'
+      ? [await nextLine(engine, id), await undoLine(engine, 'operation.redrive', id)]
+      : [notRedriven(answer, id, await openCallsOf(engine, id))],
+  )
+  return answer
 }
 
 export interface UnaccountedFilter {
@@ -101,11 +160,16 @@ export async function unaccounted<Tx>(
 export async function accountFor<Tx>(
   engine: Engine<Tx>,
   { providerKey }: { readonly providerKey: string },
-  act: Act,
+  act: ActOptions,
 ): Promise<'accounted' | 'notFound' | 'busy'> {
   checkAct(act)
-  if (!isName('once.admin.accountFor providerKey', providerKey)) return 'notFound'
-  return await engine.store.jobs.accountFor(providerKey, act)
+  const isKey = isName('once.admin.accountFor providerKey', providerKey)
+  const answer = isKey ? await engine.store.jobs.accountFor(providerKey, act) : 'notFound'
+  await explain(engine, act, { answer }, async () => {
+    if (answer === 'accounted') return [UNLISTED, await undoLine(engine, 'effect.account', providerKey)]
+    return [answer === 'busy' ? REFUSED.busy : NOT_LISTED]
+  })
+  return answer
 }
 
 export interface UnfinishedFilter {
@@ -143,8 +207,15 @@ function effectProof(proof: Reconciled<unknown>, result: string | null): EffectP
   return proof.kind === 'found' ? { state: 'done', result, resultVersion: OUTCOME_VERSION } : { state: 'notApplied' }
 }
 
+/** undefined if no effect can have this name or key. */
+export function effectOf(who: string, reference: ResolveReference): EffectReference | undefined {
+  if ('providerKey' in reference) return isName(`${who} providerKey`, reference.providerKey) ? reference : undefined
+  const id = idOf(reference)
+  return isName(`${who} effect`, reference.effect) ? { id, name: reference.effect } : undefined
+}
+
 /** False if no effect can have this name. Webhooks carry untrusted text, some of which stores refuse. */
-export function isName(option: string, name: unknown): boolean {
+export function isName(option: string, name: unknown): name is string {
   if (typeof name !== 'string') throw new TypeError(`${option} takes text, got ${describe(name)}`)
   return name !== '' && !name.includes('\0') && name.isWellFormed()
 }

@@ -6,10 +6,26 @@
 
 import type { Act } from '../../contracts/store/act.ts'
 
+/** An act's answer in words: what happens next and how to undo the act, or why it was refused. */
+export interface ActNotice {
+  /** The message that the notice is about, if the act takes several. */
+  readonly id?: string | undefined
+  readonly answer: string
+  /** A few lines for a person. The wording may improve. */
+  readonly message: string
+}
+
+export interface ActOptions extends Act {
+  /** Gets the notice before the act returns. Without it, an act that can achieve nothing is reported as a warning. */
+  readonly onNotice?: ((notice: ActNotice) => unknown) | undefined
+}
+
 const TEXT_MAX = 1_000
 
 /** @throws {TypeError} An act without an actor or a reason, or with text that a database cannot store. */
-export function checkAct(act: Act): void {
+export function checkAct(act: ActOptions): void {
+  if (act?.onNotice !== undefined && typeof act.onNotice !== 'function')
+    throw new TypeError('onNotice takes a function')
   for (const name of ['actor', 'reason'] as const) {
     const text: unknown = act?.[name]
     if (typeof text !== 'string' || text === '' || text.length > TEXT_MAX) {
@@ -18,4 +34,10 @@ export function checkAct(act: Act): void {
     // PostgreSQL rejects U+0000, and UTF-8 cannot encode lone surrogates.
     if (/\0|\p{Cs}/u.test(text)) throw new TypeError(`${name} must be text without U+0000 and lone surrogates`)
   }
+}
+
+/** An optional flag of an act; false by default. */
+export function flagOf(name: string, value: unknown = false): boolean {
+  if (typeof value !== 'boolean') throw new TypeError(`${name} takes true or false`)
+  return value
 }

@@ -7,12 +7,14 @@
  * @module
  */
 
-import type { Act } from '../../contracts/store/act.ts'
 import type { InboxQuarantineEntry } from '../../contracts/store/inbox.ts'
 import type { QuarantinedView } from '../../contracts/store/outbox.ts'
+import type { Box } from '../../contracts/store/repair.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
-import { checkAct } from './act.ts'
+import { type ActOptions, checkAct, flagOf } from './act.ts'
+import { type Acting, explain, undoLine } from './explain.ts'
+import { ERASED, KEPT, MESSAGE_NEXT, MESSAGE_REFUSED } from './notices.ts'
 
 export interface QuarantineFilter {
   /** Which quarantine. Default: both. */
@@ -44,17 +46,31 @@ export type QuarantineReference =
  * - `waiting`: a delivery with this message id is already waiting.
  * - `no-identity`: the message has no id, so duplicates could not be detected.
  * - `busy`: another process works on one of the messages; none was changed.
+ * - `behind`: it waits for an earlier message with its ordering key.
+ * - `mismatch`: the consumer has processed other content under this message id.
+ * - `needsOverride`: the consumer's mark of this message id is past its retention.
  */
 export interface RedrivenMessage {
   readonly id: string
-  readonly answer: 'redriven' | 'notFound' | 'waiting' | 'no-identity' | 'busy'
+  readonly answer:
+    | 'redriven'
+    | 'notFound'
+    | 'waiting'
+    | 'no-identity'
+    | 'busy'
+    | 'behind'
+    | 'mismatch'
+    | 'needsOverride'
 }
 
 /** The messages to delete. At most 1_000. */
-export type DiscardReference = { readonly outbox: readonly string[] } | { readonly inbox: readonly string[] }
+export type DiscardReference = ({ readonly outbox: readonly string[] } | { readonly inbox: readonly string[] }) & {
+  /** Removes the content at once, also of messages that were discarded before. Cannot be undone. Default false. */
+  readonly final?: boolean | undefined
+}
 
 /**
- * `discarded`: deleted permanently; `notFound`: there is no such message; `busy`: another process works on one of the
+ * `discarded`: out of quarantine; `notFound`: there is no such message; `busy`: another process works on one of the
  * messages, and none was changed.
  */
 export interface DiscardedMessage {
@@ -85,19 +101,43 @@ export async function quarantined(store: Store<unknown>, filter: QuarantineFilte
 }
 
 export async function redriveMessages(
-  store: Store<unknown>,
+  acting: Acting,
   reference: QuarantineReference,
-  act: Act,
+  act: ActOptions,
 ): Promise<readonly RedrivenMessage[]> {
   checkAct(act)
-  if ('outbox' in reference) {
-    const ids = checkIds('once.admin.redriveMessages', reference.outbox, checkMessage)
-    return answersOf(ids, ids.length === 0 ? [] : await store.outbox.redrive(ids, act), 'redriven')
+  const { store } = acting
+  const { box, ids } = messagesOf('once.admin.redriveMessages', reference)
+  const override = 'inbox' in reference && flagOf('once.admin.redriveMessages override', reference.override)
+  if (ids.length === 0) return []
+  const futile = [...((await store.repairs?.futile(box, ids)) ?? [])].filter(
+    ([, why]) => !override || why !== 'needsOverride',
+  )
+  const known = new Map<string, RedrivenMessage['answer']>(futile)
+  const sent = ids.filter((id) => !known.has(id))
+  const done =
+    box === 'outbox'
+      ? answersOf(sent, await store.outbox.redrive(sent, act), 'redriven')
+      : await redriveEntries(store, sent, override, act)
+  for (const { id, answer } of done) known.set(id, answer)
+  const answers = ids.map((id) => ({ id, answer: known.get(id) ?? 'notFound' }))
+  for (const { id, answer } of answers) {
+    await explain(acting, act, { id, answer }, async () =>
+      answer === 'redriven'
+        ? [MESSAGE_NEXT[`${box}.redrive`], await undoLine(acting, `${box}.redrive`, id)]
+        : [MESSAGE_REFUSED[answer]],
+    )
   }
-  const { inbox, override = false } = reference
-  if (typeof override !== 'boolean') throw new TypeError('once.admin.redriveMessages override takes true or false')
-  const ids = checkIds('once.admin.redriveMessages', inbox, checkEntry)
-  const answers = await store.inbox.redrive(ids, { override, actor: act.actor, reason: act.reason })
+  return answers
+}
+
+async function redriveEntries(
+  store: Store<unknown>,
+  ids: readonly string[],
+  override: boolean,
+  { actor, reason }: ActOptions,
+): Promise<readonly RedrivenMessage[]> {
+  const answers = await store.inbox.redrive(ids, { override, actor, reason })
   return ids.map((id, index) => {
     const answer = answers === 'busy' ? answers : (answers[index] ?? 'absent')
     return { id, answer: answer === 'absent' ? 'notFound' : answer }
@@ -106,18 +146,37 @@ export async function redriveMessages(
 
 /** The only way to delete a quarantined message: retention never does. */
 export async function discardMessages(
-  store: Store<unknown>,
+  acting: Acting,
   reference: DiscardReference,
-  act: Act,
+  act: ActOptions,
 ): Promise<readonly DiscardedMessage[]> {
   checkAct(act)
-  const ofOutbox = 'outbox' in reference
-  const ids = ofOutbox
-    ? checkIds('once.admin.discardMessages', reference.outbox, checkMessage)
-    : checkIds('once.admin.discardMessages', reference.inbox, checkEntry)
+  const { outbox, inbox, repairs } = acting.store
+  const { box, ids } = messagesOf('once.admin.discardMessages', reference)
+  const final = flagOf('once.admin.discardMessages final', reference.final)
   if (ids.length === 0) return []
-  const gone = ofOutbox ? await store.outbox.discard(ids, act) : await store.inbox.discardQuarantined(ids, act)
-  return answersOf(ids, gone, 'discarded')
+  let gone = box === 'outbox' ? await outbox.discard(ids, act) : await inbox.discardQuarantined(ids, act)
+  if (final && gone !== 'busy' && repairs !== undefined) gone = await repairs.erase(box, ids, act)
+  const answers = answersOf(ids, gone, 'discarded')
+  for (const { id, answer } of answers) {
+    await explain(acting, act, { id, answer }, async () => {
+      if (answer !== 'discarded') return [MESSAGE_REFUSED[answer]]
+      const next = MESSAGE_NEXT[`${box}.discard`]
+      return final || repairs === undefined
+        ? [next, ERASED]
+        : [next, KEPT, await undoLine(acting, `${box}.discard`, id)]
+    })
+  }
+  return answers
+}
+
+function messagesOf(
+  who: string,
+  reference: QuarantineReference,
+): { readonly box: Box; readonly ids: readonly string[] } {
+  return 'outbox' in reference
+    ? { box: 'outbox', ids: checkIds(who, reference.outbox, checkMessage) }
+    : { box: 'inbox', ids: checkIds(who, reference.inbox, checkEntry) }
 }
 
 function answersOf<Done extends string>(ids: readonly string[], changed: readonly string[] | 'busy', done: Done) {
@@ -134,14 +193,14 @@ function checkIds(who: string, ids: unknown, check: (id: unknown) => string): re
   return [...new Set(ids.map(check))]
 }
 
-function checkMessage(id: unknown): string {
+export function checkMessage(id: unknown): string {
   if (typeof id !== 'string' || !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(id)) {
     throw new TypeError(`a message's id is a UUID in lower case, got ${describe(id)}`)
   }
   return id
 }
 
-function checkEntry(id: unknown): string {
+export function checkEntry(id: unknown): string {
   if (typeof id !== 'string' || !/^[1-9]\d{0,17}$/.test(id)) {
     throw new TypeError(`the id of a message in quarantine (inbox) is a number as text, got ${describe(id)}`)
   }

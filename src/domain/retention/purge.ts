@@ -11,6 +11,7 @@
  * @module
  */
 
+import { UNDO_MS } from '../../contracts/store/repair.ts'
 import type { PurgeBatch, Purged } from '../../contracts/store/retention.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { pause } from '../../shared/waiting.ts'
@@ -63,6 +64,8 @@ export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): P
     counts.marks += purged.removed
     return purged
   }, MARK_GRACE_MS)
+  const { repairs } = store
+  if (repairs !== undefined) parts.set((batch) => repairs.purge(batch), UNDO_MS)
   if (historyMs !== undefined) {
     parts.set(async (batch) => {
       const purged = await store.outbox.purgeHistory(batch)

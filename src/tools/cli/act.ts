@@ -6,8 +6,12 @@
  */
 
 import type { Command } from 'commander'
+import type { OnceAdmin } from '../../admin.ts'
+import type { ActNotice, ActOptions } from '../../domain/repair/act.ts'
+import { ACT_FLAGS } from '../../domain/repair/notices.ts'
+import { shellWord } from '../../shared/shell-word.ts'
 import { type CliIo, ToldError } from './io.ts'
-import { type OnceFlags, onceOptions } from './with-once.ts'
+import { type OnceFlags, onceOptions, withOnce } from './with-once.ts'
 
 export interface ActFlags extends OnceFlags {
   readonly actor: string
@@ -20,37 +24,50 @@ export function actOptions(command: Command): Command {
     .requiredOption('--reason <why>', 'why; stored in the audit log')
 }
 
-/** How an act on one operation or effect ended. */
-export function printAct(answer: string, flags: OnceFlags, io: CliIo): void {
-  const hint = HINTS[answer]
-  if (hint !== undefined) throw new NothingDone(`${answer}: ${hint}`)
+type Perform<Result> = (admin: OnceAdmin, act: ActOptions) => Promise<Result>
+
+/** Performs an act on one operation or call. Scripts read the answer from standard output, so notices go to standard error. */
+export async function actOnOne(done: string, flags: ActFlags, io: CliIo, perform: Perform<string>): Promise<void> {
+  const { result: answer, notices } = await withNotices(flags, io, perform)
+  if (answer !== done) throw new NothingDone([answer, ...notices.values()].join(': '))
   io.out(flags.json === true ? JSON.stringify({ answer }) : answer)
+  if (flags.json !== true) for (const notice of notices.values()) io.err(notice)
 }
 
-/** How an act on several messages ended: one line for each id. */
-export function printAnswers(
-  answers: readonly { readonly id: string; readonly answer: string }[],
+/** Performs an act on several messages, and prints an answer and a notice for each id. */
+export async function actOnMessages(
   done: string,
-  flags: OnceFlags,
+  flags: ActFlags,
   io: CliIo,
-): void {
+  perform: Perform<readonly { readonly id: string; readonly answer: string }[]>,
+): Promise<void> {
+  const { result: answers, notices } = await withNotices(flags, io, perform)
   const left = answers.filter(({ answer }) => answer !== done).length
   if (flags.json === true) {
     io.out(JSON.stringify({ answers }))
     if (left > 0) throw new ToldError()
     return
   }
-  for (const { id, answer } of answers) io.out(`${id}  ${answer}`)
+  for (const { id, answer } of answers) {
+    io.out(`${id}  ${answer}`)
+    for (const line of notices.get(id)?.split('\n') ?? []) io.err(`  ${line}`)
+  }
   if (left > 0) throw new NothingDone(`${left} of ${answers.length} messages were not ${done}; see above`)
 }
 
-const HINTS: Readonly<Record<string, string>> = {
-  busy: 'a process is working on it; nothing was changed. Try again later',
-  decided: 'it already has a result; nothing was changed',
-  notFound:
-    'there is no unfinished operation or call with this id and name; `npx --no effectively-once list` shows what there is. For a quarantined message add --outbox or --inbox',
-  unaccounted:
-    'the operation already has another result, which stays. Refund or accept this call, then run `npx --no effectively-once account PROVIDER_KEY`',
+async function withNotices<Result>(flags: ActFlags, io: CliIo, perform: Perform<Result>) {
+  const { actor, reason, config, schema } = flags
+  // A suggested command has to reach the same tables.
+  const place = Object.entries({ config, schema })
+    .map(([name, value]) => (value === undefined ? '' : `--${name} ${shellWord(value)} `))
+    .join('')
+  const notices = new Map<string | undefined, string>()
+  const onNotice = ({ id, message }: ActNotice) =>
+    notices.set(
+      id,
+      message.replaceAll(ACT_FLAGS, () => place + ACT_FLAGS),
+    )
+  return { result: await withOnce(flags, io, (once) => perform(once.admin, { actor, reason, onNotice })), notices }
 }
 
 class NothingDone extends Error {}

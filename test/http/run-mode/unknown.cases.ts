@@ -172,7 +172,10 @@ export const unknownScenarios: readonly RunScenario[] = [
             .unfinished({ states: ['processing'], limit: 1_000 })
             .then((jobs) => jobs.slice(-1))
           const act = { actor: 'a person', reason: 'the order was cancelled at the provider' }
-          assert.equal(await world.once.admin.resolve({ id: open?.id ?? '' }, notApplied(), act), 'resolved')
+          assert.equal(
+            await world.once.admin.resolve({ id: open?.id ?? '', wholeOperation: true }, notApplied(), act),
+            'resolved',
+          )
           const answer = await stage.post()
           assert.equal(answer.status, 409)
           assert.equal(answer.json()['code'], 'NOT_APPLIED')

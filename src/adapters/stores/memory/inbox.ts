@@ -35,6 +35,8 @@ import type { MemoryDatabase, MemoryTx } from './database.ts'
 import { inboxTransaction } from './inbox-open.ts'
 import { batchOf, overdueMs } from './retention.ts'
 import type { MemoryHost } from './transaction.ts'
+import { undoLogOf } from './undo-log.ts'
+import { type InboxTables, inboxDiscarded, inboxRedriven } from './undoings.ts'
 
 interface Mark {
   readonly fingerprint: Uint8Array
@@ -85,6 +87,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
   readonly versions: Map<string, bigint> = new Map()
   readonly locks: Map<string, Promise<void>> = new Map()
   readonly #quarantine: Map<number, Quarantined> = new Map()
+  readonly tables: InboxTables = { marks: this.marks, waiting: this.waiting, entries: this.#quarantine }
   readonly #audit: Audit
   #seq = 0
   #entries = 0
@@ -248,6 +251,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
       )
       row.lastError = lastError
       this.#quarantine.delete(Number(id))
+      undoLogOf(this.database).add('inbox.redrive', id, inboxRedriven(this.tables, entry))
       this.#audit('inbox.redrive', `${mark.consumer}/${mark.id}`, options)
       return 'redriven'
     })
@@ -258,6 +262,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
       const entry = this.#quarantine.get(Number(id))
       if (entry === undefined) return false
       this.#quarantine.delete(entry.id)
+      undoLogOf(this.database).add('inbox.discard', id, inboxDiscarded(this.tables, entry))
       this.#audit('inbox.discard', `${entry.mark.consumer}/${entry.mark.id}`, act)
       return true
     })

@@ -15,6 +15,7 @@ import { MemoryOperations } from './operations.ts'
 import { MemoryOutbox } from './outbox.ts'
 import { MemoryProgress } from './progress.ts'
 import { MemoryRecords } from './records.ts'
+import { memoryRepairs } from './repairs.ts'
 import { MemoryRoutes } from './routes.ts'
 import type { Audit } from './unaccounted.ts'
 
@@ -57,6 +58,7 @@ export function memory(): MemoryStore {
     references: { secret: async () => secret, isOlder: async () => false },
     routes: new MemoryRoutes(),
     inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
+    repairs: memoryRepairs(jobs, outbox, inbox, audit),
     begin: () => operations.begin(),
     migrate: async () => nothingToMigrate,
     check: async () => {},

@@ -24,6 +24,7 @@ import {
   type JobRecord,
   type JobSummary,
   keyInPayload,
+  LOOKS_PROVEN,
   type ResolveAnswer,
   type StepRecord,
 } from '../../../contracts/store/job.ts'
@@ -34,6 +35,8 @@ import { keysBefore, withStep } from './job-steps.ts'
 import type { JobTable } from './job-table.ts'
 import { type EffectRow, type JobRow, recordOf, type StepRow } from './records.ts'
 import { type Audit, MemoryUnaccounted } from './unaccounted.ts'
+import { undoLogOf } from './undo-log.ts'
+import { rememberJob } from './undoings.ts'
 
 type Located = Readonly<{ job: JobRow; step: StepRow; effect: EffectRow; facts: EffectFacts }>
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
@@ -46,7 +49,11 @@ export class MemoryJobOperator implements Unaccounted {
   constructor(table: JobTable, audit: Audit) {
     this.#table = table
     this.#audit = audit
-    this.#unaccounted = new MemoryUnaccounted(() => table.now, audit)
+    this.#unaccounted = new MemoryUnaccounted(() => table.now, audit, undoLogOf(table.operations.database))
+  }
+
+  get table(): JobTable {
+    return this.#table
   }
 
   async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
@@ -84,6 +91,8 @@ export class MemoryJobOperator implements Unaccounted {
       })
       const isDue = facts.operation === 'free' && job.state !== 'parked'
       this.#table.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
+      // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
+      if (effect.looks < LOOKS_PROVEN) rememberJob(this.#table, 'effect.resolve', `${job.id}/${step.name}`, job)
     } else {
       const entry = { id: job.id, effect: step.name, providerKey: call.providerKey }
       if (verdict !== 'unlist' || !this.#unaccounted.deny(lifeOf(job), entry)) return answer

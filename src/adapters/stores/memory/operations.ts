@@ -167,6 +167,7 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
 
   /** The live record, by the store's clock, or the leased operation that holds the key. */
   find(id: string): FoundRecord | undefined {
+    this.records.provisional.delete(id)
     const job = this.records.unfinished(id)
     if (job === undefined) return this.records.finished(id)
     const { scope, token, state, fingerprint } = job

@@ -35,6 +35,8 @@ import type { MemoryDatabase } from './database.ts'
 import { MemoryLanes } from './lanes.ts'
 import { batchOf, overdueMs } from './retention.ts'
 import { bySeq, keysOf, pendingOf, take, upTo } from './rows.ts'
+import { undoLogOf } from './undo-log.ts'
+import { type OutboxTables, outboxDiscarded, outboxRedriven } from './undoings.ts'
 
 interface Parked extends ParkedRow {
   readonly parkedAtMs: number
@@ -64,6 +66,7 @@ export class MemoryOutbox implements OutboxStore {
   readonly #pending: Map<number, PendingRow> = new Map()
   readonly #parked: Map<number, Parked> = new Map()
   readonly #quarantine: Map<number, Quarantined> = new Map()
+  readonly tables: OutboxTables = { pending: this.#pending, parked: this.#parked, quarantine: this.#quarantine }
   #seq = 0
 
   constructor(database: MemoryDatabase) {
@@ -294,6 +297,9 @@ export class MemoryOutbox implements OutboxStore {
       this.#quarantine.delete(row.seq)
       if (aside) this.#parked.set(row.seq, this.#fresh(row))
       else this.#pending.set(row.seq, pendingOf(row))
+      if ('stopsKey' in row) {
+        undoLogOf(this.#database).add('outbox.redrive', row.id, outboxRedriven(this.tables, this.ownership, row))
+      }
       this.#audit('outbox.redrive', row.id, act)
     }
     return redriven.map((row) => row.id)
@@ -303,6 +309,7 @@ export class MemoryOutbox implements OutboxStore {
     const discarded = [...this.#quarantine.values()].filter((row) => ids.includes(row.id))
     for (const row of discarded) {
       this.#quarantine.delete(row.seq)
+      undoLogOf(this.#database).add('outbox.discard', row.id, outboxDiscarded(this.tables, row))
       this.#audit('outbox.discard', row.id, act)
     }
     return discarded.map((row) => row.id)

@@ -52,6 +52,8 @@ interface Row {
 }
 
 export class MemoryRecords {
+  /** Ids whose outcome an operator has stored and no look-up has returned yet. */
+  readonly provisional: Set<string> = new Set()
   readonly #database: MemoryDatabase
   readonly #rows: Map<string, Row> = new Map()
 
@@ -97,6 +99,16 @@ export class MemoryRecords {
   /** Stores or changes a leased operation. */
   put(job: JobRow): void {
     this.#rows.set(job.id, { ...this.#rows.get(job.id), job })
+  }
+
+  isFinal(id: string): boolean {
+    return this.finished(id) !== undefined && !this.provisional.has(id)
+  }
+
+  /** Removes the provisional outcome, if there is one. */
+  reopen(job: JobRow): void {
+    this.provisional.delete(job.id)
+    this.#rows.set(job.id, { job })
   }
 
   /** Stores an outcome. A leased operation has it in its own row. */

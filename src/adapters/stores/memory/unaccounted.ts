@@ -6,6 +6,7 @@
 
 import type { Act } from '../../../contracts/store/act.ts'
 import type { Unaccounted, UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
+import type { UndoLog } from './undo-log.ts'
 
 export type Audit = (act: string, subject: string, who: Act) => void
 
@@ -17,10 +18,12 @@ interface Row extends Omit<UnaccountedEffect, 'ageMs'> {
 export class MemoryUnaccounted implements Unaccounted {
   readonly #now: () => number
   readonly #audit: Audit
+  readonly #log: UndoLog
   /** By operation, its start, effect and provider key. The start is needed because an expired key can be reused. */
   readonly #rows: Map<string, Row> = new Map()
 
-  constructor(now: () => number, audit: Audit) {
+  constructor(now: () => number, audit: Audit, log: UndoLog) {
+    this.#log = log
     this.#now = now
     this.#audit = audit
   }
@@ -34,9 +37,9 @@ export class MemoryUnaccounted implements Unaccounted {
 
   async accountFor(providerKey: string, act: Act): Promise<'accounted' | 'notFound'> {
     const open = [...this.#rows].filter(([, row]) => row.isOpen && row.providerKey === providerKey)
-    for (const [name, row] of open) this.#rows.set(name, { ...row, isOpen: false })
     const [first] = open
     if (first === undefined) return 'notFound'
+    this.#close(providerKey, open)
     this.#audit('effect.account', `${first[1].id}/${first[1].effect}`, act)
     return 'accounted'
   }
@@ -55,8 +58,16 @@ export class MemoryUnaccounted implements Unaccounted {
     const name = nameOf(life, key)
     const known = this.#rows.get(name)
     if (known === undefined || known.applied || !known.isOpen) return false
-    this.#rows.set(name, { ...known, isOpen: false })
+    this.#close(key.providerKey, [[name, known]])
     return true
+  }
+
+  #close(providerKey: string, rows: readonly (readonly [string, Row])[]): void {
+    const setOpen = (isOpen: boolean) => {
+      for (const [name, row] of rows) this.#rows.set(name, { ...(this.#rows.get(name) ?? row), isOpen })
+    }
+    setOpen(false)
+    this.#log.add('effect.account', providerKey, () => () => setOpen(true))
   }
 }
 

@@ -20,6 +20,7 @@ import { PostgresRoutes } from './operation/routes.ts'
 import { PostgresOperations } from './operation/store.ts'
 import { type PostgresOptions, poolMax, poolOption, postgresOptions } from './options.ts'
 import { PostgresOutbox } from './outbox/store.ts'
+import { PostgresRepairs } from './repair/store.ts'
 import { migrate } from './schema/migrate.ts'
 import { checkSchema } from './schema/schema.ts'
 
@@ -81,6 +82,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     references: new PostgresReferences(connections, settings),
     routes: new PostgresRoutes(connections, settings),
     inspector: async () => (await import('./inspection/inspector.ts')).inspector(connections, settings),
+    repairs: new PostgresRepairs(connections, settings),
     migrate: async (migrateOptions = {}) => {
       // Before they are spread, which would drop a signal given in their place.
       refuseUnknownOptions('migrate', migrateOptions, ['dryRun', 'signal', 'lockTimeoutMs', 'waitMs'])

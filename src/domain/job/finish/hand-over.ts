@@ -12,6 +12,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 import { checkAct } from '../../repair/act.ts'
+import { peek } from '../../repair/peek.ts'
 import { KIND_NAME } from '../kind.ts'
 import { knownRings } from '../known-rings.ts'
 import { idOf, type OperationReference } from '../resolve.ts'
@@ -78,11 +79,11 @@ export async function finish<Tx>(
 ): Promise<FinishAnswer> {
   checkAct(act)
   checkJob(given, engine.outcomeBytesMax)
-  const { jobs, operations } = engine.store
+  const { jobs } = engine.store
   if (jobs.handOver === undefined) throw new TypeError('this store cannot do once.admin.finish')
   const id = idOf(reference)
   const job = await jobs.find(id)
-  if (job === undefined) return { answer: (await operations.lookup(id)) === undefined ? 'notFound' : 'decided' }
+  if (job === undefined) return { answer: (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided' }
   const replaced = finisherOf(job.kind) ?? null
   if (job.kind !== null && replaced === null) return { answer: 'isJob' }
   if (job.leaseLeftMs !== null) return { answer: 'busy' }

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import { type ActFlags, actOptions, printAnswers } from '../act.ts'
+import { type ActFlags, actOnMessages, actOptions } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { printList } from '../listing.ts'
 import { withOnce } from '../with-once.ts'
@@ -13,6 +13,7 @@ import { withOnce } from '../with-once.ts'
 interface DiscardFlags extends ActFlags {
   readonly outbox?: boolean
   readonly inbox?: boolean
+  readonly final?: boolean
   readonly dryRun?: boolean
 }
 
@@ -20,15 +21,15 @@ export function discard(program: Command, io: CliIo): void {
   actOptions(program.command('discard <id...>').description('delete messages in quarantine'))
     .option('--outbox', 'the ids are messages that could not be published')
     .option('--inbox', 'the ids are messages that a consumer could not process')
+    .option('--final', 'remove their content now instead of after 24 hours; cannot be undone')
     .option('--dry-run', 'show what would be deleted, change nothing')
     .action(async (ids: readonly string[], flags: DiscardFlags) => {
-      const { outbox = false, inbox = false, actor, reason } = flags
+      const { outbox = false, inbox = false, final } = flags
       if (outbox === inbox)
         throw new UsageError('discard needs either --outbox or --inbox, as `list` shows the message')
       if (flags.dryRun === true) return await preview(ids, inbox ? 'inbox' : 'outbox', flags, io)
-      const reference = inbox ? { inbox: ids } : { outbox: ids }
-      const answers = await withOnce(flags, io, (once) => once.admin.discardMessages(reference, { actor, reason }))
-      printAnswers(answers, 'discarded', flags, io)
+      const reference = inbox ? { inbox: ids, final } : { outbox: ids, final }
+      await actOnMessages('discarded', flags, io, (admin, act) => admin.discardMessages(reference, act))
     })
 }
 

@@ -6,9 +6,8 @@
 
 import type { Command } from 'commander'
 import type { QuarantineReference } from '../../../domain/repair/quarantine.ts'
-import { type ActFlags, actOptions, printAct, printAnswers } from '../act.ts'
+import { type ActFlags, actOnMessages, actOnOne, actOptions } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
-import { withOnce } from '../with-once.ts'
 
 interface RedriveFlags extends ActFlags {
   readonly outbox?: boolean
@@ -24,17 +23,15 @@ export function redrive(program: Command, io: CliIo): void {
     .option('--override', 'with --inbox: also if the consumer may have forgotten whether it processed the message')
     .action(async (ids: readonly string[], flags: RedriveFlags) => {
       const reference = quarantineReference(ids, flags)
-      const { actor, reason } = flags
       if (reference !== undefined) {
-        const answers = await withOnce(flags, io, (once) => once.admin.redriveMessages(reference, { actor, reason }))
-        printAnswers(answers, 'redriven', flags, io)
+        await actOnMessages('redriven', flags, io, (admin, act) => admin.redriveMessages(reference, act))
         return
       }
       const [id, another] = ids
       if (id === undefined || another !== undefined) {
         throw new UsageError('redrive takes one operation at a time; for messages add --outbox or --inbox')
       }
-      printAct(await withOnce(flags, io, (once) => once.admin.redrive({ id }, { actor, reason })), flags, io)
+      await actOnOne('redriven', flags, io, (admin, act) => admin.redrive({ id }, act))
     })
 }
 

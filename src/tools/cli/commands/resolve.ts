@@ -7,34 +7,40 @@
 import type { Command } from 'commander'
 import { found, notApplied } from '../../../domain/effect/options.ts'
 import type { ResolveReference } from '../../../domain/job/resolve.ts'
-import { type ActFlags, actOptions, printAct } from '../act.ts'
+import { type ActFlags, actOnOne, actOptions } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
-import { withOnce } from '../with-once.ts'
 
 interface ResolveFlags extends ActFlags {
   readonly effect?: string
   readonly providerKey?: string
+  readonly wholeOperation?: boolean
+  readonly final?: boolean
   readonly found?: string
   readonly notApplied?: boolean
 }
 
 export function resolve(program: Command, io: CliIo): void {
   actOptions(program.command('resolve [id]').description('record the result that you found at the provider'))
-    .option('--effect <name>', 'the call of this operation; without it, the whole operation ends with this result')
+    .option('--effect <name>', 'the call of this operation whose result you found')
     .option('--provider-key <key>', 'the call that was made with this key, instead of an operation id')
     .option('--found <json>', 'the call took effect; its result as JSON')
     .option('--not-applied', 'the call did not take effect, and never will')
+    .option('--whole-operation', 'end the whole operation with this result; its remaining steps never run')
+    .option('--final', 'for a whole operation: no undo, and earlier releases return the result at once')
     .action(async (id: string | undefined, flags: ResolveFlags) => {
       const reference = referenceOf(id, flags)
       const proof = proofOf(flags)
-      const { actor, reason } = flags
-      printAct(await withOnce(flags, io, (once) => once.admin.resolve(reference, proof, { actor, reason })), flags, io)
+      await actOnOne('resolved', flags, io, (admin, act) => admin.resolve(reference, proof, act))
     })
 }
 
-function referenceOf(id: string | undefined, { effect, providerKey }: ResolveFlags): ResolveReference {
+export function referenceOf(id: string | undefined, flags: ResolveFlags): ResolveReference {
+  const { effect, providerKey, wholeOperation, final } = flags
+  if ((wholeOperation ?? final) === true && (effect ?? providerKey) !== undefined) {
+    throw new UsageError('--whole-operation and --final cannot be combined with --effect or --provider-key')
+  }
   if (providerKey !== undefined && id === undefined && effect === undefined) return { providerKey }
-  if (providerKey === undefined && id !== undefined) return { id, effect }
+  if (providerKey === undefined && id !== undefined) return { id, effect, wholeOperation, final }
   throw new UsageError('resolve takes either an operation id (with --effect NAME) or --provider-key KEY')
 }
 

@@ -53,11 +53,21 @@ from moved;
 -- name: inbox.redrive
 -- prepared: no
 -- The lock limit is set in an argument, so it is in force before the function starts.
-select given, result
-from :schema.inbox_redrive(
-  case when (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null then :ids::bigint[] end,
-  :override::boolean, :actor::text, :reason::text
-);
+with answers as materialized (
+  select given, result
+  from :schema.inbox_redrive(
+    case when (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null then :ids::bigint[] end,
+    :override::boolean, :actor::text, :reason::text
+  )
+), remembered as (
+  -- The statement's snapshot still has the entries that the function deletes.
+  insert into :schema.undo (act, subject, former)
+  select 'inbox.redrive', entry.id::text, pg_catalog.to_jsonb(entry) - 'body' - 'transport'
+  from answers
+  join :schema.inbox_quarantine entry on entry.id = answers.given
+  where answers.result = 'redriven'
+)
+select given, result from answers;
 
 -- name: inbox.discard_quarantined
 -- prepared: no
@@ -65,7 +75,12 @@ from :schema.inbox_redrive(
 with discarded as (
   delete from :schema.inbox_quarantine
   where id = any(:ids::bigint[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
-  returning id, mark_id, consumer, source, message_id, topic, reason, attempts, last_error
+  returning *
+), remembered as (
+  insert into :schema.undo (act, subject, former)
+  select 'inbox.discard', id::text, pg_catalog.to_jsonb(discarded)
+    || pg_catalog.jsonb_build_object('marked', (select true from :schema.inbox mark where mark.id = discarded.mark_id))
+  from discarded
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'inbox.discard', consumer || '/' || mark_id, :reason::text, pg_catalog.json_build_object(

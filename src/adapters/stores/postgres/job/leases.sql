@@ -19,7 +19,8 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   (extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000)::float8 as age_ms,
   server.standby
 from (select pg_catalog.pg_is_in_recovery() as standby) server
-left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in ('processing', 'unknown', 'parked');
+left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in ('processing', 'unknown', 'parked')
+  and job.not_applied is null;
 
 -- name: job.take_over
 -- columns: state, fence, claims

@@ -18,6 +18,7 @@ select server.standby, job.id, step.name, step.request_hash, step.state, step.re
   pg_catalog.to_json(step.former_keys) as former_keys,
   case
     when job.state in ('succeeded', 'rejected') then job.state::text
+    when job.not_applied is not null then case when job.not_applied then 'rejected' else 'succeeded' end
     when job.lease_until > pg_catalog.clock_timestamp() then 'held'
     else 'free'
   end as operation,
@@ -46,6 +47,7 @@ with locked_job as materialized (
   from locked_job, locked_step
   where :operation::text = case
       when (job).state in ('succeeded', 'rejected') then (job).state::text
+      when (job).not_applied is not null then case when (job).not_applied then 'rejected' else 'succeeded' end
       when (job).lease_until > pg_catalog.clock_timestamp() then 'held'
       else 'free'
     end
@@ -86,6 +88,14 @@ with locked_job as materialized (
   insert into :schema.job_event (operation_id, fence, event, detail)
   select :id::uuid, job_fence, 'resolved', :name::text || ': ' || :proof::text
   from stored
+  returning seq
+), remembered as (
+  -- Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
+  insert into :schema.undo (act, subject, former)
+  select 'effect.resolve', :id::uuid || '/' || :name::text, :schema.undo_state(job, logged.seq) || pg_catalog.jsonb_build_object(
+    'step', pg_catalog.to_jsonb(step) - 'request', 'held', :operation::text = 'held', 'listed', :listedKey::text is not null)
+  from unchanged, logged
+  where (step).looks < 32767
 ), resolved as (
   select detail from stored
   union all

@@ -75,6 +75,13 @@ from (select pg_catalog.pg_is_in_recovery() as standby) as server
 left join :schema.operation as record
   on record.id = any(:ids::uuid[]) and record.expires_at > pg_catalog.clock_timestamp();
 
+-- name: operation.finalize
+-- prepared: no
+-- Makes an operator's provisional outcome final, before a caller gets it (sql/postgres/0016_undo.sql).
+update :schema.operation
+set state = case when not_applied then 'rejected' else 'succeeded' end:: :schema.operation_state, payload = null
+where id = :id::uuid and state = 'parked' and not_applied is not null;
+
 -- name: operation.running
 -- prepared: no
 -- Whether the lock of the key is held. Trying the lock instead would make a real attempt fail as busy.

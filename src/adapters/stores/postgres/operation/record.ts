@@ -52,6 +52,11 @@ export function toRecords(rows: readonly Record<string, unknown>[], settings: Po
   return rows.filter((row) => row['id'] !== null).map(toRecord)
 }
 
+/** An operator's outcome that can still be undone. No caller may get it before `operation.finalize` has committed. */
+export function isProvisional(row: Record<string, unknown>): boolean {
+  return row['state'] === 'parked' && typeof row['not_applied'] === 'boolean'
+}
+
 function toRecord(row: Record<string, unknown>): FoundRecord {
   const { state, outcome } = row
   const named = {
@@ -65,6 +70,7 @@ function toRecord(row: Record<string, unknown>): FoundRecord {
     },
   }
   if (state !== 'succeeded' && state !== 'rejected') {
+    if (isProvisional(row)) return { ...named, state: 'processing', leaseLeftMs: null }
     const leaseLeftMs = Number(row['lease_left_ms'] ?? 0)
     return { ...named, state: state as UnfinishedRecord['state'], leaseLeftMs: leaseLeftMs > 0 ? leaseLeftMs : null }
   }

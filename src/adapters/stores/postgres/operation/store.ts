@@ -42,7 +42,7 @@ import { inYourTransaction, requireTransaction } from '../transaction/transactio
 import { type HandledTransaction, transactionBehind } from '../transaction/user-handle.ts'
 import { LookupGroup } from './lookup.ts'
 import { type Statements, statements } from './operation.sql.ts'
-import { recordInsert, toRecords } from './record.ts'
+import { isProvisional, recordInsert, toRecords } from './record.ts'
 import { SingleStatements } from './single.ts'
 import { verifyCommit } from './verify-commit.ts'
 
@@ -201,6 +201,9 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   async lookupIn(tx: C, id: string): Promise<FoundRecord | undefined> {
     try {
       const { rows } = await tx.query(owned(withoutName(this.#sql.lookup({ ids: [id] }))))
+      // The caller's transaction may roll back, so another connection makes the outcome final for the retry. Waiting for
+      // that connection could exhaust the pool. If it fails, the retry tries again.
+      if (rows.some(isProvisional)) this.lookup(id).catch(() => {})
       return toRecords(rows, this.#settings)[0]
     } catch (error) {
       throw inYourTransaction(error, 'looking up an operation', this.#settings)
@@ -241,10 +244,16 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     return failureOf(error, this.#settings)
   }
 
-  async #fetch(ids: readonly string[]): Promise<readonly FoundRecord[]> {
+  async #fetch(ids: readonly string[], finalizes = true): Promise<readonly FoundRecord[]> {
     try {
       const { rows } = await repeated(this.#settings, this.#sql.lookup({ ids }), 1, (lookup) => this.#send(lookup))
-      return toRecords(rows, this.#settings)
+      const records = toRecords(rows, this.#settings)
+      if (!finalizes || !rows.some(isProvisional)) return records
+      for (const { id } of rows.filter(isProvisional)) {
+        await repeated(this.#settings, this.#sql.finalize({ id: String(id) }), 1, (update) => this.#send(update))
+      }
+      // An undo may have come first, so the rows are read again.
+      return await this.#fetch(ids, false)
     } catch (error) {
       throw toOnceError(error, 'looking up operations', this.#settings)
     }

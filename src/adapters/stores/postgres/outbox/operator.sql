@@ -42,7 +42,7 @@ with chosen as (
   union all
   select lane, id from :schema.outbox_parked where id = any(:ids::uuid[])
 ), lanes as materialized (
-  select lane
+  select lane, case when owner is null or lease_until <= pg_catalog.clock_timestamp() then fence end as idle_fence
   from :schema.outbox_lane
   where lane in (select lane from chosen) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
   order by lane
@@ -54,6 +54,12 @@ with chosen as (
     select 1 from :schema.outbox_parked parked
     where parked.lane = quarantine.lane and parked.ordering_key = quarantine.ordering_key
   ) as aside
+), remembered as (
+  insert into :schema.undo (act, subject, former)
+  select 'outbox.redrive', deleted.id::text,
+    pg_catalog.to_jsonb(deleted) - 'payload' - 'headers' || pg_catalog.jsonb_build_object('idleFence', lanes.idle_fence)
+  from deleted
+  join lanes on lanes.lane = deleted.lane
 ), to_parked as (
   insert into :schema.outbox_parked
     (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at, next_at, reason)
@@ -91,7 +97,14 @@ select redriven.id::text as id from redriven;
 with deleted as (
   delete from :schema.outbox_quarantine
   where id = any(:ids::uuid[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
-  returning id, topic, reason, attempts, last_error
+  returning *
+), remembered as (
+  insert into :schema.undo (act, subject, former)
+  select 'outbox.discard', deleted.id::text, pg_catalog.to_jsonb(deleted) || pg_catalog.jsonb_build_object('follower', (
+    select pg_catalog.min(parked.seq) from :schema.outbox_parked parked
+    where deleted.stops_key and parked.lane = deleted.lane and parked.ordering_key = deleted.ordering_key
+      and parked.seq > deleted.seq))
+  from deleted
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'outbox.discard', deleted.id::text, :reason::text,

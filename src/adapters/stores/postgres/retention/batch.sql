@@ -115,3 +115,29 @@ select coalesce(extract(epoch from (select pg_catalog.clock_timestamp() - :grace
   from :schema.outbox_history history
   where history.published_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
 )) * 1000, 0)::float8 as ms;
+
+-- name: retention.undo
+-- prepared: no
+-- A provisional outcome that no caller has read becomes final here, so that it expires like any other.
+with due as materialized (
+  select undo.ctid, undo.at
+  from :schema.undo
+  where undo.at <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+    and undo.at >= coalesce('epoch'::timestamptz + :after::bigint * interval '1 microsecond', '-infinity'::timestamptz)
+  order by undo.at
+  limit :limit::int
+  for update skip locked
+), gone as (
+  delete from :schema.undo
+  where undo.ctid = any(array(select due.ctid from due))
+  returning (former -> 'job' ->> 'id')::uuid as id, (former ->> 'token')::uuid as token
+), finalized as (
+  update :schema.operation
+  set state = case when not_applied then 'rejected' else 'succeeded' end:: :schema.operation_state, payload = null
+  from gone
+  where operation.id = gone.id and operation.token = gone.token and state = 'parked' and not_applied is not null
+)
+select (select count(*) from gone)::int as removed,
+  count(*)::int as seen,
+  (extract(epoch from max(due.at)) * 1000000)::bigint::text as after
+from due;

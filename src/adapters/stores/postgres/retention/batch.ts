@@ -22,7 +22,12 @@ export const PURGE_BEGIN: string =
   'set local enable_hashjoin = off; set local enable_mergejoin = off'
 
 /** Each kind of rows, as errors name it. */
-const ROWS = { operations: 'expired operations', marks: 'old marks', history: 'old outbox history' } as const
+const ROWS = {
+  operations: 'expired operations',
+  marks: 'old marks',
+  history: 'old outbox history',
+  undo: 'the state before old acts',
+} as const
 
 export class PostgresRetention<C extends PgClient> {
   readonly #connections: Connections<C>
@@ -45,7 +50,7 @@ export class PostgresRetention<C extends PgClient> {
   }
 
   /** Milliseconds for which the oldest row has been due. */
-  async overdueMs(kind: keyof typeof ROWS, graceMs: number): Promise<number> {
+  async overdueMs(kind: Exclude<keyof typeof ROWS, 'undo'>, graceMs: number): Promise<number> {
     const row = await this.#run(this.#sql[`${kind}Overdue`]({ graceMs }), `looking for ${ROWS[kind]}`)
     return Math.max(0, Math.floor(Number(row['ms'] ?? 0)))
   }

@@ -1,0 +1,69 @@
+/**
+ * The acts that can still be undone, in memory.
+ *
+ * @module
+ */
+
+import { UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../contracts/store/repair.ts'
+import type { PurgeBatch, Purged } from '../../../contracts/store/retention.ts'
+import type { MemoryDatabase } from './database.ts'
+import { batchOf } from './retention.ts'
+
+/** Returns the obstacle, or the function that restores the state before the act. */
+export type Undoing = () => Exclude<UndoAnswer, 'undone'> | (() => void)
+
+interface Entry {
+  readonly act: UndoableAct
+  readonly subject: string
+  readonly atMs: number
+  readonly undoing: Undoing
+}
+
+export class UndoLog {
+  readonly #database: MemoryDatabase
+  readonly #entries: Set<Entry> = new Set()
+
+  constructor(database: MemoryDatabase) {
+    this.#database = database
+  }
+
+  add(act: UndoableAct, subject: string, undoing: Undoing): void {
+    this.#entries.add({ act, subject, atMs: this.#database.now(), undoing })
+  }
+
+  undo(act: UndoableAct, subject: string, isDry: boolean): UndoAnswer {
+    const entry = this.#newest(act, subject)
+    if (entry === undefined || entry.atMs <= this.#database.now() - UNDO_MS) return 'notFound'
+    const restore = entry.undoing()
+    if (typeof restore === 'string') return restore
+    if (isDry) return 'undone'
+    restore()
+    this.#entries.delete(entry)
+    return 'undone'
+  }
+
+  erase(act: UndoableAct, subject: string): boolean {
+    const entry = this.#newest(act, subject)
+    return entry !== undefined && this.#entries.delete(entry)
+  }
+
+  purge(batch: PurgeBatch): Purged {
+    const rows = new Map(this.#entries.entries())
+    const { taken, after } = batchOf(rows, ({ atMs }) => atMs, this.#database.now() - batch.graceMs, batch)
+    for (const [entry] of taken) this.#entries.delete(entry)
+    return { removed: taken.length, after }
+  }
+
+  #newest(act: UndoableAct, subject: string): Entry | undefined {
+    return [...this.#entries].findLast((entry) => entry.act === act && entry.subject === subject)
+  }
+}
+
+const logs = new WeakMap<MemoryDatabase, UndoLog>()
+
+/** The log is not a member of the database, whose type is public. */
+export function undoLogOf(database: MemoryDatabase): UndoLog {
+  const log = logs.get(database) ?? new UndoLog(database)
+  logs.set(database, log)
+  return log
+}

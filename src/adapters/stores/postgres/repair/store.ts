@@ -1,0 +1,75 @@
+/**
+ * Repairs on PostgreSQL. Each act is one statement, so a paused operator holds no lock.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../../contracts/store/act.ts'
+import type { ResolveAnswer } from '../../../../contracts/store/job.ts'
+import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import {
+  type Box,
+  type Futility,
+  type OperationResolving,
+  type RedriveAnswer,
+  type RepairStore,
+  UNDO_MS,
+  type UndoAnswer,
+  type UndoableAct,
+} from '../../../../contracts/store/repair.ts'
+import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+import type { Connections } from '../connection/connections.ts'
+import type { PgClient } from '../connection/handle.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import { PostgresRetention } from '../retention/batch.ts'
+import { type Statements, statements } from './repair.sql.ts'
+
+export class PostgresRepairs<C extends PgClient> implements RepairStore {
+  readonly #runner: StatementRunner<C>
+  readonly #retention: PostgresRetention<C>
+  readonly #sql: Statements
+
+  constructor(connections: Connections<C>, settings: PostgresSettings) {
+    this.#runner = new StatementRunner(connections, settings)
+    this.#retention = new PostgresRetention(connections, settings)
+    this.#sql = statements(settings.schema)
+  }
+
+  async resolveOperation(record: NewRecord, options: OperationResolving): Promise<ResolveAnswer> {
+    const statement = this.#sql.resolve({ ...record, ...options, notApplied: record.notApplied === true })
+    return (await this.#runner.act(statement, 'resolving an operation')) as ResolveAnswer
+  }
+
+  async redrive(id: string, { actor, reason }: Act): Promise<RedriveAnswer> {
+    return (await this.#runner.act(this.#sql.redrive({ id, actor, reason }), 'redriving an operation')) as RedriveAnswer
+  }
+
+  async futile(box: Box, ids: readonly string[]): Promise<ReadonlyMap<string, Futility>> {
+    const statement = box === 'outbox' ? this.#sql.futileOutbox({ ids }) : this.#sql.futileInbox({ ids })
+    const { rows } = await this.#runner.ask(statement, 'checking messages before a redrive')
+    return new Map(rows.map((row) => [String(row['id']), row['answer'] as Futility]))
+  }
+
+  async undo(act: UndoableAct, subject: string, by?: Act): Promise<UndoAnswer> {
+    const values = { act, subject, withinMs: UNDO_MS, actor: by?.actor ?? null, reason: by?.reason ?? null }
+    return (await this.#runner.act(this.#sql.undo(values), 'undoing an act')) as UndoAnswer
+  }
+
+  async provisional(id: string): Promise<Pick<NewRecord, 'scope' | 'state'> | undefined> {
+    const { rows } = await this.#runner.ask(this.#sql.provisional({ id }), 'looking at an operation')
+    return rows[0] as Pick<NewRecord, 'scope' | 'state'> | undefined
+  }
+
+  async erase(box: Box, ids: readonly string[], { actor, reason }: Act): Promise<readonly string[]> {
+    const { rows } = await this.#runner.change(
+      this.#sql.erase({ box, ids, actor, reason }),
+      'erasing discarded messages',
+    )
+    return rows.map((row) => String(row['id']))
+  }
+
+  purge(batch: PurgeBatch): Promise<Purged> {
+    return this.#retention.purge('undo', batch)
+  }
+}
