@@ -8,7 +8,7 @@ import { ISOLATION } from '../domain/operation/options.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/operation/retention.ts'
 import { inOwnWords } from '../shared/error-name.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, type Settings } from '../shared/option-table.ts'
-import { describe } from '../shared/options.ts'
+import { describe, shown } from '../shared/options.ts'
 import type { RouteOptions } from './options.ts'
 import { PROBLEM_TYPE_BASE } from './response/problem.ts'
 import { mayBeKept } from './response/response.ts'
@@ -96,32 +96,34 @@ function synchronousHook(where: string, value: AnyHook): AnyHook {
 
 function operationName(where: string, operation: string): string {
   if (typeof operation !== 'string' || operation === '' || Buffer.byteLength(operation) > OPERATION_BYTES_MAX) {
-    throw new TypeError(`${where} takes 1 to ${OPERATION_BYTES_MAX} bytes of text, got ${describe(operation)}`)
+    throw new TypeError(`${where} takes 1 to ${OPERATION_BYTES_MAX} bytes of text, got ${shown(operation)}`)
   }
   return operation
 }
 
 function guardedMethods(where: string, methods: unknown): readonly string[] {
   if (!Array.isArray(methods) || methods.length === 0 || methods.some((method) => !METHODS.includes(method))) {
-    throw new TypeError(`${where} takes a list of ${METHODS.join(', ')}; requests with other methods are never guarded`)
+    throw new TypeError(
+      `${where} takes a list of ${METHODS.join(', ')}, got ${Array.isArray(methods) ? `[${methods.map(shown).join(', ')}]` : shown(methods)}; requests with other methods are never guarded`,
+    )
   }
   return methods
 }
 
 function mismatchStatus(where: string, status: number): 422 | 409 {
-  if (status !== 422 && status !== 409) throw new TypeError(`${where} takes 422 or 409, got ${describe(status)}`)
+  if (status !== 422 && status !== 409) throw new TypeError(`${where} takes 422 or 409, got ${shown(status)}`)
   return status
 }
 
 function headerName(where: string, name: string): string {
   if (typeof name !== 'string' || !TOKEN.test(name)) {
-    throw new TypeError(`${where} takes names of headers, got ${describe(name)}`)
+    throw new TypeError(`${where} takes names of headers, got ${shown(name)}`)
   }
   return name.toLowerCase()
 }
 
 function headerNames(where: string, names: readonly string[]): readonly string[] {
-  if (!Array.isArray(names)) throw new TypeError(`${where} takes a list of header names, got ${describe(names)}`)
+  if (!Array.isArray(names)) throw new TypeError(`${where} takes a list of header names, got ${shown(names)}`)
   return names.map((name: string) => headerName(where, name))
 }
 

@@ -8,7 +8,7 @@ import { LEASE_OPTIONS, type RunSettings } from '../domain/job/settings.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { TransactionSettings } from '../domain/operation/transaction.ts'
 import { type KeyRing, keyRing } from '../encryption/key-ring.ts'
-import { describe, refuseUnknownOptions } from '../shared/options.ts'
+import { refuseUnknownOptions, shown } from '../shared/options.ts'
 import type { Reporter } from '../shared/reporter.ts'
 import { ROUTE_OPTIONS, type RouteSettings } from './option-table.ts'
 import type { RouteOptions } from './options.ts'
@@ -154,7 +154,7 @@ function scopeFunction<Req>(where: string, scope: RouteOptions<Req>['scope']): P
 function statusPathOf(path: string | undefined, required: boolean): string {
   if (path === undefined && !required) return ''
   if (typeof path !== 'string' || !PATH.test(path)) {
-    throw new TypeError(`statusPath takes a path such as /operations, got ${describe(path)}`)
+    throw new TypeError(`statusPath takes a path such as /operations, got ${shown(path)}`)
   }
   return path.replace(/\/+$/, '')
 }

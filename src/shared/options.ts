@@ -11,7 +11,7 @@ const NAME_SHOWN_MAX = 64
 /** Characters of names, paths, times and cron expressions. URLs, JSON and `password=...` need others. */
 const PLAIN_TEXT = /^(?!.*:\/\/)[\w .,:/*#+-]{0,60}$/
 /** A secret given to the wrong option: a known prefix, a UUID, or a long run of letters with a digit. */
-const LIKE_A_SECRET = /^(sk_|rk_|whsec_|bearer |basic )|[\da-f]{8}-[\da-f]{4}-|(?=[a-z]*\d)[a-z\d]{16}/i
+const LIKE_A_SECRET = /\b(sk_|rk_|whsec_|bearer |basic )|[\da-f]{8}-[\da-f]{4}-|(?=[a-z]*\d)[a-z\d]{16}/i
 /** Options whose wrong value is probably the confidential thing itself: `key: 'order-7'` instead of a function. */
 const CONFIDENTIAL = /(key|secret|password|token|url|payload|body|fingerprint)s?$/i
 

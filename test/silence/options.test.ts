@@ -40,6 +40,7 @@ test.each([
   'https://hooks.example/abc',
   'password=hunter2',
   'whsec_abc',
+  'Authorization: Bearer abc',
   '0f8fad5b-d9cb-469f-a165-70867728950e',
   'c2VjcmV0c2VjcmV0c2VjcmV0',
   '{"card":"4242"}',

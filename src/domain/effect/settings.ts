@@ -8,7 +8,7 @@ import { canonicalJson } from '../../fingerprint/canonical-value.ts'
 import { hash } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { AS_GIVEN, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
-import { describe } from '../../shared/options.ts'
+import { shown } from '../../shared/options.ts'
 import { WARN_AFTER_MS } from '../job/settings.ts'
 import type { Delivery, EffectOptions } from './options.ts'
 import { checkProfile, keyLifetimeOf, type ProviderName, type ProviderProfile, providers } from './provider/index.ts'
@@ -77,7 +77,7 @@ function checkedSettings<Request, Result>(
   if (typeof options.call !== 'function') throw new TypeError(`${where} needs call, a function`)
   const { delivery } = options
   if (!DELIVERIES.includes(delivery)) {
-    throw new TypeError(`${where} needs delivery: ${DELIVERIES.join(' | ')}, got ${describe(delivery)}`)
+    throw new TypeError(`${where} needs delivery: ${DELIVERIES.join(' | ')}, got ${shown(delivery)}`)
   }
   if (options.delivery === 'reconciled' && typeof options.reconcile !== 'function') {
     throw new TypeError(`${where}: delivery "reconciled" needs reconcile, a function`)
@@ -111,7 +111,9 @@ function profileOf(where: string, given: ProviderName | ProviderProfile | undefi
   if (given === undefined) return providers.generic
   const profile = typeof given === 'string' && Object.hasOwn(providers, given) ? providers[given] : given
   if (typeof profile === 'string') {
-    throw new TypeError(`${where} provider takes ${Object.keys(providers).join(' | ')} or a profile`)
+    throw new TypeError(
+      `${where} provider takes ${Object.keys(providers).join(' | ')} or a profile, got ${shown(profile)}`,
+    )
   }
   return checkProfile(profile)
 }

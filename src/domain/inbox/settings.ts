@@ -8,7 +8,7 @@ import type { Source } from '../../contracts/broker/contract.ts'
 import type { InboxMark } from '../../contracts/store/inbox.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../../shared/option-table.ts'
-import { describe, functionOption } from '../../shared/options.ts'
+import { describe, functionOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
 import type { AttemptSettings, Work } from './attempt.ts'
@@ -94,7 +94,7 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
   const checked = CONSUMER_OPTIONS.read<typeof options>('consumer', options)
   const { name, source, orderBy, handleBatch, batchMax, onEvent } = checked
   if (typeof name !== 'string' || !NAME.test(name)) {
-    throw new TypeError(`name takes 1 to 100 visible ASCII characters, got ${describe(name)}`)
+    throw new TypeError(`name takes 1 to 100 visible ASCII characters, got ${shown(name)}`)
   }
   if (typeof source?.subscribe !== 'function')
     throw new TypeError('source takes a broker source, such as rabbitmqQueue()')
@@ -134,7 +134,7 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
 }
 
 function checkFlag(name: string, value: unknown): boolean {
-  if (typeof value !== 'boolean') throw new TypeError(`${name} takes true or false, got ${describe(value)}`)
+  if (typeof value !== 'boolean') throw new TypeError(`${name} takes true or false, got ${shown(value)}`)
   return value
 }
 

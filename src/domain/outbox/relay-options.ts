@@ -8,7 +8,7 @@ import type { Broker } from '../../contracts/broker/contract.ts'
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
 import { tell } from '../../shared/listener.ts'
 import { AS_GIVEN, backoff, boolean, CALLBACK, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
-import { describe } from '../../shared/options.ts'
+import { shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import { type RelayEvent, type RelayReport, relayEvent } from './events.ts'
 import type { RelayTrouble } from './trouble.ts'
@@ -98,5 +98,5 @@ export function relaySettings(options: WithStore): RelaySettings {
 function booleanOrTopics(name: string, value: unknown): unknown {
   const isTopics = Array.isArray(value) && value.every((topic) => typeof topic === 'string')
   if (isTopics || typeof value === 'boolean') return value
-  throw new TypeError(`${name} takes true, false or a list of topics, got ${describe(value)}`)
+  throw new TypeError(`${name} takes true, false or a list of topics, got ${shown(value)}`)
 }

@@ -11,7 +11,7 @@ import type { InboxQuarantineEntry } from '../../contracts/store/inbox.ts'
 import type { QuarantinedView } from '../../contracts/store/outbox.ts'
 import type { Box } from '../../contracts/store/repair.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { describe, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { type ActOptions, checkAct, flagOf } from './act.ts'
 import { type Acting, explain, undoLine } from './explain.ts'
 import { ERASED, KEPT, MESSAGE_NEXT, MESSAGE_REFUSED } from './notices.ts'
@@ -84,7 +84,7 @@ export async function quarantined(store: Store<unknown>, filter: QuarantineFilte
   refuseUnknownOptions('once.admin.quarantined', filter, ['of', 'limit', 'after', 'ids'])
   const { of, after } = filter
   if (of !== undefined && of !== 'outbox' && of !== 'inbox') {
-    throw new TypeError(`once.admin.quarantined of takes outbox | inbox, got ${describe(of)}`)
+    throw new TypeError(`once.admin.quarantined of takes outbox | inbox, got ${shown(of)}`)
   }
   const limit = integerOption('limit', filter.limit, { min: 1, max: MAX, default: 100 })
   if (after !== undefined) {

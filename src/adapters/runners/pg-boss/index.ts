@@ -13,7 +13,7 @@
  */
 
 import type { Once } from '../../../once.ts'
-import { integerOption } from '../../../shared/options.ts'
+import { integerOption, shown } from '../../../shared/options.ts'
 import { pause } from '../../../shared/waiting.ts'
 import {
   type AnyHandler,
@@ -124,7 +124,7 @@ export function workHandler<Tx, Job extends BossJob>(
   })
   const { schema = 'pgboss' } = options
   if (typeof schema !== 'string' || !SCHEMA.test(schema))
-    throw new TypeError('schema must be the schema of your PgBoss')
+    throw new TypeError(`schema must be the schema of your PgBoss, got ${shown(schema)}`)
   // sql-built: the schema has the letters of a name only, and pg-boss does not quote it either; values are parameters.
   const uncount =
     `/* effectively-once:pg-boss.uncount */ update ${schema}.job set retry_count = retry_count - 1 ` +
