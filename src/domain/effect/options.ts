@@ -92,7 +92,7 @@ export interface EffectOptions<Request, Result> {
    * continues later. Default 10_000; 0 to 600_000.
    */
   readonly patienceMs?: number | undefined
-  /** Warn if `call` or `reconcile` has no answer after this time, milliseconds. Default 4_000; 100 to 3_600_000. */
+  /** Warn if `call` or `reconcile` has no answer after this time, milliseconds. Default 3_000; 100 to 3_600_000. */
   readonly warnAfterMs?: number | undefined
   /** Classifies an error that `call` threw. Return undefined to use the rules of the profile. */
   readonly classify?: ((error: unknown) => AnswerKind | undefined) | undefined

@@ -9,7 +9,7 @@ import { RETENTION } from '../operation/options.ts'
 import type { Encryption } from './encrypted.ts'
 
 /** Work that hangs is reported after this time, milliseconds. */
-export const WARN_AFTER_MS = 4_000
+export const WARN_AFTER_MS = 3_000
 
 /** Options of `once.run` and `once.define`. */
 export interface LeaseOptions {
@@ -22,7 +22,7 @@ export interface LeaseOptions {
   readonly timeoutMs?: number | undefined
   /**
    * Warn if the handler neither ends nor finishes a step within this time, milliseconds. Effects have their own option.
-   * Default 4_000; 100 to 86_400_000.
+   * Default 3_000; 100 to 86_400_000.
    */
   readonly warnAfterMs?: number | undefined
   /** Version of the handler's code. Each operation stores the version that started it. Default 1; 1 to 1_000_000. */

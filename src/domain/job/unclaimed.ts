@@ -12,8 +12,8 @@ import type { WorkerReport } from './events.ts'
 import { reportUnclaimed } from './trouble.ts'
 
 const LOOK_MS = 1_500
-/** An idle worker with the default `pollMs` takes a job in half this time. */
-const UNTAKEN_MS = 2_000
+/** An idle worker with the default `pollMs` takes a job sooner. */
+const UNTAKEN_MS = 1_500
 /** Pause between two events of one kind and version. A job that is overdue for so long gets one even if other workers are busy. */
 const REPEAT_MS = 60_000
 /** The oldest jobs that are searched for a lease of another worker. */

@@ -34,7 +34,7 @@ export interface AtomicOptions extends Pick<TransactionOptions, 'isolation' | 'a
   readonly mode?: 'atomic' | undefined
   /** Time limit of one attempt, milliseconds. Default 30_000; 100 to 3_600_000. */
   readonly timeoutMs?: number | undefined
-  /** Warn if the transaction is not finished after this time, milliseconds. Default 4_000; 100 to 86_400_000. */
+  /** Warn if the transaction is not finished after this time, milliseconds. Default 3_000; 100 to 86_400_000. */
   readonly warnAfterMs?: number | undefined
 }
 
