@@ -5,7 +5,14 @@ import { processor } from '../../src/adapters/runners/bullmq/index.ts'
 import { type MemoryTx, memory } from '../../src/adapters/stores/memory/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
-import { createOnce, type EffectOptions, type KindOptions, type Warning, type WorkerEvent } from '../../src/index.ts'
+import {
+  createOnce,
+  type EffectOptions,
+  type KindOptions,
+  providers,
+  type Warning,
+  type WorkerEvent,
+} from '../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 
@@ -73,6 +80,7 @@ describe.concurrent('without a listener of the part', () => {
       answering(401, { type: 'invalid_request_error', message: 'Invalid API Key provided: SECRET' }),
       /HTTP 401 invalid_request_error, "Invalid API Key provided: \.\.\."\. Check the API key/,
     ],
+    ['a call times out', 'provider-failed', charging({ call: never, timeoutMs: 1 }), /no answer within 1 ms/],
     ['a provider refuses', 'effect-refused', answering(400, { code: 'no_amount' }), /HTTP 400 no_amount/],
     ['a call has no known result', 'effect-unknown', charging({}), /resolve [\da-f-]{36} --effect charge --found JSON/],
     ['reconcile throws', 'reconcile-failed', charging({ delivery: 'reconciled', reconcile: fail }), /RangeError at/],
@@ -107,6 +115,15 @@ describe.concurrent('without a listener of the part', () => {
     const flaky = charging({ call: (_request, { attempt }) => (attempt < 3 ? new Response('', { status: 429 }) : 1) })
     await once.define('bill', flaky).run(JOB)
     expect(codes()).toEqual(['provider-failed', 'recovered'])
+  })
+
+  test('a time-out is not taken for a 503 of the provider, which its profile allows to repeat', async () => {
+    const call = vi.fn(never)
+    const provider = { ...providers.generic, rules: [{ kind: 'transient', status: 503 }] } as const
+    const kind = observed(memory()).once.define('bill', charging({ call, timeoutMs: 1, provider }))
+    const error = await kind.run(JOB).catch((thrown: unknown) => thrown)
+    expect(call).toHaveBeenCalledOnce()
+    expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   })
 
   test('a late answer that proves a second charge names the command account', async () => {

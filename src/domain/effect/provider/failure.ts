@@ -11,6 +11,7 @@
  * @module
  */
 
+import { isOnceError } from '../../../shared/errors.ts'
 import { type AnswerHeaders, type Classified, classifyAnswer, type ProviderAnswer } from './classify.ts'
 import type { ProviderProfile } from './profile.ts'
 
@@ -66,6 +67,8 @@ export function classifyFailure(profile: ProviderProfile, thrown: unknown): Clas
  * `$metadata`), headers, and a body, parsed or not. Undefined without an answer.
  */
 export function answerOf(thrown: unknown): ProviderAnswer | undefined {
+  // Our own time-out and abort have the status 503, which a profile may take for "nothing happened".
+  if (isOnceError(thrown) && thrown.status === 503) return undefined
   const response = objectAt(thrown, 'response') ?? objectAt(thrown, '$response')
   const status =
     statusAt(thrown, 'statusCode', 'status', 'httpStatusCode', 'httpStatus') ??

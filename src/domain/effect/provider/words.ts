@@ -7,7 +7,8 @@
  * @module
  */
 
-import { causeOf } from '../../../shared/cause.ts'
+import { causeOf, wordsOf } from '../../../shared/cause.ts'
+import { isOnceError } from '../../../shared/errors.ts'
 import { codesIn, readBody } from './body.ts'
 import { answerOf } from './failure.ts'
 import type { ProviderProfile } from './profile.ts'
@@ -26,8 +27,9 @@ const VOCABULARY: ReadonlySet<string> = new Set(
 
 /** For example `HTTP 401 invalid_request_error, "Invalid API Key provided ..."`. */
 export function failureWords(profile: ProviderProfile, error: unknown): string {
+  if (isOnceError(error)) return error.message
   const answer = answerOf(error)
-  if (answer === undefined) return causeOf(error)
+  if (answer === undefined) return wordsOf(error) ?? causeOf(error)
   const body = readBody(answer.body)
   const head = statusAndCodes(answer.status, codesIn(body, profile.codesAt))
   const words = harmlessStart(typeof body === 'string' ? body : (codesIn(body, MESSAGES_AT)[0] ?? ''))
