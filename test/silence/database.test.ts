@@ -7,7 +7,7 @@ import { TLSSocket } from 'node:tls'
 import express from 'express'
 import pg from 'pg'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { idempotency } from '../../src/adapters/frameworks/express/index.ts'
+import { idempotency, onceOf } from '../../src/adapters/frameworks/express/index.ts'
 import { type PostgresOptions, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, OnceError } from '../../src/index.ts'
 import { freePort } from '../../src/tools/testing/services/postgres.ts'
@@ -210,4 +210,23 @@ test.each<[string, () => Promise<Partial<URL>>]>([
   const response = await fetch(url, { method: 'POST', headers: { 'idempotency-key': unique() } })
   expect(response.status).toBeGreaterThanOrEqual(500)
   expect(await response.text()).not.toMatch(/PostgreSQL|127\.0|shpo|GRANT|effectively_once|denied/)
+})
+
+test("the framework's error page is replaced if it quotes the store's error for a step", async () => {
+  const username = await role('in role pg_read_all_data')
+  await admin.query(`grant all on effectively_once.operation, effectively_once.route to ${username}`)
+  const { once } = open({ username })
+  const server = express()
+    .post('/steps', idempotency(once, { scope: () => 'ada', mode: 'run' }), (request, response, next) => {
+      onceOf(once, request)
+        .op.memo('price', () => 1)
+        .then((price) => response.json(price), next)
+    })
+    .listen(0, '127.0.0.1')
+  onTestFinished(() => void server.close())
+  await event(server, 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/steps`
+  const response = await fetch(url, { method: 'POST', headers: { 'idempotency-key': unique() } })
+  expect(response.status).toBe(500)
+  expect(await response.text()).not.toMatch(/PostgreSQL|GRANT/)
 })
