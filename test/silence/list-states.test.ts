@@ -114,7 +114,7 @@ describe.concurrent.for([
     )
     await expect(half).rejects.toThrow()
     await Promise.all([mail.start(job('m-1')), worker.start()])
-    const expected = ['job-fails 1 mail m-1', expect.stringContaining('needs-caller 1 -')]
+    const expected = ['job-fails 1 mail m-1', 'needs-caller 1 - half']
     await vi.waitFor(async () => expect(await seen()).toEqual(expected), UNTIL)
   })
 })

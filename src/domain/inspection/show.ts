@@ -41,7 +41,7 @@ export interface ShownStep extends Pick<StepRecord, 'name' | 'type'> {
 export interface ShownOperation {
   readonly id: string
   readonly scope: string
-  /** Null if only its hash is stored, as for every finished operation. */
+  /** Null if it is encrypted or only its hash is stored, as for every finished operation. */
   readonly key: string | null
   readonly state: 'succeeded' | 'rejected' | JobRecord['state']
   /** Null if the operation has its outcome. */

@@ -132,11 +132,12 @@ async function inbox(tables: Tables, nowMs: number, stillMs: number): Promise<Ju
   const isHeld = (row: Row) => row.owner !== undefined && row.dueAtMs > nowMs
   const isOld = (row: Row) => nowMs - row.createdAtMs >= stillMs
   const fails = (row: Row) => row.reason === 'failed' && isOld(row)
+  const blocks = (row: Row) => row.reason === 'no-handler' || fails(row)
   const busy = new Set(rows.filter(isHeld).map(({ mark }) => mark.consumer))
   const stateOf = (row: Row, head: Row): StandstillState | undefined => {
     if (isHeld(row) && !fails(row)) return isOld(row) ? 'handler-hangs' : undefined
     if (row.reason === 'no-handler') return row.reason
-    if (row.reason !== 'failed' && (head.reason === 'no-handler' || fails(head))) return 'key-stopped'
+    if (row.reason !== 'failed' && blocks(head)) return 'key-stopped'
     if (nowMs - row.dueAtMs >= stillMs && !busy.has(row.mark.consumer)) return 'no-consumer'
     return fails(row) ? 'handler-fails' : undefined
   }
@@ -144,7 +145,7 @@ async function inbox(tables: Tables, nowMs: number, stillMs: number): Promise<Ju
   const waiting = rows.flatMap((row): Judged[] => {
     const key = JSON.stringify([row.mark.consumer, row.delivery.orderingKey ?? row.seq])
     const head = heads.get(key) ?? row
-    heads.set(key, head)
+    if (blocks(head)) heads.set(key, head)
     const state = stateOf(row, head)
     if (state === undefined) return []
     const { mark, delivery, attempts, lastError, reason, owner, dueAtMs } = state === 'key-stopped' ? head : row

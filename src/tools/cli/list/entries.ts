@@ -25,8 +25,10 @@ export const ENTRY_TABLES: Record<keyof Entries, (entries: Entries) => Table> = 
   inbox: inboxTable,
 }
 
-export const needsCaller = ({ kind, leaseLeftMs }: Pick<JobSummary, 'kind' | 'leaseLeftMs'>): boolean =>
-  kind === null && leaseLeftMs === null
+/** No process has the operation, and no worker would take it, even after a `resolve` or `redrive`. */
+export function needsCaller(job: Pick<JobSummary, 'kind' | 'leaseLeftMs' | 'dueInMs'> & { state: string }): boolean {
+  return job.leaseLeftMs === null && (job.kind === null || (job.state === 'processing' && job.dueInMs === null))
+}
 
 function operationTable({ operations }: Entries): Table {
   return {

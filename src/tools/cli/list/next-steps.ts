@@ -71,6 +71,9 @@ export function redriveStep(id = 'ID'): NextStep {
   return ['Fix the cause of a parked operation, then let it continue', actCommand(`redrive ${id}`)]
 }
 
-export function callerStep(_id = 'ID'): NextStep {
-  return ['No worker continues a request or once.run. Its caller must repeat it with the same key']
+export function callerStep(id = 'ID'): NextStep {
+  return [
+    'A request or once.run continues when its caller repeats it with the same key. If the caller does not, let a job finish it',
+    actCommand(`finish ${id} --job KIND`),
+  ]
 }

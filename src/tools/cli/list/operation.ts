@@ -5,13 +5,13 @@
  */
 
 import type { ShownOperation, ShownStep } from '../../../domain/inspection/show.ts'
-import { age, type NextStep, paragraphs, printable, stepText, tableText } from '../table.ts'
+import { actCommand, age, type NextStep, paragraphs, printable, stepText, tableText } from '../table.ts'
 import { needsCaller } from './entries.ts'
 import { NO_KIND } from './groups.ts'
 import { callerStep, redriveStep, resolveStep } from './next-steps.ts'
 
-/** A name that means the same in every shell. Commands have a placeholder for any other. */
-const PLAIN_WORD = /^[a-z][\w.:-]*$/i
+/** A placeholder, unless the name means the same in every shell. */
+const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
 
 const instant = (ms: number | undefined) => (ms === undefined ? '-' : new Date(ms).toISOString())
 
@@ -50,7 +50,7 @@ export function operationText(operation: ShownOperation): string {
       ]),
     }),
     audit === null ? 'This store cannot show its audit log.' : '',
-    nextSteps(operation).map(stepText).join('\n'),
+    [...nextSteps(operation), ...undoStep(operation)].map(stepText).join('\n'),
   ])
 }
 
@@ -58,8 +58,8 @@ function factsText({ id, scope, key, state, unfinished: job }: ShownOperation): 
   const facts = {
     Operation: id,
     Scope: scope,
-    Key: key ?? '(only its hash is stored)',
-    State: state === 'processing' && job !== null && needsCaller(job) ? 'needs-caller' : state,
+    Key: key ?? '(hashed or encrypted)',
+    State: state === 'processing' && job !== null && needsCaller({ ...job, state }) ? 'needs-caller' : state,
     Kind: job && (job.kind === null ? NO_KIND : `${job.kind} (version ${job.version})`),
     Age: job && age(job.ageMs),
     Failures: job && String(job.failures),
@@ -83,10 +83,22 @@ function nextSteps({ id, state, steps, unfinished: job }: ShownOperation): NextS
   }
   const next = steps
     .filter((step) => step.state === 'unknown' || (step.state === 'intended' && job.dueInMs === null))
-    .map(({ name }) => resolveStep(id, PLAIN_WORD.test(name) ? name : undefined))
+    .map(({ name }) => resolveStep(id, nameInCommand(name)))
   if (state === 'parked') next.push(redriveStep(id))
-  if (needsCaller(job)) next.push(callerStep(id))
+  if (needsCaller({ ...job, state })) next.push(callerStep(id))
   if (job.dueInMs === 0) next.push(['It is due, and waits for a worker with its kind and version'])
   else if (job.dueInMs !== null) next.push([`A worker can continue it in ${age(job.dueInMs)}`])
   return next
+}
+
+function undoStep({ id, audit, unfinished }: ShownOperation): NextStep[] {
+  const last = audit?.at(-1)
+  if (last === undefined || (unfinished === null && last.act !== 'operation.resolve')) return []
+  const words = {
+    'effect.resolve': `resolve ${id} --effect ${nameInCommand(last.subject.slice(id.length + 1))}`,
+    'operation.resolve': `resolve ${id}`,
+    'operation.redrive': `redrive ${id}`,
+  }[last.act]
+  if (words === undefined) return []
+  return [['If the last act was a mistake, and nothing has built on it', actCommand(`undo ${words}`)]]
 }

@@ -192,9 +192,10 @@ where consumer = :consumer::text and owner is null and due_at > pg_catalog.clock
 
 -- name: inbox.list_waiting
 -- prepared: no
+-- `seq > 0` is the condition of the index inbox_waiting_oldest.
 select id, consumer, source, message_id, type, topic, ordering_key, reason, attempts, due_at,
   owner is not null as claimed, last_error, history, created_at
 from :schema.inbox_waiting
-where :consumer::text is null or consumer = :consumer::text
+where (:consumer::text is null or consumer = :consumer::text) and seq > 0
 order by seq
 limit :limit::int;

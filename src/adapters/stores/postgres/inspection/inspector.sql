@@ -1,44 +1,42 @@
--- Work that stands still, in groups. A standstill fills a table faster than its statistics follow, so no statement joins two
--- large sets: each reads its table once, and then looks up the first row of each group that it returns.
+-- Work that stands still, in groups. Each statement sums up its table, and then looks up the first row of each group that it
+-- returns. A standstill fills a table faster than its statistics follow, so no statement leaves the join of two large sets
+-- to the planner.
 
 -- name: inspection.operations
 -- prepared: no
 -- Due jobs are a backlog, not a standstill, while a job of their kind runs. Workers take the oldest job first, so the same
 -- holds while a kind that runs has older due jobs.
-with judged as (
-  select job.id, job.kind, job.kind_version, job.due_at, held, open_call.name as effect,
-    coalesce(open_call.since, case when job.state = 'processing' and job.due_at <= still then job.due_at end, job.created_at) as since,
+with unfinished as (
+  select id, state, kind, kind_version, created_at, due_at, failures, claims, reason,
+    coalesce(lease_until > pg_catalog.now(), false) as held,
+    (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still
+  from :schema.operation
+  where expires_at = 'infinity'
+), judged as (
+  select state as stored_state, kind, kind_version, held,
+    case when state = 'processing' and due_at <= still then due_at else created_at end as since,
+    case when held then (
+      select step.name from :schema.step
+      where step.operation_id = job.id and step.state = 'intended' and step.looks < 32767 and step.first_attempt_at <= still
+      order by step.position
+      limit 1) end as effect,
     case
-      when job.state <> 'processing' then job.state::text
-      when open_call.name is not null then 'call-hangs'
-      when job.kind is null then case when not held then (
+      when state <> 'processing' then state::text
+      when due_at is null then case when not held then (
         select 'needs-caller' from :schema.step
         where step.operation_id = job.id and step.type <> 'memo' and step.state <> 'refused'
           and (step.state <> 'intended' or step.looks < 32767)
         limit 1) end
-      when job.due_at <= still then 'no-worker'
-      when job.created_at <= still
-        and (job.failures > held::int or job.claims > 2 or job.reason = 'SECRET_MISSING' and not held) then 'job-fails'
+      when due_at <= still then 'no-worker'
+      when created_at <= still and (failures > held::int or claims > 2 or reason = 'SECRET_MISSING' and not held) then 'job-fails'
     end as state
-  from :schema.operation job
-  cross join lateral (
-    select (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still,
-      coalesce(job.lease_until > pg_catalog.now(), false) as held
-  ) facts
-  left join lateral (
-    select step.name, step.first_attempt_at as since from :schema.step
-    where held and step.operation_id = job.id and step.state = 'intended' and step.looks < 32767
-      and step.first_attempt_at <= still
-    order by step.position
-    limit 1
-  ) open_call on true
-  where job.expires_at = 'infinity'
+  from unfinished job
 ), grouped as (
-  select state, kind, kind_version, effect, pg_catalog.count(*) as count, pg_catalog.min(since) as since,
-    (pg_catalog.array_agg(id order by since, id))[1] as id,
+  select case when effect is null then state else 'call-hangs' end as state, stored_state, kind, kind_version, effect,
+    pg_catalog.count(*) as count, pg_catalog.min(since) as since,
     pg_catalog.bool_or(pg_catalog.bool_or(held)) over (partition by kind, kind_version) as runs
   from judged
-  group by state, kind, kind_version, effect
+  group by 1, stored_state, kind, kind_version, effect
 ), ranked as (
   select *, pg_catalog.row_number() over (partition by state order by since) as place,
     pg_catalog.count(*) over (partition by state) as groups
@@ -46,15 +44,22 @@ with judged as (
   where state <> 'no-worker' or state = 'no-worker'
     and since < all(select backlog.since from grouped backlog where backlog.state = 'no-worker' and backlog.runs)
 )
-select state, kind as name, kind_version as version, count, groups, id, effect, job.*,
-  pg_catalog.date_part('epoch', pg_catalog.now() - since) * 1000 as oldest_ms,
-  (select provider_key from :schema.step where step.operation_id = ranked.id and step.name = ranked.effect) as provider_key
+select ranked.state, ranked.kind as name, ranked.kind_version as version, count, groups, effect, provider_key,
+  job.id, scope, payload, failures + claims as attempts, reason as last_error,
+  case when lease_until is null then pg_catalog.date_part('epoch', due_at - pg_catalog.now()) * 1000 end as due_in_ms,
+  pg_catalog.date_part('epoch', pg_catalog.now() - coalesce(first_attempt_at, since)) * 1000 as oldest_ms
 from ranked
 cross join lateral (
-  select scope, payload, failures + claims as attempts, reason as last_error,
-    case when lease_until is null then pg_catalog.date_part('epoch', due_at - pg_catalog.now()) * 1000 end as due_in_ms
-  from :schema.operation where operation.id = ranked.id limit 1
+  select * from :schema.operation
+  where ranked.state = 'no-worker' and kind = ranked.kind and kind_version = ranked.kind_version and due_at = since
+  union all
+  select * from :schema.operation
+  where expires_at = 'infinity' and state = stored_state and created_at = since and kind is not distinct from ranked.kind
+  limit 1
 ) job
+left join lateral (
+  select provider_key, first_attempt_at from :schema.step where operation_id = job.id and name = effect limit 1
+) open_call on true
 where place <= :limit::int;
 
 -- name: inspection.effects
@@ -132,42 +137,45 @@ cross join lateral (
 
 -- name: inspection.inbox
 -- prepared: no
--- Every message of a listener begins as `behind`, so only the first row of its key shows whether the key is stopped.
--- Due messages are a backlog while their consumer holds any claim.
-with waiting as (
-  select id, seq, consumer, coalesce(type, topic) as name, reason, due_at, created_at,
-    owner is not null and due_at > pg_catalog.now() as held, still,
-    pg_catalog.first_value(case when ordering_key is not null
-      and (reason = 'no-handler' or reason = 'failed' and created_at <= still) then id end)
-      over (partition by ordering_key collate "C", consumer collate "C" order by seq rows unbounded preceding) as blocker
-  from :schema.inbox_waiting, (select (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still) facts
-), judged as (
-  select *, case
-      when held then case when created_at > still then null when reason = 'failed' then 'handler-fails' else 'handler-hangs' end
-      when reason = 'no-handler' then reason
-      when blocker is not null and reason <> 'failed' then 'key-stopped'
-      when due_at <= still and consumer <> all(array(
-        select distinct consumer from :schema.inbox_waiting where owner is not null and due_at > pg_catalog.now()
-      )) then 'no-consumer'
-      when reason = 'failed' and created_at <= still then 'handler-fails'
+-- Every message of a listener begins as `behind`, so only an earlier row of its key shows whether the key is stopped.
+-- Due messages are a backlog while their consumer holds any claim. The join is a full one, because that is never a nested loop.
+with waiting as not materialized (
+  select consumer, ordering_key, seq, coalesce(type, topic) as name, reason, due_at, created_at,
+    owner is not null and due_at > pg_catalog.now() as held
+  from :schema.inbox_waiting
+), still as (
+  select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond' as since
+), blockers as (
+  select consumer, ordering_key, pg_catalog.min(seq) as blocker
+  from waiting
+  where ordering_key is not null and (reason = 'no-handler' or reason = 'failed' and created_at <= (select since from still))
+  group by consumer, ordering_key
+), judged as materialized (
+  select consumer, name, seq, blocker, created_at, case
+      when reason = 'no-handler' and not held then reason
+      when blocker < seq and reason <> 'failed' and not held then 'key-stopped'
+      when created_at > (select since from still) then null
+      when due_at <= (select since from still) and consumer <> all(array(select distinct consumer from waiting where held))
+        then 'no-consumer'
+      when reason = 'failed' then 'handler-fails'
+      when held then 'handler-hangs'
     end as state
   from waiting
-), grouped as (
-  select state, pg_catalog.count(*) as count, pg_catalog.min(created_at) as since, (pg_catalog.array_agg(id order by seq))[1] as id
+  full join blockers using (consumer, ordering_key)
+), ranked as (
+  select state, consumer, pg_catalog.min(seq) as seq, pg_catalog.count(*) as count, pg_catalog.min(created_at) as since,
+    pg_catalog.count(*) over (partition by state) as groups,
+    pg_catalog.row_number() over (partition by state order by pg_catalog.min(seq)) as place
   from judged
   where state <> 'key-stopped'
   group by state, consumer, name
-), ranked as (
-  select *, pg_catalog.count(*) over (partition by state) as groups,
-    pg_catalog.row_number() over (partition by state order by since) as place
-  from grouped
 ), shown as (
-  select state, count, since, id, groups from ranked where place <= :limit::int
+  select state, consumer, seq, count, since, groups from ranked where place <= :limit::int
   union all (
-    select 'key-stopped', pg_catalog.count(*), pg_catalog.min(created_at) as since, blocker, pg_catalog.count(*) over ()
+    select 'key-stopped', consumer, blocker, pg_catalog.count(*), pg_catalog.min(created_at) as since, pg_catalog.count(*) over ()
     from judged
     where state = 'key-stopped'
-    group by blocker
+    group by blocker, consumer
     order by since
     limit :limit::int
   )
@@ -177,7 +185,7 @@ from shown
 cross join lateral (
   select message_id as id, consumer, coalesce(type, topic) as name, ordering_key, attempts, last_error,
     case when owner is null and reason = 'failed' then pg_catalog.date_part('epoch', due_at - pg_catalog.now()) * 1000 end as due_in_ms
-  from :schema.inbox_waiting where inbox_waiting.id = shown.id limit 1
+  from :schema.inbox_waiting where consumer = shown.consumer and seq = shown.seq and seq > 0 limit 1
 ) message
 union all (
   select 'quarantined', pg_catalog.count(*), pg_catalog.count(*) over (),
