@@ -227,7 +227,10 @@ export class JobWorker<Tx> implements Worker {
         : ownWork(job, handler, kind.settings)
     } catch (error) {
       // An unreadable payload fails like a handler: it is counted, reported, and finally parked.
-      work = { key: '', run: () => Promise.reject(error as Error), settings: { ...kind.settings, finishes } }
+      const run = () => {
+        throw error
+      }
+      work = { key: '', run, settings: { ...kind.settings, finishes } }
     }
     return await runClaimed(
       this.#engine,
