@@ -153,6 +153,21 @@ describe.skipIf(amqpUrl === null)('effectively-once relay', async () => {
     expect(await received(3)).toHaveLength(3)
   })
 
+  test('--until-drained says which messages are left and why, without a line for each', async ({ onTestFinished }) => {
+    await channel.unbindQueue(queue, exchange, '#')
+    onTestFinished(async () => {
+      await channel.bindQueue(queue, exchange, '#')
+      await pool.query('delete from effectively_once.outbox_parked; delete from effectively_once.outbox_quarantine')
+    })
+    for (const key of ['left-1', 'left-2', 'left-3', 'damaged']) await place(key)
+    await pool.query("update effectively_once.outbox set headers = '[]' where ordering_key = 'damaged'")
+    const relay = start('--until-drained')
+    expect(await relay.ended).toBe(0)
+    expect(relay.err()).not.toContain('left-1')
+    expect(relay.err().match(/^No queue takes the topic/gm)).toHaveLength(1)
+    expect(relay.err()).toMatch(/left in the outbox.*no-queue +3 .*order.created.v1.*In quarantine: 1 .*headers/s)
+  })
+
   test('without a broker it stops in time, leaves the pending messages in the outbox and says so', async () => {
     await place('f')
     await configure({ amqp: 'amqp://127.0.0.1:1' })

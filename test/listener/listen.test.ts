@@ -187,7 +187,7 @@ describe('deployments', () => {
     await advance(pool, 3_600_000)
     await listen({ mail: { topics: ['placed'], job: once.define('receipt', { version: 2, handler() {} }) } })
     await warned('listener-absent')
-    expect(warnings[0]?.message).toContain('version 1 of "receipt"')
+    expect(warnings[0]?.message).toContain('"receipt" of version 1')
   })
 
   test('an old process that restarts keeps the messages of a new listener and a new topic', async () => {

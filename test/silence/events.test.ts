@@ -73,6 +73,36 @@ describe.concurrent('warnings about messages', () => {
     await warned('consumer-slow', /"order.paid".*handlerTimeoutMs/)
   })
 
+  test('an onEvent that throws is reported', async (context) => {
+    const { warned } = shop(context, { onEvent: () => JSON.parse('secret') })
+    await warned('callback-failed', /onEvent of Consumer "billing" threw SyntaxError/)
+  })
+
+  test('the parked job of a listener is reported with its command', async (context) => {
+    const { once, add, warned } = application(context)
+    const job = once.define('mail', { failuresMax: 1, handler: () => Promise.reject(new Error('secret')) })
+    const listeners = await once.listen({ mail: { topics: ['order.paid'], job } })
+    context.onTestFinished(() => listeners.stop())
+    await add('order.paid')
+    await warned('listener-job-stopped', /Listener "mail".*parked.*redrive/)
+    context.expect(JSON.stringify(await listeners.health())).toContain('running')
+  })
+
+  test('a connection that comes back at once is not reported', async (context) => {
+    const { once, run, warned, warnings } = application(context)
+    const broker = memoryBroker()
+    broker.queue('orders', { topics: [] })
+    const source = broker.source('orders')
+    const consumer = run(once.consumer({ name: 'brief', source, handlers }))
+    await eventually('it runs', () => consumer.health().state === 'running')
+    broker.outage()
+    broker.recover()
+    // This later failure is reported after the same delay.
+    run(once.relay({ broker: rabbitmq(() => Promise.reject(new Error('down')), { exchange: '' }) }))
+    await warned('relay-broker', /down/)
+    context.expect(warnings).toHaveLength(1)
+  })
+
   test('a missing database is named in warnings, and in events and health as JSON', async (context) => {
     const database = await createDatabase()
     const url = Object.assign(new URL(database.url), { pathname: '/mistyped' })

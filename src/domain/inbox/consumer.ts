@@ -8,7 +8,7 @@
 import type { ConnectionState, Subscription } from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { tell } from '../../shared/listener.ts'
+import { failureOf, tell } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
 import { Reporter } from '../../shared/reporter.ts'
@@ -36,6 +36,7 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #loop = new Loop('consumer')
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
+  readonly #onEventFailed: (error: unknown) => void
   readonly #trouble: ConsumerTrouble
   readonly #connections: ConnectionTrouble
   /** The state that `health` and events report. It is finer than the state of the loop. */
@@ -50,8 +51,9 @@ export class ConsumerShell<Tx> implements Consumer {
     settings: ConsumerSettings<Tx>,
     host: ConsumerHost<Tx>,
     part: ConsumerPart = consumerPart(settings.consumer),
-    reporters: Reporters = reportersOf(host.reporter ?? new Reporter(), settings.onEvent),
+    reporters: Reporters = reportersOf(host.reporter ?? new Reporter({ quiet: true }), settings.onEvent),
   ) {
+    this.#onEventFailed = failureOf(`onEvent of ${part.subject}`, reporters.always)
     this.#trouble = new ConsumerTrouble(reporters, part, settings)
     this.#connections = new ConnectionTrouble(reporters, part.connections, settings.source)
     this.#settings = settings
@@ -271,7 +273,7 @@ export class ConsumerShell<Tx> implements Consumer {
 
   #emit(event: ConsumerReport): void {
     this.#trouble.onEvent(event)
-    tell(this.#settings.onEvent, event)
+    tell(this.#settings.onEvent, event, this.#onEventFailed)
   }
 }
 

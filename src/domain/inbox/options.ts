@@ -145,7 +145,7 @@ export interface ConsumerOptions<Tx> {
   readonly horizonMs?: number | undefined
   /** How long `stop` waits for running handlers, milliseconds. Default 30_000; 0 to 3_600_000. */
   readonly stopTimeoutMs?: number | undefined
-  /** Called with events, in place of warnings on the console. They contain no payloads. Errors that it throws are ignored. */
+  /** Called with events, in place of warnings on the console. They contain no payloads. Its first error causes a warning. */
   readonly onEvent?: ((event: ConsumerEvent) => void) | undefined
 }
 
@@ -153,7 +153,7 @@ export interface ConsumerOptions<Tx> {
 export interface ConsumerHost<Tx> {
   readonly store: InboxStore<Tx>
   readonly outbox: OutboxLimits
-  /** Default: the console. */
+  /** Default: no warnings. */
   readonly reporter?: Reporter | undefined
   /** Called after a commit that left outbox rows: rings the relay's bell. */
   readonly afterCommit?: ((rows: readonly OutboxRow[]) => void) | undefined

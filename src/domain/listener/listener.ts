@@ -6,9 +6,9 @@
  */
 
 import { causeOf } from '../../shared/cause.ts'
-import { inOwnWords } from '../../shared/error-name.ts'
+import { inOwnWords, nameOfError } from '../../shared/error-name.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { tell } from '../../shared/listener.ts'
+import { failureOf, tell } from '../../shared/listener.ts'
 import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import type { Wake } from '../../shared/wake.ts'
 import { ConsumerShell } from '../inbox/consumer.ts'
@@ -25,7 +25,7 @@ import { withoutWork } from '../transaction/running.ts'
 import { NO_SOURCE } from './no-broker.ts'
 import type { Listener, ListenerJob, ListenOptions } from './options.ts'
 import { consumerOf, type Topics } from './subscriptions.ts'
-import { ERROR_STEP, listenerPart, reportWorker } from './trouble.ts'
+import { ERROR_STEP, JobReporter, listenerPart } from './trouble.ts'
 
 export interface ListenerHost<Tx> {
   readonly engine: Engine<Tx>
@@ -136,7 +136,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     onEvent(event) {
       if (event.event === 'applied') host.worked()
       if (event.event === 'applied' && job !== undefined) for (const wake of host.wakes) wake.ring()
-      tell(options.onEvent, event)
+      return options.onEvent?.(event)
     },
   })
   const afterCommit = () => store.outbox.bell.ring()
@@ -162,7 +162,8 @@ function startingJob<Tx>(name: string, job: ListenerJob<Tx>): Handler<Tx> {
 function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): Worker | undefined {
   const { job, concurrency, pollMs } = listener
   if (job === undefined) return undefined
-  return createWorker(host.engine, host.wakes, {
+  const engine = { ...host.engine, reporter: new JobReporter(host.engine.reporter, name, job.name) }
+  return createWorker(engine, host.wakes, {
     kinds: [job as WorkableKind<Tx>],
     concurrency,
     pollMs,
@@ -170,17 +171,17 @@ function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<
     onEvent(event) {
       if (event.event === 'completed' || event.event === 'released') host.worked()
       if (event.event === 'released' && event.error !== undefined) reportError(host, name, event.error)
-      reportWorker(host.engine.reporter, name, job.name, event)
     },
   })
 }
 
 function reportError<Tx>({ onError, engine }: ListenerHost<Tx>, listener: string, error: unknown): void {
   if (onError !== undefined) {
+    const onFailure = failureOf('onError of once.listen', engine.reporter)
     // Its queries through a guarded pool must not be rolled back with the handler.
-    withoutWork(() => tell(() => onError(error, { listener }), undefined))
+    withoutWork(() => tell(() => onError(error, { listener }), undefined, onFailure))
     return
   }
   const message = `Listener "${listener}" failed: ${causeOf(error)}. ${ERROR_STEP}`
-  engine.reporter.trouble('listener-failed', message, listener)
+  engine.reporter.trouble('listener-failed', message, listener + nameOfError(error))
 }

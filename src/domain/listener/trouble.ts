@@ -1,14 +1,12 @@
 /**
- * Trouble: the warnings about listeners. Most sentences are those of the relay and the consumer, with the words below.
+ * Trouble: the warnings about listeners. Relay, consumer and worker have the sentences; listeners have their own codes.
  *
  * @module
  */
 
-import type { Reporter } from '../../shared/reporter.ts'
+import { Reporter } from '../../shared/reporter.ts'
 import type { ConsumerPart } from '../inbox/trouble.ts'
-import type { WorkerEvent } from '../job/events.ts'
 import type { Engine } from '../operation/engine.ts'
-import { LIST } from '../outbox/connection-trouble.ts'
 import type { RelayPart } from '../outbox/trouble.ts'
 import { consumerOf, readSubscriptions } from './subscriptions.ts'
 
@@ -37,12 +35,44 @@ export function listenerPart(name: string, hasOnError: boolean): ConsumerPart {
   }
 }
 
-export function reportWorker(reporter: Reporter, name: string, kind: string, event: WorkerEvent): void {
-  if (event.event === 'parked' || (event.event === 'released' && event.state !== 'processing')) {
-    reporter.report('listener-job-stopped', `A job of listener "${name}" waits for a person. ${LIST} shows it`)
-  } else if (event.event === 'unclaimed' && event.kind === kind) {
-    const cause = `Jobs of listener "${name}" wait for version ${event.version} of "${kind}", which this process does not have`
-    reporter.report('listener-absent', `${cause}. Keep the handlers of old versions in earlier of once.define`)
+const JOB_CODES: Readonly<Record<string, string>> = {
+  'job-parked': 'listener-job-stopped',
+  'effect-unknown': 'listener-job-stopped',
+  'effect-in-doubt': 'listener-job-stopped',
+  'job-unclaimed': 'listener-absent',
+}
+
+/** Passes the warnings of a listener's worker on. Its `onEvent` is ours, so that must not replace the console. */
+export class JobReporter extends Reporter {
+  readonly #to: Reporter
+  readonly #listener: string
+  readonly #kind: string
+
+  constructor(to: Reporter, listener: string, kind: string) {
+    super()
+    this.#to = to
+    this.#listener = listener
+    this.#kind = kind
+  }
+
+  override trouble(code: string, message: string, about = '', afterMs = 0): void {
+    // The listener reports errors itself, because it has `onError`. Other kinds belong to other workers.
+    if (code === 'job-failed' || (code === 'job-unclaimed' && !about.startsWith(`${this.#kind} `))) return
+    const own = JOB_CODES[code]
+    if (own === undefined) this.#to.trouble(code, message, about, afterMs)
+    else this.#to.trouble(own, `Listener "${this.#listener}": ${message}`, this.#listener + code + about, afterMs)
+  }
+
+  override report(code: string, message: string, about?: string): void {
+    this.#to.report(code, message, about)
+  }
+
+  override recovered(code: string, message: string | undefined, about?: string): void {
+    this.#to.recovered(code, message, about)
+  }
+
+  override unlessHeardBy(): Reporter {
+    return this
   }
 }
 

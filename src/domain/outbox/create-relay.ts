@@ -17,7 +17,7 @@ import { type RelayOptions, relaySettings } from './relay-options.ts'
  */
 export function createRelay(
   options: RelayOptions & { readonly store: OutboxStore },
-  reporter: Reporter = new Reporter(),
+  reporter: Reporter = new Reporter({ quiet: true }),
   routing?: () => Promise<Routing>,
 ): Relay {
   const settings = relaySettings(options)

@@ -50,7 +50,7 @@ export interface RelayOptions {
   readonly backoff?: Backoff | undefined
   /** How long `stop` waits for confirmations, milliseconds. Default: `publishTimeoutMs`; 0 to 600_000. */
   readonly stopTimeoutMs?: number | undefined
-  /** Called with each event, in place of warnings on the console. Errors that it throws are ignored. */
+  /** Called with each event, in place of warnings on the console. Its first error causes a warning. */
   readonly onEvent?: ((event: RelayEvent) => void) | undefined
 }
 
@@ -77,7 +77,7 @@ export const RELAY_OPTIONS: OptionTable<WithStore, 'onEvent'> = /* @__PURE__ */ 
 
 export interface RelaySettings extends Settings<Omit<WithStore, 'stopKeyOnQuarantine' | 'onEvent'>> {
   readonly stopsKey: (topic: string) => boolean
-  readonly emit: (event: RelayReport) => void
+  readonly emit: (event: RelayReport, onFailure?: (error: unknown) => void) => void
   readonly onEvent: RelayOptions['onEvent']
   /** Added by the running relay, for its lanes. */
   readonly trouble?: RelayTrouble
@@ -91,7 +91,7 @@ export function relaySettings(options: WithStore): RelaySettings {
     ...settings,
     onEvent,
     stopsKey: (topic) => (typeof stops === 'boolean' ? stops : stops.includes(topic)),
-    emit: (event) => tell(onEvent, relayEvent(event)),
+    emit: (event, onFailure) => tell(onEvent, relayEvent(event), onFailure),
   }
 }
 

@@ -10,6 +10,7 @@ import type { BellState, PendingView } from '../../contracts/store/outbox.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { failureOf } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { refuseBound, waitOptions } from '../../shared/options.ts'
 import type { Reporter } from '../../shared/reporter.ts'
@@ -74,6 +75,7 @@ const TAKEOVER_LAG_MS = 20
 export class RunningRelay implements Relay {
   readonly #settings: RelaySettings
   readonly #routing: Routing
+  readonly #onEventFailed: (error: unknown) => void
   readonly #trouble: RelayTrouble
   readonly #owner: string = randomUUID()
   readonly #lanes: Map<number, { readonly lane: Lane; readonly ended: Promise<void> }> = new Map()
@@ -91,6 +93,7 @@ export class RunningRelay implements Relay {
   #connection: ConnectionState = { kind: 'closed', reason: 'not started' }
 
   constructor(settings: RelaySettings, reporter: Reporter, routing: Routing = DIRECT, part: RelayPart = RELAY) {
+    this.#onEventFailed = failureOf('onEvent of the relay', reporter)
     this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker)
     this.#routing = routing
     this.#settings = { ...settings, trouble: this.#trouble, emit: (event) => this.#emit(event, settings.emit) }
@@ -258,7 +261,7 @@ export class RunningRelay implements Relay {
       this.#hasReportedOutage = isAway
     }
     this.#trouble.onEvent(event)
-    emit(event)
+    emit(event, this.#onEventFailed)
   }
 
   #look(): void {

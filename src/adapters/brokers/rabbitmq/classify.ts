@@ -47,7 +47,7 @@ export function consumerTimeoutMs(reason: string): number | undefined {
 export function amqpReason(error: unknown): string {
   if (!(error instanceof Error)) return 'unknown error'
   // A host with several addresses fails with one error for each, and without a message of its own.
-  if (error instanceof AggregateError && error.message === '') return amqpReason(error.errors.at(-1))
+  if (error instanceof AggregateError && error.errors.length > 0) return amqpReason(error.errors.at(-1))
   const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name
   // The application's `connect` may quote its URL.
   const words = error.message.replace(/(amqps?:\/\/)\S*@/gi, '$1')

@@ -8,11 +8,11 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import type { RelayEvent } from '../../../domain/outbox/events.ts'
 import type { Relay } from '../../../domain/outbox/relay.ts'
 import { type Bounded, bounded } from '../../../shared/waiting.ts'
 import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, UsageError } from '../io.ts'
+import { leftInOutbox, relayLog } from '../relay-log.ts'
 
 interface RelayFlags {
   readonly config?: string
@@ -51,17 +51,16 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
     throw new UsageError(`${path} must export \`relay\`: the options of once.relay(), for example { broker }`)
 
   await once.check()
+  const print = flags.json === true ? (event: unknown) => io.out(JSON.stringify(event)) : relayLog(io, options.broker)
   let published = 0
   let stopping = false
   const running = once.relay({
     ...options,
     onEvent: (event) => {
-      options.onEvent?.(event)
       if (event.event === 'published') published += event.count
       // The relay closes its own connection when it stops. That is not worth a line.
-      if (stopping && event.event === 'disconnected') return
-      if (flags.json === true) io.out(JSON.stringify(event))
-      else if (event.event !== 'published') io.err(inWords(event))
+      if (!stopping || event.event !== 'disconnected') print(event)
+      return options.onEvent?.(event)
     },
   })
   await running.start()
@@ -81,6 +80,8 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
     io.err(`The relay did not stop within ${STOP_MS} ms. Other relays take over when its leases end`)
   if (!complete) io.err('Some messages were not published. They stay in the outbox for the next relay')
   if (flags.json !== true) io.out(`published ${published} messages`)
+  const left = flags.untilDrained === true && complete ? await leftInOutbox(once.admin, running) : ''
+  if (left !== '') io.err(left)
 }
 
 /** Whether nothing was left to send before the signal; rejects when the store cannot be asked. */
@@ -107,35 +108,4 @@ function milliseconds(text: string): number {
     throw new InvalidArgumentError('It must be a whole number of milliseconds from 0 to 600000.')
   }
   return value
-}
-
-function inWords(event: Exclude<RelayEvent, { event: 'published' }>): string {
-  switch (event.event) {
-    case 'laneAcquired':
-      return `lane ${event.lane}: this relay publishes it now${event.deaths > 0 ? ` (${event.deaths} relays crashed on it)` : ''}`
-    case 'laneLost':
-      return `lane ${event.lane}: another relay took it over`
-    case 'laneReleased':
-      return `lane ${event.lane}: released for other relays`
-    case 'laneForeign':
-      return `lane ${event.lane}: nothing is published, because its rows come from another database cluster. If the copy is meant to publish, call store.outbox.adoptCluster`
-    case 'waiting':
-      return `message ${event.messageId} (${event.topic}): ${event.reason}, attempt ${event.attempt}; next attempt in ${event.delayMs} ms`
-    case 'quarantined':
-      return `message ${event.messageId} (${event.topic}) is in quarantine: ${event.reason}. See npx --no effectively-once list`
-    case 'disconnected':
-      return `no connection to the broker: ${event.reason}`
-    case 'connected':
-      return 'connected to the broker'
-    case 'slowRead':
-      return `lane ${event.lane}: reading messages took ${event.ms} ms. Look for long transactions in the database`
-    case 'storeUnavailable':
-      return `no connection to the database: ${event.reason}`
-    case 'storeAvailable':
-      return 'connected to the database'
-    case 'bell':
-      return event.hearing
-        ? 'listening for database notifications'
-        : `no database notifications, polling instead: ${event.reason ?? 'unknown reason'}`
-  }
 }
