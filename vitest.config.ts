@@ -32,6 +32,7 @@ const on15 = (postgresBinaries: string): TestProjectConfiguration => ({
       'test/conformance/{operation,inbox,outbox,job}.test.ts',
       'test/operation/{explain,in-transaction,outcome,pool,transaction}.test.ts',
       'test/postgres/frozen-step.heavy.test.ts',
+      'test/silence/list-states.test.ts',
       'test/torture/guard-{lost-answers,races}.test.ts',
     ],
     globalSetup: [SERVER],
