@@ -36,9 +36,9 @@ export async function explain(
 ): Promise<void> {
   if (onNotice === undefined && !MISTAKES.has(answer)) return
   const message = (await lines().catch(() => [`The answer is ${answer}; the details could not be read.`])).join('\n')
-  if (onNotice !== undefined) tell(onNotice, { id, answer, message })
-  else
-    reporter.trouble('act-refused', id === undefined ? message : `Message ${id} was not redriven. ${message}`, answer)
+  if (onNotice !== undefined) return tell(onNotice, { id, answer, message })
+  const subject = id === undefined ? '' : `Message ${id} was not redriven. `
+  reporter.trouble('act-refused', subject + message.replaceAll('\n', ' '), answer)
 }
 
 export async function openCallsOf({ store }: Acting, id: string): Promise<readonly string[]> {

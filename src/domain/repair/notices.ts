@@ -52,7 +52,7 @@ export function notRedriven(
 ): string {
   switch (answer) {
     case 'needsRetry':
-      return `Operation ${id} was not redriven: it is not parked, and only a retry of the request (or of once.run) can continue it. ${finishing(id)}${stillOpen(id, calls)}`
+      return `Operation ${id} was not redriven: it is not parked, and only a retry of the request (or of once.run) can continue it.\n${finishing(id)}${stillOpen(id, calls)}`
     case 'alreadyDue':
       return `Job ${id} was not redriven: it is already due. Check that a worker runs with its kind and version, and has room for it.`
     case 'notFound':
@@ -73,7 +73,7 @@ function continuation({ id, state, kind, dueInMs }: JobRecord): string {
   if (state === 'parked')
     return `nothing runs, because the operation is parked. To let it continue, run ${command(`redrive ${id}`)}.`
   if (kind === null)
-    return `nothing runs until the caller retries with the same key. That retry continues after the stored steps. ${finishing(id)}`
+    return `nothing runs until the caller retries with the same key. That retry continues after the stored steps.\n${finishing(id)}`
   if (dueInMs === null) return 'the job waits for a proof.'
   const when = dueInMs === 0 ? '' : `, in ${Math.ceil(dueInMs / 1_000)} s`
   return `a worker for the kind ${shellWord(finisherOf(kind) ?? kind)} continues after the stored steps${when}.`
@@ -86,7 +86,7 @@ function finishing(id: string): string {
 function stillOpen(id: string, [call]: readonly string[]): string {
   if (call === undefined) return ''
   const name = shellWord(call)
-  return ` The call ${name} has no known result. Unless a repeat or \`reconcile\` settles it, the operation stops there until ${command(`resolve ${id} --effect ${name} --found JSON`)}.`
+  return `\nThe call ${name} has no known result. Unless a repeat or \`reconcile\` settles it, the operation stops there until ${command(`resolve ${id} --effect ${name} --found JSON`)}.`
 }
 
 export function operationEnded(isFound: boolean): string {
@@ -129,7 +129,7 @@ export const RELISTED = 'Next: the call is listed again, until it is accounted f
 export const REDO = 'To take the undo back, repeat the act.'
 
 export const OBSTACLES: Readonly<Record<Exclude<UndoAnswer, 'undone'>, string>> = {
-  notFound: `There is no such act to undo: it was not made, was final, is undone already, or is older than ${HOURS}.`,
+  notFound: `There is no such act to undo: it was not made, was final, is undone already, or is older than ${HOURS}. Name it as the act did, with its --effect, --outbox or --inbox.`,
   busy: BUSY,
   outcomeRead:
     'A caller may already have got the outcome, and every retry must get the same one. Correct it with a new operation.',
