@@ -34,7 +34,12 @@ beforeAll(async () => {
     [ROWS],
   )
   await guard.admin.query(
-    'vacuum analyze effectively_once.operation, effectively_once.inbox, effectively_once.outbox_history',
+    `insert into effectively_once.undo (act, subject, former, at)
+     select 'inbox.discard', n::text, '{}', now() + n * interval '1 second' from generate_series(1, $1::int) n`,
+    [ROWS],
+  )
+  await guard.admin.query(
+    'vacuum analyze effectively_once.undo, effectively_once.operation, effectively_once.inbox, effectively_once.outbox_history',
   )
 })
 
@@ -67,13 +72,14 @@ const STATEMENTS: readonly (readonly [name: string, index: string, statement: Pg
   ['marksOverdue', 'inbox_expires_at', sql.marksOverdue(batch)],
   ['history', 'outbox_history_published', sql.history(batch)],
   ['historyOverdue', 'outbox_history_published', sql.historyOverdue(batch)],
+  ['undo', 'undo_age', sql.undo(batch)],
 ]
 
 describe(`at ${ROWS} rows`, () => {
   test.each(STATEMENTS)('R40: %s reads a few pages when nothing is due', async (_name, index, statement) => {
     const { plan, pages } = await ran(statement, 0)
     expect(plan).toMatch(new RegExp(index))
-    expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history)/)
+    expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo)/)
     expect(pages).toBeLessThan(300)
   })
 
@@ -82,7 +88,7 @@ describe(`at ${ROWS} rows`, () => {
     async (_name, index, statement) => {
       const { plan } = await ran(statement, 10 * ROWS * 1_000)
       expect(plan).toMatch(new RegExp(index))
-      expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history)/)
+      expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo)/)
       expect(plan).not.toMatch(/Sort/)
     },
   )
