@@ -162,7 +162,7 @@ export const httpMutants: readonly Mutant[] = [
       'status < 500 && status !== 408',
       'true',
       'test/postgres/guarded-late.test.ts',
-      'cannot write what its retry writes',
+      'cannot duplicate the writes of its retry',
     ],
   }),
   ...inFile('src/domain/operation/stored-response.ts', {
