@@ -45,6 +45,8 @@ const config: ViteUserConfig = defineConfig({
     // Only what hangs meets these: a busy machine takes many times longer.
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    // Most tests cause failures on purpose, and the package warns of each.
+    onConsoleLog: (log) => !log.startsWith('effectively-once: '),
     pool: 'forks',
     maxWorkers: 2,
     execArgv: [...PLAIN_WASM],

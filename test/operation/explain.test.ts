@@ -53,6 +53,7 @@ const LOOKING: readonly (readonly [string, PgStatement])[] = [
   ['lookup of 500', sql.lookup({ ids: Array.from({ length: 500 }, () => randomUUID()) })],
   ['gateLookup', sql.gateLookup(gate)],
   ['token', sql.token({ id })],
+  ['finalize', sql.finalize({ id })],
   ['removeExpired', sql.removeExpired({ id })],
 ]
 

@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test, vi } from 'vitest'
 import { GROUP_STEPS } from '../../src/tools/cli/list/next-steps.ts'
-import { advance } from '../tables.ts'
 import { onPostgres, type Scene, UNTIL } from './list-scene.ts'
 
 const NOW = ['--still-ms', '0']
@@ -23,8 +22,7 @@ test.concurrent('list says that nothing needs attention only if it has read ever
   await pool.query('alter table effectively_once.inbox_waiting rename to gone')
   expect(await cli('list')).toEqual({ code: 1, out: expect.stringMatching(/^The list is incomplete.* the inbox: /) })
   await add('paid o-1')
-  await advance(pool, 3_000)
-  expect(JSON.parse((await cli('list', '--json')).out)).toMatchObject({
+  expect(JSON.parse((await cli('list', '--json', ...NOW)).out)).toMatchObject({
     standstills: [{ of: 'outbox', state: 'no-relay', name: 'paid', count: 1, first: { key: 'o-1' } }],
     unread: [{ of: 'inbox' }],
   })
