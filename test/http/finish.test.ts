@@ -5,7 +5,15 @@ import { once as event } from 'node:events'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type KindOptions, type Once, rejected, type Warning, type WorkableKind } from '../../src/index.ts'
+import {
+  createOnce,
+  found,
+  type KindOptions,
+  type Once,
+  rejected,
+  type Warning,
+  type WorkableKind,
+} from '../../src/index.ts'
 import { run } from '../../src/tools/cli/run.ts'
 import { type Charge, chargeAndBook, chargeEffect } from '../job/charge.ts'
 import { type JobSetup, openJobs } from '../job/setup.ts'
@@ -227,6 +235,14 @@ describe('the job of a route', () => {
     expect(late.headers.has('set-cookie')).toBe(false)
   })
 
+  test('warns if a provider refuses a call after the charge', async () => {
+    const ship = { request: 1, delivery: 'keyed', call: () => Promise.reject(answered(400)) } as const
+    const job = define((op, charge) => whole(op, charge).then(() => op.effect('ship', ship)))
+    await checkout(once, half, job)(name)
+    await work(job)
+    expect(warned('effect-refused')).toEqual([expect.stringContaining('effect "ship"')])
+  })
+
   test('T5: never stores a 503', async () => {
     const job = define((op, charge) => whole(op, charge).then(() => new Response(null, { status: 503 })))
     await checkout(once, half, job)(name)
@@ -308,6 +324,14 @@ describe('an operator', () => {
     await work(job, 0)
     const late = await post(name)
     expect([late.status, await late.json(), await counts()]).toEqual([201, `key-${name}`, [1, 1]])
+  })
+
+  test('cannot reopen an operation that was just resolved', async () => {
+    await checkout(once, half)(name)
+    expect(await once.admin.resolve({ id: (await row()).id }, found(1), ACT)).toBe('resolved')
+    const before = await row()
+    expect(await finish(...rightJob())).toMatch(/^1 .*decided/)
+    expect(await row()).toEqual(before)
   })
 
   test('cannot give an ordinary job to another kind', async () => {

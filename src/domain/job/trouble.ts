@@ -13,7 +13,7 @@ import { finisherOf } from './finish/caller.ts'
 
 const COMMAND = 'npx --no effectively-once'
 export const LIST: string = `\`${COMMAND} list\``
-const PAYMENT_DECLINED = 402
+export const PAYMENT_DECLINED = 402
 
 /** A job, or an operation of a caller, which has no kind. */
 export interface Subject {

@@ -20,7 +20,8 @@ import { type Attempted, runClaimed } from './attempt.ts'
 import { decryptedPayload } from './encrypted.ts'
 import { type WorkerReport, workerEvent } from './events.ts'
 import { finisherOf, finishingKind } from './finish/caller.ts'
-import { finishingWork, reportLeft, type Work } from './finish/work.ts'
+import { reportOtherSteps } from './finish/trouble.ts'
+import { finishingWork, type Work } from './finish/work.ts'
 import { type DefinedKind, jobOf, type KindHandler } from './kind.ts'
 import { LeaseKeeper } from './lease.ts'
 import { Outage } from './outage.ts'
@@ -251,7 +252,7 @@ export class JobWorker<Tx> implements Worker {
   #emit(event: WorkerReport): void {
     const { onEvent } = this.#settings
     if (onEvent !== undefined) tell(onEvent, workerEvent(event), this.#onEventFailed)
-    if (event.event === 'released') reportLeft(this.#engine.reporter, event)
+    if (event.event === 'released') reportOtherSteps(this.#engine.reporter, event)
   }
 }
 

@@ -21,10 +21,15 @@ import type { Policy } from '../policy.ts'
 import { hookBody, routeOf } from '../request/intent.ts'
 import { awaitHook } from '../routes/hooks.ts'
 
+/** The first backoff takes up to two seconds, and an idle worker polls every second. */
+const LOOK_AFTER_MS = 4_500
+const UNTAKEN_MS = 2_000
+
 export class RouteFinish<Tx, Req> {
   readonly #engine: Engine<Tx>
   readonly #policy: Policy<Req>
   readonly #rules: CallerRules
+  #isLooking = false
 
   /** @throws {TypeError} The option `finish` is wrong, or its job does not fit the route. */
   constructor(engine: Engine<Tx>, policy: Policy<Req>, { retentionMs, version }: RunSettings) {
@@ -53,6 +58,29 @@ export class RouteFinish<Tx, Req> {
         this.#report(routeOf(this.#policy, exchange), error)
         return wanted(null)
       },
+    )
+  }
+
+  /** Called after a failed request. If the application runs no worker at all, only the route can notice. */
+  expectWorker(): void {
+    const name = this.#policy.finish?.job.name
+    if (name === undefined || this.#isLooking) return
+    this.#isLooking = true
+    setTimeout(() => void this.#reportUntaken(name), LOOK_AFTER_MS).unref()
+  }
+
+  async #reportUntaken(name: string): Promise<void> {
+    const { store, reporter, runs } = this.#engine
+    // Requests report a store that is unavailable.
+    const due = runs.isStopping ? [] : await store.jobs.overdue().catch(() => [])
+    this.#isLooking = false
+    const job = due.find(({ kind, overdueMs }) => kind === finishingKind(name) && overdueMs >= UNTAKEN_MS)
+    if (job === undefined) return
+    reporter.trouble(
+      'job-unclaimed',
+      `Failed requests wait for job "${name}" of version ${job.version}, and no worker has taken them. ` +
+        'Start once.worker with this kind, or raise its concurrency; `npx --no effectively-once list` shows them',
+      `${job.kind} ${job.version}`,
     )
   }
 

@@ -81,6 +81,7 @@ export class LeasedFlow<Tx, Req> {
         ? instead(await replayOf(this.#engine, this.#policy, exchange, attempt, found.record))
         : { kind: 'handler', recorded: true }
     } catch (error) {
+      this.#finish.expectWorker()
       const unfinished = suspended && !isOnceError(error) ? noAnswerYet(error) : error
       return this.#notFinished(ref, unfinished, produced, repeated)
     }

@@ -28,15 +28,20 @@ const JSON_HEADERS = [['content-type', 'application/json; charset=utf-8']] as co
 /** A fixed text: the provider's own words are not meant for the caller. (T16) */
 const REFUSED = { message: 'Another service refused the request.' }
 
-export async function responseOfJob(run: () => unknown, status: number): Promise<WholeResponse> {
+export async function responseOfJob(
+  run: () => unknown,
+  status: number,
+  onRefused: (error: EffectRefused) => void,
+): Promise<WholeResponse> {
   try {
     const result = await run()
     if (isResponse(result)) return await wholeOf(result)
     const { state, value } = endingOf(result)
     return jsonOf(state === 'succeeded' ? status : 422, value)
   } catch (error) {
-    if (error instanceof EffectRefused) return jsonOf(402, REFUSED)
-    throw error
+    if (!(error instanceof EffectRefused)) throw error
+    onRefused(error)
+    return jsonOf(402, REFUSED)
   }
 }
 

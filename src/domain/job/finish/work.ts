@@ -8,15 +8,15 @@
 
 import type { DueJob } from '../../../contracts/store/job.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { isOnceError, OnceError } from '../../../shared/errors.ts'
-import type { Reporter } from '../../../shared/reporter.ts'
+import { OnceError } from '../../../shared/errors.ts'
 import type { Engine } from '../../operation/engine.ts'
 import type { KindHandler } from '../kind.ts'
 import type { Op } from '../op.ts'
 import type { LeaseSettings } from '../settings.ts'
-import { finisherOf, LeftToCaller } from './caller.ts'
+import { LeftToCaller } from './caller.ts'
 import { endingOfJob, responseOfJob } from './response.ts'
 import { callerOf, dataOf, encryptedPart, hasBegun } from './stored.ts'
+import { reportRefusedCall } from './trouble.ts'
 
 /** The arguments of one attempt of a worker. */
 export interface Work<Tx> {
@@ -27,7 +27,7 @@ export interface Work<Tx> {
 
 /** @throws {LeftToCaller} The caller has done nothing yet. @throws {OnceError} The stored data cannot be read. */
 export async function finishingWork<Tx>(
-  { store }: Engine<Tx>,
+  { store, reporter }: Engine<Tx>,
   job: DueJob,
   handler: KindHandler<Tx, unknown, unknown>,
   ofKind: LeaseSettings,
@@ -43,32 +43,17 @@ export async function finishingWork<Tx>(
   const { key, payload } = dataOf(job.id, caller, ring)
   const { response: rules, retentionMs = ofKind.retentionMs } = caller
   const handle = (op: Op<Tx>) => handler(key === undefined ? withoutKey(op) : op, payload)
-  return {
-    key: key ?? '',
-    run:
-      rules === undefined
-        ? handle
-        : async (op) => endingOfJob(await responseOfJob(() => handle(op), rules.status), job.id, rules, ring),
-    settings: { ...ofKind, retentionMs, encryption: ring && { ring, outcome: false }, finishes: true },
+  const run = async (op: Op<Tx>) => {
+    if (rules === undefined) return await handle(op)
+    const response = await responseOfJob(
+      () => handle(op),
+      rules.status,
+      (error) => reportRefusedCall(reporter, job, error),
+    )
+    return endingOfJob(response, job.id, rules, ring)
   }
-}
-
-/** Reports a job that does not fit the stored steps. Returns false if the end is one that any job can have. */
-export function reportLeft(
-  reporter: Reporter,
-  { id, kind, error }: Pick<DueJob, 'id' | 'kind'> & { readonly error?: unknown },
-): boolean {
-  const name = finisherOf(kind)
-  if (name === undefined) return false
-  if (!isOnceError(error, 'STEP_CHANGED')) return error instanceof LeftToCaller
-  const [difference] = error.message.split(/[;\n]|\. /)
-  reporter.trouble(
-    'finish-steps-differ',
-    `job ${name} cannot finish operation ${id}: ${difference}. No step was repeated. Give the job the steps and ` +
-      `requests of the first handler, then run \`npx --no effectively-once finish ${id} --job ${name}\``,
-    name,
-  )
-  return true
+  const encryption = ring && { ring, outcome: false }
+  return { key: key ?? '', run, settings: { ...ofKind, retentionMs, encryption, finishes: true } }
 }
 
 /** An empty key could end up in an order or at a provider. */

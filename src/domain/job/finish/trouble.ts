@@ -1,0 +1,33 @@
+/**
+ * Trouble: the warnings about jobs that finish the operation of a caller.
+ *
+ * @module
+ */
+
+import { isOnceError } from '../../../shared/errors.ts'
+import type { Reporter } from '../../../shared/reporter.ts'
+import type { EffectRefused } from '../../effect/failure.ts'
+import { commandOf, named, PAYMENT_DECLINED, type Subject } from '../trouble.ts'
+import { finisherOf } from './caller.ts'
+
+/** Reports a released job if it does not fit the steps that its caller has stored. */
+export function reportOtherSteps(
+  reporter: Reporter,
+  { id, kind, error }: Subject & { readonly error?: unknown },
+): void {
+  const name = finisherOf(kind)
+  if (name === undefined || !isOnceError(error, 'STEP_CHANGED')) return
+  // The rest of the message is advice for a changed deploy.
+  const [difference] = error.message.split(/[;\n]|\. /)
+  const cause = `Job "${name}" cannot finish operation ${id}: ${difference}. No step was repeated`
+  const next = `Give the job the steps and requests of the first handler, then run ${commandOf(`finish ${id} --job ${name}`)}`
+  reporter.trouble('finish-steps-differ', `${cause}. ${next}`, name)
+}
+
+/** An earlier step may have charged the customer, who is not there to see the refusal. */
+export function reportRefusedCall(reporter: Reporter, job: Subject, { effect, refusal }: EffectRefused): void {
+  if (refusal.status === PAYMENT_DECLINED) return
+  const cause = `${named(job)} ends its request with 402, because the provider refused effect "${effect}"`
+  const next = `Earlier steps stay; \`npx --no effectively-once show ${job.id}\` lists them. Catch EffectRefused to undo them`
+  reporter.trouble('effect-refused', `${cause}. ${next}`, `${job.kind} ${effect}`)
+}
