@@ -34,8 +34,8 @@ export const finishMutants: readonly Mutant[] = [
       'a request that the handler refused',
     ],
     'finish-wrong-job-locks-caller-out': [
-      'this.#settings.finishes === true',
-      'false',
+      'this.#settings.finishes === true &&',
+      'false &&',
       FINISH,
       'with no steps it stops',
     ],

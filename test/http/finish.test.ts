@@ -100,6 +100,28 @@ describe('the job of a route', () => {
     expect((await row()).payload).toBeNull()
   })
 
+  test.each(['keyed', 'at-least-once'] as const)(
+    'I11: does not repeat an at-most-once call as %s',
+    async (delivery) => {
+      let calls = 0
+      const call = () => Promise.reject(Object.assign(new Error(`no answer ${++calls}`), { status: 500 }))
+      const job = define((op) => op.effect('charge', { request: null, call, delivery }))
+      await checkout(once, (op) => op.effect('charge', { request: null, call, delivery: 'at-most-once' }))(name)
+      await finish(...rightJob())
+      await work(job)
+      expect([calls, warned('finish-steps-differ')]).toEqual([1, [expect.stringContaining('delivery at-most-once')]])
+    },
+  )
+
+  test('does not lock the customer out after it has failed too often', async () => {
+    const job = define(half, { failuresMax: 1 })
+    await checkout(once, half, job)(name)
+    await work(job)
+    expect(await once.admin.unfinished()).toMatchObject([{ dueInMs: null }])
+    expect((await checkout(once, whole, job)(name)).status).toBe(201)
+    expect([await counts(), warned('finish-given-up').length, warned('job-failed')]).toEqual([[1, 1], 1, []])
+  })
+
   test('does not delay an earlier retry, even at a route that no longer names it', async () => {
     await checkout(once, half, define())(name)
     expect((await checkout(once, whole)(name)).status).toBe(201)

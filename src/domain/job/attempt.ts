@@ -298,7 +298,8 @@ class JobAttempt<Tx> {
     const failures = (job?.failures ?? 0) + 1
     const reason = cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
     if (failures >= this.#settings.failuresMax) {
-      return { state: 'parked', dueInMs: null, failed: true, reason }
+      // The failures of a finishing job must not lock out the caller, whose own handler may work.
+      return { state: this.#settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason }
     }
     // A refused request starts no finishing job. A refused retry does not cancel one.
     if (cause instanceof LeftToCaller && (job?.dueInMs ?? null) === null) {

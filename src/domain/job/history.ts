@@ -8,9 +8,11 @@
  * @module
  */
 
+import { isInDoubt } from '../../contracts/store/effect-resolution.ts'
 import type { StepRecord, StepType } from '../../contracts/store/job.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
+import type { Delivery } from '../effect/options.ts'
 
 /** Most steps of one operation. */
 export const STEPS_MAX = 1_000
@@ -82,10 +84,15 @@ export class StepHistory {
 
   /**
    * Lets a new step begin only after the handler has taken all stored ones: it could be one of them under another name.
+   * A call in doubt is repeated only by the delivery that it was made with.
    *
    * @throws {OnceError} STEP_CHANGED.
    */
-  async admit({ name, stored }: StartedStep): Promise<void> {
+  async admit({ name, stored }: StartedStep, delivery?: Delivery): Promise<void> {
+    const call = stored !== undefined && isInDoubt(stored.state, stored.effect?.looks) ? stored.effect : undefined
+    if (call !== undefined && call.delivery !== delivery && (delivery === 'keyed' || delivery === 'at-least-once')) {
+      throw changed(`step "${name}" was called with delivery ${call.delivery}, and the code has ${delivery}`)
+    }
     if (stored !== undefined) return
     // Parallel branches pass their stored steps within this turn of the event loop.
     await new Promise((resolve) => setImmediate(resolve))

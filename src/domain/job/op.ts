@@ -11,7 +11,7 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { handled } from '../../shared/forgotten.ts'
 import { EffectRefused } from '../effect/failure.ts'
 import { downstreamKey } from '../effect/key.ts'
-import type { EffectOptions } from '../effect/options.ts'
+import type { Delivery, EffectOptions } from '../effect/options.ts'
 import { performEffect } from '../effect/perform.ts'
 import { type EffectPort, readAgain, writeStep } from '../effect/record.ts'
 import { effectSettings } from '../effect/settings.ts'
@@ -212,7 +212,7 @@ export class OpRun<Tx> {
   async #effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result> {
     const settings = effectSettings(name, options)
     const started = this.#start(name, 'effect')
-    if (this.#history.isShared) await this.#admit(started)
+    if (this.#history.isShared) await this.#admit(started, settings.delivery)
     const { stored } = started
     const { reconcile } = settings
     this.#openEffects += 1
@@ -269,8 +269,8 @@ export class OpRun<Tx> {
   }
 
   /** A handler that catches the refusal must not go on, for example to a second provider. */
-  async #admit(started: StartedStep): Promise<void> {
-    await this.#history.admit(started).catch((error: Error) => {
+  async #admit(started: StartedStep, delivery?: Delivery): Promise<void> {
+    await this.#history.admit(started, delivery).catch((error: Error) => {
       this.#suspended ??= error
     })
     if (this.#suspended !== undefined) throw this.#suspended

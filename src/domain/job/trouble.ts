@@ -9,7 +9,7 @@ import { causeOf } from '../../shared/cause.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { type RefusedEffect, Suspended } from '../effect/failure.ts'
 import { statusAndCodes } from '../effect/provider/words.ts'
-import { finisherOf } from './finish/caller.ts'
+import { finisherOf, LeftToCaller } from './finish/caller.ts'
 
 const COMMAND = 'npx --no effectively-once'
 export const LIST: string = `\`${COMMAND} list\``
@@ -27,16 +27,24 @@ export function commandOf(act: string): string {
 }
 
 /** Reports an operation that was given back and now waits for a person or a provider. Its caller does not learn what to do. */
-export function reportWaiting(reporter: Reporter, subject: Subject, { state }: Release, cause: unknown): void {
+export function reportWaiting(reporter: Reporter, subject: Subject, release: Release, cause: unknown): void {
+  const { state, failed, dueInMs } = release
   if (state === 'unknown' && cause instanceof Suspended) reportUnknown(reporter, subject, cause)
-  if (state !== 'parked') return
-  const last = cause instanceof Suspended ? cause.message : causeOf(cause)
-  reportParked(reporter, subject, `it failed too often (failuresMax), last with: ${last}`)
+  const hasGivenUp = failed && dueInMs === null && !(cause instanceof LeftToCaller)
+  if (state !== 'parked' && !hasGivenUp) return
+  const why = `it failed too often (failuresMax), last with: ${cause instanceof Suspended ? cause.message : causeOf(cause)}`
+  if (state === 'parked') reportParked(reporter, subject, why)
+  else reportGivenUp(reporter, subject, why)
 }
 
-export function reportFailed(reporter: Reporter, subject: Subject, { state, failed }: Release, cause: unknown): void {
+function reportGivenUp(reporter: Reporter, job: Subject, why: string): void {
+  const next = `A retry of the request can still finish it. Fix the cause, then run ${commandOf(`redrive ${job.id}`)}`
+  reporter.trouble('finish-given-up', `${named(job)} has given up, because ${why}. ${next}`, job.kind ?? '')
+}
+
+export function reportFailed(reporter: Reporter, subject: Subject, { dueInMs, failed }: Release, cause: unknown): void {
   // The effect has reported its provider.
-  if (state !== 'processing' || !failed || cause instanceof Suspended) return
+  if (dueInMs === null || !failed || cause instanceof Suspended) return
   const why = causeOf(cause)
   const next = 'Fix the cause; the job is tried again. The onEvent option of once.worker gets the error itself'
   reporter.trouble('job-failed', `${named(subject)} failed: ${why}. ${next}`, `${subject.kind} ${why}`)
