@@ -5,9 +5,10 @@
  */
 
 import type { OnceAdmin } from './admin.ts'
+import type { ResolveReference } from './domain/job/resolve.ts'
 
 export interface DeprecatedMembers {
-  /** @deprecated Use `once.admin.resolve`. */
+  /** @deprecated Use `once.admin.resolve`. Here `final` is the default, unless `wholeOperation` is set. */
   resolve: OnceAdmin['resolve']
   /** @deprecated Use `once.admin.redrive`. */
   redrive: OnceAdmin['redrive']
@@ -31,7 +32,15 @@ export interface DeprecatedMembers {
 
 export function deprecatedMembers(admin: OnceAdmin): DeprecatedMembers {
   const moved: DeprecatedMembers & Partial<OnceAdmin> = { ...admin }
+  // Programs that use this name know no undo, and may run next to releases that cannot read a provisional outcome.
+  moved.resolve = (reference, ...rest) =>
+    admin.resolve(isPlainOperation(reference) ? { final: true, ...reference } : reference, ...rest)
   delete moved.routeCounts
   delete moved.undo
   return moved
+}
+
+function isPlainOperation(reference: ResolveReference): boolean {
+  if (typeof reference !== 'object' || reference === null) return false
+  return !('providerKey' in reference || 'wholeOperation' in reference) && reference.effect === undefined
 }

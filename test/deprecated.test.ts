@@ -18,10 +18,10 @@ import { eventually } from './eventually.ts'
 
 const OPERATION = { scope: 'shop', key: 'k', payload: 1 }
 
+// once.resolve has another default for `final`; see repair/acts.test.ts.
 test.each([
   'unfinished',
   'history',
-  'resolve',
   'redrive',
   'unaccounted',
   'accountFor',

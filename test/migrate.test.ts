@@ -319,6 +319,25 @@ describe('migrate', () => {
     }
   })
 
+  test('a role keeps its rights when the table of undo is added, and gets no others', async () => {
+    const [name, pool] = [`eo_earlier_${process.pid}`, poolOf()]
+    await runMigrations(
+      pool,
+      (await shippedMigrations()).filter(({ version }) => version < 16),
+      {},
+    )
+    await admin.query(`create role ${name}`)
+    try {
+      await admin.query(`grant insert on all tables in schema effectively_once to ${name}`)
+      await admin.query(`grant select on effectively_once.step to ${name}`)
+      await migrate(pool)
+      const rights = `select one from unnest('{select,insert}'::text[]) one where has_table_privilege($1, 'effectively_once.undo', one)`
+      expect((await admin.query(rights, [name])).rows).toEqual([{ one: 'insert' }])
+    } finally {
+      await admin.query(`drop owned by ${name}; drop role ${name}`)
+    }
+  })
+
   test('SC58: an abort ends the waiting at once and the pool stays usable', async () => {
     const files = [await versionTable(), file('0001_wait', 'select pg_advisory_xact_lock(4713);')]
     await admin.query('select pg_advisory_lock(4713)')

@@ -28,7 +28,10 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
     onTestFinished(() => opened.close())
     const [warnings, notices]: [string[], string[]] = [[], []]
     const store = hasRepairs ? opened.store : { ...opened.store, repairs: undefined }
-    const once = createOnce({ store, onEvent: ({ code, message }) => code === 'act-refused' && warnings.push(message) })
+    const once = createOnce({
+      store,
+      onEvent: ({ code, message }) => /act-refused|unaccounted/.test(code) && warnings.push(message),
+    })
     const heard = { ...ANN, onNotice: ({ message }: ActNotice) => notices.push(message) }
     return { opened, once, admin: once.admin, warnings, notices, heard }
   }
@@ -111,10 +114,11 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
   })
 
   test('I11: a charge after a denied operation is listed, and is listed again if its account is undone', async () => {
-    const { once, admin } = await open()
+    const { once, admin, warnings } = await open()
     const { whole, providerKey } = await unknownOrder(once)
     await admin.resolve(whole, notApplied(), ANN)
     expect(await admin.resolve({ providerKey }, found('ch_1'), ANN)).toBe('unaccounted')
+    expect(warnings).toEqual([expect.stringContaining('second charge')])
     expect(await admin.undo({ resolve: whole }, ANN)).toBe('callListed')
     expect(await admin.accountFor({ providerKey }, ANN)).toBe('accounted')
     expect(await admin.undo({ account: { providerKey } }, ANN)).toBe('undone')
@@ -186,6 +190,50 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
       await outbox.stoppedKeys(lease, LEASE_MS)
       expect(await admin.undo({ discard: { outbox: id } }, ANN)).toBe('overtaken')
     }))
+
+  test('I16: a discarded event is not restored after a relay may have continued its key', () =>
+    withOutbox(harness, async ({ opened, outbox, commit, own }) => {
+      const { admin } = createOnce({ store: opened.store })
+      const rows = await commit([rowOf('a'), rowOf('b'), rowOf('c')])
+      const lease = await own()
+      await outbox.quarantine(
+        lease,
+        LEASE_MS,
+        rows.map(({ seq }, at) => invalid(seq, at < 2)),
+      )
+      await outbox.release(lease)
+      await admin.discardMessages({ outbox: rows.map(({ id }) => id) }, ANN)
+      const undo = (at: number) => admin.undo({ discard: { outbox: present(rows[at]).id } }, ANN)
+      expect(await undo(0)).toBe('undone')
+      await own()
+      expect([await undo(1), await undo(2)]).toEqual(['overtaken', 'undone'])
+    }))
+
+  test('I1: a resolved operation keeps the retention of its caller, and once.resolve is final', async () => {
+    const { opened, once, admin } = await open()
+    const order = { scope: 'orders', key: 'k' }
+    const retry = () =>
+      once.run({ ...order, payload: null }, () => Promise.reject(new Error('ran')), { retentionMs: 90 * DAY_MS })
+    await expect(retry()).rejects.toThrow('ran')
+    await once.resolve(order, found('paid'), ANN)
+    expect(await admin.undo({ resolve: order }, ANN)).toBe('notFound')
+    await opened.advance(60 * DAY_MS)
+    expect(await retry()).toMatchObject({ value: 'paid' })
+  })
+
+  test('SC52: undo does not bring back a job after a newer one of its key has run', async () => {
+    const { once, admin } = await open()
+    const job = { scope: 'prices', key: 'k' }
+    const kind = once.define('price', { handler: (_op, price: number) => price })
+    await kind.start({ ...job, payload: 1 }, { whenExists: 'latest' })
+    await admin.resolve(job, notApplied(), ANN)
+    await kind.start({ ...job, payload: 2 }, { whenExists: 'latest' })
+    const worker = once.worker({ kinds: [kind] })
+    await worker.start()
+    await worker.drain()
+    await worker.stop()
+    expect(await admin.undo({ resolve: job }, ANN)).toBe('outcomeRead')
+  })
 
   test('I16: acts on a delivery can be undone until its consumer takes it', () =>
     withInbox(harness, async ({ opened, inbox, claimDue, apply }) => {

@@ -1,6 +1,6 @@
 /** Undo against every way in which a caller can get an outcome from PostgreSQL. */
 import pg from 'pg'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, found, type Once } from '../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
@@ -82,8 +82,10 @@ test.each(['whole', 'call'] as const)('I1: of an undo and a retry at once, at mo
 test('I1: a transaction of the caller gets the outcome only after it is final, so its rollback changes nothing', async () => {
   const { id } = await resolved('in-transaction')
   const [{ operations }, tx] = [postgres(pool), await begin()]
-  expect(await operations.lookupIn(tx, id)).toMatchObject({ state: 'processing' })
-  await eventually('it is final', async () => (await operations.lookupIn(tx, id))?.state === 'succeeded')
+  // The wait for the other connection is limited, and a busy machine must not reach that limit.
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  const record = await operations.lookupIn(tx, id).finally(() => vi.useRealTimers())
+  expect(record).toMatchObject({ state: 'succeeded' })
   await tx.query('rollback')
   expect(await once.admin.undo({ resolve: { id } }, ANN)).toBe('outcomeRead')
 })
@@ -92,7 +94,22 @@ test('I1: an earlier release sees a provisional outcome as parked, and cannot ma
   const { id } = await resolved('earlier')
   const { rows } = await pool.query('select state from effectively_once.operation where id = $1', [id])
   expect(rows).toEqual([{ state: 'parked' }])
-  for (const act of [`job_redrive($1, 'a', 'r')`, `effect_resolve($1, 'charge', null, 'done', '1', 1, 'a', 'r')`]) {
+  for (const act of [
+    `job_resolve($1, $1, 'succeeded', null, 1, '2', 1000, null, null, 'a', 'r')`,
+    `job_redrive($1, 'a', 'r')`,
+    `effect_resolve($1, 'charge', null, 'done', '1', 1, 'a', 'r')`,
+  ]) {
     await expect(pool.query(`select effectively_once.${act}`, [id])).rejects.toThrow('newer release')
   }
+})
+
+test.each(['whole', 'call'] as const)('I11: a webhook that arrives during an undo is stored (%s)', async (part) => {
+  const { id, providerKey, retry, ...order } = await unknownOrder(once, `webhook-${part}`)
+  await once.admin.resolve(order[part], found('wrong'), ANN)
+  const undo = await begin()
+  const act = part === 'whole' ? ['operation.resolve', id] : ['effect.resolve', `${id}/charge`]
+  await undo.query(`select effectively_once.undo_act($1, $2, 3600000, 'ann', 'wrong')`, act)
+  const webhook = () => once.admin.resolve({ providerKey }, found('ch_1'), { actor: 'provider', reason: 'evt_1' })
+  if ((await commitAgainst(undo, webhook())) === 'busy') await webhook()
+  expect(await retry()).toMatchObject({ value: 'ch_1' })
 })

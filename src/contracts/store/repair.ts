@@ -4,6 +4,9 @@
  * A store with this part keeps the former state in the transaction of each act that `UndoableAct` names. Undo compares and
  * restores atomically. It never takes back an outcome that any look-up has returned. (I1, I16)
  *
+ * A provider sends its proof only once. So if a proof by provider key, or a late answer, gets `decided` because of an act,
+ * undo leaves the call with that result. An actor's repeat of its own proof does not count. (I11)
+ *
  * @module
  */
 
@@ -33,7 +36,7 @@ export type UndoableAct =
  * - `changed`: a later act or proof has changed the operation.
  * - `callListed`: a call of the operation was listed as unaccounted.
  * - `relayed`: a relay may have published the message.
- * - `overtaken`: messages that waited for the discarded one were released.
+ * - `overtaken`: a relay may have published later messages of the key that the discarded one stopped.
  * - `consumed`: a consumer has taken the message.
  * - `forgotten`: the consumer no longer remembers that it has processed the message's id.
  */

@@ -20,6 +20,8 @@ export function replacedRecord({ id, scope, fingerprint }: JobRecord, by: string
 
 /** Ends the earlier job when its replacement begins. A job with an effect in doubt is kept. */
 export async function endOutdated<Tx>({ store }: Engine<Tx>, id: string, by: string): Promise<void> {
+  // The look-up makes an operator's outcome final. Otherwise an undo would let the earlier job run last.
+  await store.operations.lookup(id)
   const job = await store.jobs.find(id)
   if (job !== undefined) await store.jobs.end?.(replacedRecord(job, by), by)
 }

@@ -28,8 +28,19 @@ import { encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
 import { RETENTION_DEFAULT_MS } from '../operation/retention.ts'
 import { type ActOptions, checkAct, flagOf } from '../repair/act.ts'
 import { afterProof, explain, nextLine, openCallsOf, undoLine } from '../repair/explain.ts'
-import { didYouMean, NOT_LISTED, notRedriven, openCalls, operationEnded, REFUSED, UNLISTED } from '../repair/notices.ts'
+import {
+  didYouMean,
+  EXTRA_CALL,
+  NOT_LISTED,
+  notRedriven,
+  openCalls,
+  operationEnded,
+  REFUSED,
+  UNLISTED,
+} from '../repair/notices.ts'
 import { peek } from '../repair/peek.ts'
+import { finisherOf } from './finish/caller.ts'
+import { callerOf } from './finish/stored.ts'
 import { outcomeFromOutside, proofFromOutside } from './outside.ts'
 
 /** Names an effect by its operation and name or by the key that the provider got; or names an operation. */
@@ -94,6 +105,8 @@ async function resolveEffect<Tx>(
     effect === undefined
       ? 'notFound'
       : await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, proof), act)
+  // A webhook has no reader for this answer.
+  if (answer === 'unaccounted' && act.onNotice === undefined) engine.reporter.trouble('call-unaccounted', EXTRA_CALL)
   await explain(engine, act, { answer }, async () => {
     if (effect === undefined || answer === 'openCall') return [REFUSED.notFound]
     if (answer === 'resolved') return await afterProof(engine, effect, proof.state === 'notApplied')
@@ -113,7 +126,7 @@ async function resolveOperation<Tx>(
   const job = await jobs.find(id)
   if (job === undefined) return (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided'
   const { scope, fingerprint } = job
-  const named = { id, scope, token: randomUUID(), fingerprint, retentionMs: RETENTION_DEFAULT_MS }
+  const named = { id, scope, token: randomUUID(), fingerprint, retentionMs: retentionOf(job) }
   const empty = { outcomeVersion: OUTCOME_VERSION, outcome: null }
   const record: NewRecord =
     proof.state === 'notApplied'
@@ -122,6 +135,12 @@ async function resolveOperation<Tx>(
   if (repairs !== undefined) return await repairs.resolveOperation(record, options)
   const isOpen = !options.despiteCalls && job.leaseLeftMs === null && (await openCallsOf(engine, id)).length > 0
   return isOpen ? 'openCall' : await jobs.resolveOperation(record, options)
+}
+
+/** A key that expired before the time that its caller was promised would let a late retry charge again. */
+function retentionOf(job: JobRecord): number {
+  const hasCaller = job.kind === null || finisherOf(job.kind) !== undefined
+  return Math.max(RETENTION_DEFAULT_MS, (hasCaller ? callerOf(job).retentionMs : undefined) ?? 0)
 }
 
 /** Makes a job due again, or lets a caller retry a parked operation, with a fresh budget. (SC54) */

@@ -28,6 +28,7 @@ export const REFUSED: Readonly<Record<'busy' | 'decided' | 'notFound' | 'unaccou
   unaccounted: `The operation already has another result, which stays. Refund or accept this call, then run ${command('account PROVIDER_KEY')}.`,
 }
 
+export const EXTRA_CALL: string = `once.admin.resolve got the proof of an additional call, such as a second charge. \`${CLI} list\` shows its key. ${REFUSED.unaccounted}`
 export const NOT_LISTED: string = `No call with this provider key waits to be accounted for. ${LIST}`
 export const CALLED_AGAIN = 'The call is made again when the operation continues.'
 export const UNLISTED =
@@ -117,14 +118,7 @@ export const MESSAGE_NEXT: Readonly<Record<`${Box}.${'redrive' | 'discard'}`, st
 export const KEPT: string = `Its content is kept until the first purge after ${HOURS}. To remove it now, discard it again with --final.`
 export const ERASED = 'Its content is removed. This cannot be undone.'
 
-export function requarantined(act: UndoableAct): string {
-  const order =
-    act === 'outbox.discard'
-      ? ' Messages with its ordering key that were added meanwhile may be published already.'
-      : ''
-  return `Next: it stays in quarantine until it is redriven or discarded.${order}`
-}
-
+export const REQUARANTINED = 'Next: it stays in quarantine until it is redriven or discarded.'
 export const RELISTED = 'Next: the call is listed again, until it is accounted for.'
 export const REDO = 'To take the undo back, repeat the act.'
 
@@ -139,7 +133,7 @@ export const OBSTACLES: Readonly<Record<Exclude<UndoAnswer, 'undone'>, string>> 
     'A later act or proof has changed the operation. once.admin.history shows it; an act has to be undone first.',
   callListed: `A call of the operation has been listed as unaccounted since. ${LIST}`,
   relayed: 'A relay has been running since, and may have published the message.',
-  overtaken: 'A relay has released the messages that waited for this one.',
+  overtaken: 'A relay may have published later messages with its ordering key.',
   consumed: 'A consumer has taken the message since.',
   forgotten: 'The consumer has forgotten that it processed this message id, so it could be applied twice.',
 }
@@ -152,7 +146,7 @@ const UNDOING: Readonly<Record<UndoableAct, readonly [string, string]>> = {
   'effect.account': ['account', ''],
   'outbox.redrive': ['redrive --outbox', ', until a relay runs'],
   'inbox.redrive': ['redrive --inbox', ', until its consumer takes it'],
-  'outbox.discard': ['discard --outbox', ', until messages that waited for it are released'],
+  'outbox.discard': ['discard --outbox', ', until a relay continues the key that it stopped'],
   'inbox.discard': ['discard --inbox', ', until it is delivered again'],
 }
 

@@ -11,7 +11,7 @@ import { refuseUnknownOptions } from '../../shared/options.ts'
 import { effectOf, idOf, isName, type OperationReference, type ResolveReference } from '../job/resolve.ts'
 import { type ActOptions, checkAct } from './act.ts'
 import { type Acting, explain, nextLine } from './explain.ts'
-import { OBSTACLES, REDO, RELISTED, requarantined } from './notices.ts'
+import { OBSTACLES, REDO, RELISTED, REQUARANTINED } from './notices.ts'
 import { checkEntry, checkMessage } from './quarantine.ts'
 
 /** One message, by the id that the act was given. */
@@ -41,7 +41,7 @@ export async function undo(acting: Acting, reference: UndoReference, by: ActOpti
     if (answer !== 'undone') return [OBSTACLES[answer]]
     const { id, act } = target as Target
     if (id !== undefined) return [await nextLine(acting, id), REDO]
-    return [act === 'effect.account' ? RELISTED : requarantined(act), REDO]
+    return [act === 'effect.account' ? RELISTED : REQUARANTINED, REDO]
   })
   return answer
 }

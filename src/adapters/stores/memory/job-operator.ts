@@ -25,6 +25,7 @@ import {
   type JobSummary,
   keyInPayload,
   LOOKS_PROVEN,
+  NO_RESULT,
   type ResolveAnswer,
   type StepRecord,
 } from '../../../contracts/store/job.ts'
@@ -65,13 +66,46 @@ export class MemoryJobOperator implements Unaccounted {
     const found = this.#effect(reference)
     if (found === undefined) return 'notFound'
     const { providerKey } = 'providerKey' in reference ? reference : found.effect
+    if ('providerKey' in reference && proof.state === 'done') this.#keepProof(found, proof, { providerKey }, act)
     return this.#resolve(found, proof, { providerKey }, act)
   }
 
   async resolveCall(call: EffectCall, result: CallResult, act: Act): Promise<ResolveAnswer> {
     const found = this.#effect({ id: call.id, name: call.name })
     if (found === undefined || !isCallOf(found.facts, call)) return 'notFound'
+    this.#keepProof(found, result, call, act)
     return this.#resolve(found, { ...result, state: 'done' }, call, act)
+  }
+
+  /** Writes a proof that gets `decided` into the states that undo would restore. */
+  #keepProof(
+    { job, step, effect, facts }: Located,
+    { result, resultVersion }: CallResult,
+    call: ProvenCall,
+    act: Act,
+  ): void {
+    const { records, operations } = this.#table
+    if (resolutionOf(facts, 'done', call).verdict !== 'decided' || records.isFinal(job.id)) return
+    const log = undoLogOf(operations.database)
+    const ofCall = log.formerJobs(`${job.id}/${step.name}`)
+    const isOpen = step.state !== 'done' || step.resultVersion === NO_RESULT
+    const isOverruled = isOpen
+      ? records.provisional.has(job.id)
+      : ofCall.some((former) => former.job.fence === job.fence && (former.actor ?? act.actor) !== act.actor)
+    if (!isOverruled) return
+    const proven: StepRow = {
+      ...step,
+      state: 'done',
+      result,
+      resultVersion,
+      effect: { ...effect, unknownSinceMs: null },
+    }
+    if (isOpen) this.#table.put(withStep(job, proven))
+    for (const former of ofCall) former.actor = undefined
+    for (const former of [...ofCall, ...log.formerJobs(job.id)]) {
+      former.job = withStep(former.job.state === 'parked' ? former.job : this.#due(former.job), proven)
+    }
+    this.#audit('effect.confirm', `${job.id}/${step.name}`, act)
   }
 
   #resolve({ job, step, effect, facts }: Located, proof: EffectProof, call: ProvenCall, act: Act): ResolveAnswer {
@@ -92,7 +126,8 @@ export class MemoryJobOperator implements Unaccounted {
       const isDue = facts.operation === 'free' && job.state !== 'parked'
       this.#table.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
       // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
-      if (effect.looks < LOOKS_PROVEN) rememberJob(this.#table, 'effect.resolve', `${job.id}/${step.name}`, job)
+      if (effect.looks < LOOKS_PROVEN)
+        rememberJob(this.#table, 'effect.resolve', `${job.id}/${step.name}`, job, act.actor)
     } else {
       const entry = { id: job.id, effect: step.name, providerKey: call.providerKey }
       if (verdict !== 'unlist' || !this.#unaccounted.deny(lifeOf(job), entry)) return answer

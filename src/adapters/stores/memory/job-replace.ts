@@ -83,7 +83,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     }
     const own = records.has(job.id) ? randomUUID() : job.id
     this.#latest.set(job.id, own)
-    this.#table.add({ ...job, id: own }, delayMs, newest?.id ?? null)
+    this.#table.add({ ...job, id: own }, delayMs, newest !== undefined || records.provisional.has(id) ? id : null)
   }
 
   async end(record: NewRecord, by: string): Promise<EndAnswer> {

@@ -309,7 +309,7 @@ export class MemoryOutbox implements OutboxStore {
     const discarded = [...this.#quarantine.values()].filter((row) => ids.includes(row.id))
     for (const row of discarded) {
       this.#quarantine.delete(row.seq)
-      undoLogOf(this.#database).add('outbox.discard', row.id, outboxDiscarded(this.tables, row))
+      undoLogOf(this.#database).add('outbox.discard', row.id, outboxDiscarded(this.tables, this.ownership, row))
       this.#audit('outbox.discard', row.id, act)
     }
     return discarded.map((row) => row.id)

@@ -7,12 +7,21 @@
 import { UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../contracts/store/repair.ts'
 import type { PurgeBatch, Purged } from '../../../contracts/store/retention.ts'
 import type { MemoryDatabase } from './database.ts'
+import type { JobRow } from './records.ts'
 import { batchOf } from './retention.ts'
 
 /** Returns the obstacle, or the function that restores the state before the act. */
 export type Undoing = () => Exclude<UndoAnswer, 'undone'> | (() => void)
 
+/** The operation before an act. A later proof may amend it. */
+export interface FormerJob {
+  job: JobRow
+  /** Who resolved the call; undefined if no proof can take the place of this one. */
+  actor: string | undefined
+}
+
 interface Entry {
+  readonly former: FormerJob | undefined
   readonly act: UndoableAct
   readonly subject: string
   readonly atMs: number
@@ -27,8 +36,12 @@ export class UndoLog {
     this.#database = database
   }
 
-  add(act: UndoableAct, subject: string, undoing: Undoing): void {
-    this.#entries.add({ act, subject, atMs: this.#database.now(), undoing })
+  add(act: UndoableAct, subject: string, undoing: Undoing, former?: FormerJob): void {
+    this.#entries.add({ act, subject, atMs: this.#database.now(), undoing, former })
+  }
+
+  formerJobs(subject: string): FormerJob[] {
+    return [...this.#entries].flatMap((entry) => (entry.subject === subject && entry.former) || [])
   }
 
   undo(act: UndoableAct, subject: string, isDry: boolean): UndoAnswer {

@@ -14,10 +14,11 @@ import type { JobRow } from './records.ts'
 import { bySeq } from './rows.ts'
 import { type Undoing, undoLogOf } from './undo-log.ts'
 
-export function rememberJob(table: JobTable, act: UndoableAct, subject: string, former: JobRow): void {
+export function rememberJob(table: JobTable, act: UndoableAct, subject: string, former: JobRow, actor?: string): void {
   const { records } = table
   const wasHeld = table.isHeld(former)
-  undoLogOf(table.operations.database).add(act, subject, () => {
+  const kept = { job: former, actor: wasHeld ? undefined : actor }
+  const undoing: Undoing = () => {
     const job = records.job(former.id)
     if (job?.fence !== former.fence || wasHeld) return 'attempted'
     if (records.isFinal(job.id)) return 'outcomeRead'
@@ -27,8 +28,9 @@ export function rememberJob(table: JobTable, act: UndoableAct, subject: string, 
     const later = events.length - 1 - 2 * events.filter((event) => event === 'undone').length
     if (later > 0 || job.token !== former.token) return 'changed'
     if (table.locked.has(job.id)) return 'busy'
-    return () => records.reopen(table.put({ ...former, events: job.events }, 'undone', act))
-  })
+    return () => records.reopen(table.put({ ...kept.job, events: job.events }, 'undone', act))
+  }
+  undoLogOf(table.operations.database).add(act, subject, undoing, kept)
 }
 
 type Stopping = PendingRow & { readonly stopsKey: boolean }
@@ -40,20 +42,28 @@ export interface OutboxTables {
 }
 
 export function outboxRedriven(tables: OutboxTables, lanes: MemoryLanes, row: Stopping): Undoing {
-  const lane = lanes.of(row.lane)
-  const idleFence = lanes.live().includes(lane) ? undefined : lane.fence
+  const isIdle = staysIdle(lanes, row)
   const restore = () => {
     tables.pending.delete(row.seq)
     tables.parked.delete(row.seq)
     tables.quarantine.set(row.seq, row)
   }
-  return () => (lane.fence === idleFence ? restore : 'relayed')
+  return () => (isIdle() ? restore : 'relayed')
 }
 
-export function outboxDiscarded({ parked, quarantine }: OutboxTables, row: Stopping): Undoing {
+export function outboxDiscarded({ parked, quarantine }: OutboxTables, lanes: MemoryLanes, row: Stopping): Undoing {
   const follower = bySeq(parked).find((one) => row.stopsKey && isSameKey(one, row) && one.seq > row.seq)
   const restore = () => void quarantine.set(row.seq, row)
-  return () => (follower === undefined || parked.get(follower.seq)?.nextAtMs === null ? restore : 'overtaken')
+  if (!row.stopsKey || row.orderingKey === null) return () => restore
+  const isFirst = follower === undefined ? staysIdle(lanes, row) : () => parked.get(follower.seq)?.nextAtMs === null
+  return () => (isFirst() ? restore : 'overtaken')
+}
+
+/** Returns a check that no relay has owned the row's lane since this call. */
+function staysIdle(lanes: MemoryLanes, row: PendingRow): () => boolean {
+  const lane = lanes.of(row.lane)
+  const idleFence = lanes.live().includes(lane) ? undefined : lane.fence
+  return () => lane.fence === idleFence
 }
 
 export function isSameKey(one: PendingRow, other: PendingRow): boolean {

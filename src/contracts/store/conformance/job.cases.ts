@@ -13,6 +13,7 @@ import { jobEffectCases } from './job-effect.cases.ts'
 import { jobFormerKeyCases } from './job-former-key.cases.ts'
 import { jobHandOverCases } from './job-hand-over.cases.ts'
 import { jobOperatorCases } from './job-operator.cases.ts'
+import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
 
@@ -26,4 +27,5 @@ export const jobCases: readonly ConformanceCase<StoreHarness>[] = [
   ...jobFormerKeyCases,
   ...jobCallCases,
   ...jobOperatorCases,
+  ...jobRepairCases,
 ]

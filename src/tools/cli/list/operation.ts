@@ -92,7 +92,7 @@ function nextSteps({ id, state, steps, unfinished: job }: ShownOperation): NextS
 }
 
 function undoStep({ id, audit, unfinished }: ShownOperation): NextStep[] {
-  const last = audit?.at(-1)
+  const last = audit?.findLast(({ act }) => act !== 'effect.confirm')
   if (last === undefined || (unfinished === null && last.act !== 'operation.resolve')) return []
   const words = {
     'effect.resolve': `resolve ${id} --effect ${nameInCommand(last.subject.slice(id.length + 1))}`,

@@ -130,11 +130,21 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
     { actor, reason }: Act,
     callOf: (effect: EffectFacts) => ProvenCall | undefined,
   ): Promise<ResolveAnswer> {
+    let checked: string | undefined
     for (let reads = 0; reads < READS_MAX; reads++) {
       const effect = await this.#read(reference)
       const call = effect && callOf(effect)
       if (effect === undefined || call === undefined) return 'notFound'
       const { verdict, listed } = resolutionOf(effect, proof.state, call)
+      const isProviders = proof.state === 'done' && 'providerKey' in reference
+      if (verdict === 'decided' && isProviders && !effect.isFinal && checked !== effect.operation + effect.seen) {
+        const keep = this.#sql.effectKeepProof({ ...effect, ...proof, actor, reason })
+        const answer = await this.#runner.act(keep, 'keeping a proof')
+        if (answer !== 'none') return answer === 'kept' ? 'decided' : 'busy'
+        // An undo may have come first, so the effect is read again.
+        checked = effect.operation + effect.seen
+        continue
+      }
       if (verdict === 'decided' || verdict === 'busy') return verdict
       const statement = this.#sql.effectResolve({
         ...effect,

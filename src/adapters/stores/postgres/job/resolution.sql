@@ -22,6 +22,7 @@ select server.standby, job.id, step.name, step.request_hash, step.state, step.re
     when job.lease_until > pg_catalog.clock_timestamp() then 'held'
     else 'free'
   end as operation,
+  job.state in ('succeeded', 'rejected') as is_final,
   (extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000)::float8 as age_ms,
   row(extract(epoch from step.created_at), step.state, step.result_version, step.provider_key,
     step.first_attempt_at is null, step.looks, step.attempts, step.answered_attempt)::text as seen
@@ -93,7 +94,8 @@ with locked_job as materialized (
   -- Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
   insert into :schema.undo (act, subject, former)
   select 'effect.resolve', :id::uuid || '/' || :name::text, :schema.undo_state(job, logged.seq) || pg_catalog.jsonb_build_object(
-    'step', pg_catalog.to_jsonb(step) - 'request', 'held', :operation::text = 'held', 'listed', :listedKey::text is not null)
+    'step', pg_catalog.to_jsonb(step) - 'request', 'held', :operation::text = 'held', 'listed', :listedKey::text is not null,
+    'actor', :actor::text)
   from unchanged, logged
   where (step).looks < 32767
 ), resolved as (
@@ -112,3 +114,48 @@ select case
     else coalesce(pg_catalog.min(listed.answer), 'decided')
   end as answer
 from listed;
+
+-- name: job.effect_keep_proof
+-- prepared: no
+-- Writes a proof that got `decided` into the states that undo would restore. Undo also locks its row first.
+with acts as materialized (
+  select *
+  from :schema.undo
+  where subject in (:id::uuid::text, :id::uuid || '/' || :name::text)
+    and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  order by seq
+  for update
+), overruled as materialized (
+  select job.kind, step, step.state <> 'done' or step.result_version = 0 as is_open
+  from :schema.operation job
+  join :schema.step on step.operation_id = job.id
+  where job.id = :id::uuid and step.name = :name::text and step.provider_key = :providerKey::text and exists (
+    select from acts
+    where (former -> 'job' ->> 'fence')::bigint = job.fence and case
+      when step.state <> 'done' or step.result_version = 0 then (former ->> 'token')::uuid = job.token
+      else former ->> 'actor' <> :actor::text and not (former ->> 'held')::boolean
+    end)
+), stored as (
+  -- Undoing the outcome of a whole operation leaves its steps as they are.
+  update :schema.step effect
+  set state = 'done', result = :result::text, result_version = :resultVersion::smallint, unknown_since = null
+  from overruled
+  where is_open and effect.operation_id = :id::uuid and effect.name = :name::text
+), amended as (
+  update :schema.undo
+  set former = undo.former || pg_catalog.jsonb_build_object(
+    'actor', null,
+    'job', (undo.former -> 'job') || case when undo.former -> 'job' ->> 'state' = 'parked' then '{}'
+      else pg_catalog.jsonb_build_object(
+        'state', 'processing', 'due_at', case when kind is not null then pg_catalog.clock_timestamp() end) end
+  ) || case when undo.act <> 'effect.resolve' then '{}' else pg_catalog.jsonb_build_object(
+    'step', pg_catalog.to_jsonb(step) - 'request' || pg_catalog.jsonb_build_object(
+      'state', 'done', 'result', :result::text, 'result_version', :resultVersion::smallint, 'unknown_since', null)) end
+  from overruled, acts
+  where (undo.subject, undo.act, undo.seq) = (acts.subject, acts.act, acts.seq)
+), audited as (
+  insert into :schema.audit (actor, act, subject, reason)
+  select :actor::text, 'effect.confirm', :id::uuid || '/' || :name::text, :reason::text
+  from overruled
+)
+select case when exists (select from overruled) then 'kept' else 'none' end as answer;

@@ -102,6 +102,8 @@ export function toStep(row: Row): StepRecord {
 export interface ReadEffect extends EffectFacts, FoundEffect {
   /** The facts of the step as one text, which the write compares. */
   readonly seen: string
+  /** The operation has an outcome that no undo can take back. */
+  readonly isFinal: boolean
 }
 
 export function toEffect(row: Row): ReadEffect {
@@ -121,6 +123,7 @@ export function toEffect(row: Row): ReadEffect {
     attempts: Number(row['attempts']),
     answeredAttempt: numberOrNull(row['answered_attempt']),
     seen: String(row['seen']),
+    isFinal: row['is_final'] === true,
   }
 }
 

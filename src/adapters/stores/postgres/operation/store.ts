@@ -24,6 +24,7 @@ import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch } from '../../../../contracts/store/retention.ts'
 import type { OperationVerdict } from '../../../../contracts/store/transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
+import { bounded } from '../../../../shared/waiting.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
 import { toOnceError } from '../connection/errors.ts'
@@ -47,6 +48,8 @@ import { SingleStatements } from './single.ts'
 import { verifyCommit } from './verify-commit.ts'
 
 type OperationGuard = PostgresGuard<OperationVerdict, NewRecord | undefined>
+
+const FINALIZE_WAIT_MS = 2_000
 
 const VERDICTS: Readonly<Record<string, Exclude<OperationVerdict, 'claimed'>>> = {
   EO001: 'busy',
@@ -201,13 +204,20 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   async lookupIn(tx: C, id: string): Promise<FoundRecord | undefined> {
     try {
       const { rows } = await tx.query(owned(withoutName(this.#sql.lookup({ ids: [id] }))))
-      // The caller's transaction may roll back, so another connection makes the outcome final for the retry. Waiting for
-      // that connection could exhaust the pool. If it fails, the retry tries again.
-      if (rows.some(isProvisional)) this.lookup(id).catch(() => {})
-      return toRecords(rows, this.#settings)[0]
+      const [record] = toRecords(rows, this.#settings)
+      return rows.some(isProvisional) ? ((await this.#finalized(id)) ?? record) : record
     } catch (error) {
       throw inYourTransaction(error, 'looking up an operation', this.#settings)
     }
+  }
+
+  /**
+   * The caller's transaction may roll back, so another connection makes a provisional outcome final. Callers may hold all
+   * connections, so the wait is limited. The caller then gets "in progress", and its retry gets the outcome.
+   */
+  async #finalized(id: string): Promise<FoundRecord | undefined> {
+    const read = await bounded(this.lookup(id), FINALIZE_WAIT_MS).catch(() => undefined)
+    return read?.kind === 'done' ? read.value : undefined
   }
 
   async succeedIn(

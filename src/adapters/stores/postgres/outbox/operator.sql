@@ -103,7 +103,11 @@ with deleted as (
   select 'outbox.discard', deleted.id::text, pg_catalog.to_jsonb(deleted) || pg_catalog.jsonb_build_object('follower', (
     select pg_catalog.min(parked.seq) from :schema.outbox_parked parked
     where deleted.stops_key and parked.lane = deleted.lane and parked.ordering_key = deleted.ordering_key
-      and parked.seq > deleted.seq))
+      and parked.seq > deleted.seq
+  ), 'idleFence', (
+    select fence from :schema.outbox_lane
+    where lane = deleted.lane and (owner is null or lease_until <= pg_catalog.clock_timestamp())
+  ))
   from deleted
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
