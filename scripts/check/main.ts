@@ -17,7 +17,8 @@ interface Step {
 
 const steps: readonly Step[] = [
   { name: 'build', command: 'npm run build --silent' },
-  { name: 'lint', command: 'oxlint --type-aware --deny-warnings' },
+  // The examples get their types from dist/.
+  { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build'] },
   { name: 'types', command: 'tsc -p tsconfig.json' },
   { name: 'format', command: 'biome ci --diagnostic-level=error .' },
   { name: 'layers', command: 'depcruise src --config .dependency-cruiser.mjs --output-type err' },

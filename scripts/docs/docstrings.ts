@@ -21,6 +21,8 @@ declare global { namespace Express { interface Request { user: { tenantId: strin
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
   'src/once.ts': APPLICATION,
+  'src/admin.ts': `${APPLICATION}
+declare const id: string`,
   'src/create-once.ts': `
 import pg from 'pg'
 import { createOnce } from 'effectively-once'

@@ -77,6 +77,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['held', sql.held(columnsOf([outcome]))],
   ['takeOver', sql.takeOver({ id: lease.id, former: lease.token, token: randomUUID(), leaseMs: 1_000, claimsMax: 3 })],
   ['claimDue', claimOf7],
+  ['handOver', sql.handOver({ ...lease, kind: 'k', payload: '1', actor: 'a', reason: 'r' })],
   ['release', sql.release({ ...step, state: 'processing', dueInMs: 1, failures: 1, reason: 'r', event: 'failed' })],
   ['effectAttempt', sql.effectAttempt({ ...step, attempt: 2, keyAgeMaxMs: 1 })],
   ['effectNewKey', sql.effectNewKey(step)],
