@@ -16,7 +16,10 @@ async function unknownCall({ once }: Scene, key: string, effect = 'charge'): Pro
 
 test.concurrent('list says that nothing needs attention only if it has read everything', async (context) => {
   const { cli, pool, add } = await onPostgres(context)
-  expect(await cli('list')).toEqual({ code: 0, out: 'Nothing needs attention.' })
+  expect(await cli('list')).toEqual({
+    code: 0,
+    out: expect.stringMatching(/^Nothing needs attention\.\nNot checked: .*broker.*$/),
+  })
   expect((await cli('list', '--only', 'inbox')).out).toMatch(/^Nothing matches/)
   expect((await cli('list', '--state', 'parked')).out).toMatch(/^Nothing matches/)
   await pool.query('alter table effectively_once.inbox_waiting rename to gone')

@@ -19,6 +19,10 @@ interface View {
   readonly limit?: number
 }
 
+const NOT_CHECKED =
+  'Not checked: messages at the broker, free disk space, handlers that hang outside a transaction, and, without ' +
+  'pg_read_all_stats, transactions of other roles. Read the log of your program too.'
+
 export function printList(listed: Listed, json: boolean, io: CliIo, view: View = {}): void {
   if (json) {
     const operations = listed.operations.map((job) => ({ ...job, fence: String(job.fence) }))
@@ -34,8 +38,10 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
       .join('\n'),
   ])
   if (text !== '') io.out(text)
-  else if (view.isWhole === true) io.out('Nothing needs attention.')
-  else io.out(`Nothing matches. To see everything: ${command('list')}`)
+  else if (view.isWhole === true) {
+    io.out('Nothing needs attention.')
+    io.err(NOT_CHECKED)
+  } else io.out(`Nothing matches. To see everything: ${command('list')}`)
 }
 
 function entriesText(listed: Listed, of: keyof Entries, { limit }: View): string {

@@ -10,6 +10,7 @@ import type { StandstillPlace } from '../../../contracts/store/inspector.ts'
 import type { JobRecord } from '../../../contracts/store/job.ts'
 import { NO_INSPECTOR, PLACES, type Standstills } from '../../../domain/inspection/standstills.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { withSameTarget } from '../list/same-target.ts'
 import { type Listed, printList } from '../listing.ts'
 import { wholeNumber } from '../whole-number.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
@@ -41,7 +42,7 @@ export function list(program: Command, io: CliIo): void {
       const isWhole = flags.only === undefined && flags.state === undefined
       const limit = flags.limit ?? (isWhole && !json ? OVERVIEW_ROWS : ROWS)
       const listed = await withOnce(flags, io, ({ admin }) => read(admin, { ...flags, limit }))
-      printList(listed, json, io, { isWhole, limit })
+      printList(listed, json, withSameTarget(io, flags), { isWhole, limit })
       if (failures(listed).length > 0) throw new ToldError()
     })
 }

@@ -9,6 +9,7 @@ import type { ShowReference } from '../../../domain/inspection/show.ts'
 import type { ScopeInput } from '../../../domain/operation/identity.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { operationText } from '../list/operation.ts'
+import { withSameTarget } from '../list/same-target.ts'
 import { jsonLine } from '../table.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
@@ -35,7 +36,7 @@ export function show(program: Command, io: CliIo): void {
           'No such operation: it never committed, it has expired, or it has another scope. For messages, use list',
         )
       }
-      io.out(flags.json === true ? jsonLine(shown) : operationText(shown))
+      withSameTarget(io, flags).out(flags.json === true ? jsonLine(shown) : operationText(shown))
     })
 }
 
