@@ -8,6 +8,7 @@ import { createAdmin } from './admin.ts'
 import type { Store } from './contracts/store/store.ts'
 import { deprecatedMembers } from './deprecated.ts'
 import { createConsumer } from './domain/inbox/create-consumer.ts'
+import { FollowUp } from './domain/inspection/follow-up.ts'
 import { createWorker } from './domain/job/create-worker.ts'
 import { defineKind } from './domain/job/kind.ts'
 import { runLeased } from './domain/job/run.ts'
@@ -101,7 +102,7 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
         store: store.inbox,
         reporter: engine.reporter,
         outbox: engine.outboxLimits,
-        afterCommit: () => store.outbox.bell.ring(),
+        afterCommit: engine.flow.afterCommit,
       }),
     wake: () => store.outbox.bell.ring(),
     migrate: (migrateOptions) => {
@@ -133,16 +134,23 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
   }
   const limits = outboxLimits(outbox)
+  const reporter = new Reporter({ onEvent, quiet })
+  const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
+  const afterCommit = () => {
+    followUp.outbox.added()
+    store.outbox.bell.ring()
+  }
   return {
     store,
     secrets,
     outcomeBytesMax,
     outboxLimits: limits,
-    flow: { store: store.operations, outbox: limits, afterCommit: () => store.outbox.bell.ring() },
+    flow: { store: store.operations, outbox: limits, afterCommit },
     inFlight: new InFlight(),
     runs: new Runs(),
     routeCounts: new Map(),
     tables: { checked: false },
-    reporter: new Reporter({ onEvent, quiet }),
+    reporter,
+    followUp,
   }
 }

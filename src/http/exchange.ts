@@ -6,6 +6,7 @@
 
 import type { Op } from '../domain/job/op.ts'
 import type { WorkContext } from '../domain/transaction/context.ts'
+import type { Watch } from '../domain/transaction/watch.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
 import type { HeaderList, Produced, WholeResponse } from './response/response.ts'
 
@@ -48,6 +49,8 @@ export interface Exchange<Tx, Req> {
   readonly keyLines: readonly string[]
   /** Path pattern of the matched route, if the framework knows it. */
   readonly template: string | undefined
+  /** Set by the guard while the request waits for the database or the handler. */
+  watch?: Watch | undefined
   body(bytesMax: number): ReadBody | Promise<ReadBody>
   /** As `body`, but the handler can read the whole body afterwards even if it is too large. */
   peekBody(bytesMax: number): Promise<ReadBody>

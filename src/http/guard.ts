@@ -17,8 +17,8 @@ import { Observer } from './flows/observer.ts'
 import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'
 import { isConsequence, quotedStoreError } from './reports/causes.ts'
+import { Overdue } from './reports/overdue.ts'
 import type { RoutedRequest } from './reports/trouble.ts'
-import { Watch } from './reports/watch.ts'
 import { newRouteAttempt } from './request/attempt.ts'
 import { fingerprintOfRequest, tenantOf } from './request/intent.ts'
 import { type KeyError, parseKey } from './request/key.ts'
@@ -39,10 +39,7 @@ export class Guard<Tx, Req> {
   readonly #flow: AtomicFlow<Tx, Req> | LeasedFlow<Tx, Req>
   readonly #keyless: KeylessFlow<Tx, Req>
   readonly #observer: Observer<Req> | undefined
-  /** undefined: the route has declared that it is slow. */
-  readonly #handling: Watch<Exchange<Tx, Req>> | undefined
-  /** Requests whose key is being claimed. undefined: they may wait for another request meanwhile. */
-  readonly #claiming: Watch<Exchange<Tx, Req>> | undefined
+  readonly #overdue: Overdue<Tx, Req>
   readonly #hasDefaultMethods: boolean
 
   /** @throws {TypeError} An option is wrong, or `once` is not from createOnce. */
@@ -53,12 +50,9 @@ export class Guard<Tx, Req> {
     this.#engine = engine
     this.#shares = sharesOf(engine)
     this.#flow = policy.run === undefined ? new AtomicFlow(engine, policy) : new LeasedFlow(engine, policy, policy.run)
-    this.#keyless = new KeylessFlow(engine, policy)
+    this.#overdue = new Overdue(engine, policy)
+    this.#keyless = new KeylessFlow(engine, policy, this.#overdue)
     this.#observer = policy.observe ? new Observer(engine, policy) : undefined
-    const isSlow = options.timeoutMs !== undefined || policy.whenInProgress === 'accept'
-    this.#handling = isSlow ? undefined : new Watch((exchange) => this.#overdue(exchange))
-    this.#claiming =
-      policy.whenInProgress === 'wait' ? undefined : new Watch((exchange) => policy.trouble.stalled(exchange))
     this.#hasDefaultMethods = options.methods === undefined
     routesOf(engine).add(policy.uniqueWithin === 'tenant' ? undefined : policy.operation, policy)
     if (!policy.observe) checkTablesSoon(engine)
@@ -83,8 +77,7 @@ export class Guard<Tx, Req> {
 
   /** Called by `exchange.run`. */
   handlerStarts(exchange: Exchange<Tx, Req>): void {
-    this.#claiming?.delete(exchange)
-    this.#handling?.add(exchange)
+    this.#overdue.awaitsHandler(exchange)
   }
 
   /** Reports an error of the handler that no framework gets. `answer` is the result of `handle`. */
@@ -118,7 +111,7 @@ export class Guard<Tx, Req> {
     if (body === 'too-large') return instead(tooLargeProblem(policy))
 
     const intent = { tenant, key, fingerprint: fingerprintOfRequest(policy, exchange, body) }
-    this.#claiming?.add(exchange)
+    this.#overdue.awaitsDatabase(exchange)
     const making = newRouteAttempt(this.#engine, policy, exchange, intent)
     const { attempt, references } = isPromise(making) ? await making : making
 
@@ -142,14 +135,8 @@ export class Guard<Tx, Req> {
     return { kind: 'unguarded' }
   }
 
-  /** A slow commit is not the handler's fault. */
-  #overdue(exchange: Exchange<Tx, Req>): void {
-    if (exchange.produced?.() === undefined) this.policy.trouble.overdue(exchange)
-  }
-
   #answered(answer: GuardAnswer, exchange: Exchange<Tx, Req>, counts: RouteCounts): GuardAnswer {
-    this.#claiming?.delete(exchange)
-    this.#handling?.delete(exchange)
+    exchange.watch?.end()
     const { trouble, replayHeader, scope, authorizeReplay } = this.policy
     if (answer.kind === 'instead') {
       const { response } = answer
@@ -172,8 +159,7 @@ export class Guard<Tx, Req> {
   }
 
   #failed(thrown: unknown, exchange: Exchange<Tx, Req>, counts: RouteCounts): Instead {
-    this.#claiming?.delete(exchange)
-    this.#handling?.delete(exchange)
+    exchange.watch?.end()
     return this.#refuse(problemOrRethrow(this.#engine, this.policy, exchange, thrown), exchange, counts)
   }
 

@@ -6,6 +6,7 @@
 
 import { ISOLATION } from '../domain/operation/options.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/operation/retention.ts'
+import { WARN_AFTER_MS } from '../domain/transaction/watch.ts'
 import { inOwnWords } from '../shared/error-name.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, type Settings } from '../shared/option-table.ts'
 import { describe, shown } from '../shared/options.ts'
@@ -69,6 +70,7 @@ export const ROUTE_OPTIONS: OptionTable<RouteOptions<unknown>, Unset> = /* @__PU
   describedBy: { default: undefined, check: uriReference },
   replayHeader: { default: REPLAY_HEADER, check: (name, value) => headerName(name, value ?? REPLAY_HEADER) },
   timeoutMs: integer(100, 3_600_000, 30_000),
+  warnAfterMs: integer(100, 86_400_000, WARN_AFTER_MS),
   inProgressMax: integer(1, 100_000, 1_000),
   writes: choice(['none'], undefined),
   isolation: ISOLATION,

@@ -201,10 +201,12 @@ export interface RouteOptions<Req> {
   readonly replayHeader?: string | undefined
   /**
    * Time limit of a handler until its response is complete, milliseconds. After that everything is rolled back and the
-   * caller gets 503. Without this option, a handler that takes more than four seconds is reported.
+   * caller gets 503.
    * Default 30_000, or 60_000 with `mode: 'run'`; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
+  /** Warn if a handler has not answered after this time, milliseconds. Default 3_000; 100 to 86_400_000. */
+  readonly warnAfterMs?: number | undefined
   /**
    * Operations that this process handles at the same time for one tenant, over all routes; more get 503 `TOO_BUSY`.
    * Tenants take turns for connections, so one of them cannot block the others at any limit. Default 1_000; 1 to

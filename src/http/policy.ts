@@ -65,6 +65,7 @@ export function readPolicy<Req>(where: string, options: RouteOptions<Req>, repor
     keepHeaders: new Set(settings.keepHeaders),
     passUnstorable: settings.unstorable === 'pass' || run !== undefined,
     tellsUnstorable: settings.unstorable !== 'pass' && run !== undefined,
+    warnAfterMs: options.warnAfterMs ?? (run ?? settings).warnAfterMs,
     writesNothing: settings.writes === 'none',
     // Only the ring holds the keys.
     encryption: undefined,

@@ -14,6 +14,7 @@ import {
 } from '../contracts/store/operation.ts'
 import { type Engine, engineOf } from '../domain/operation/engine.ts'
 import { scopePart } from '../domain/operation/identity.ts'
+import { watched } from '../domain/transaction/watch.ts'
 import type { Once } from '../once.ts'
 import { isOnceError } from '../shared/errors.ts'
 import { losesDigits } from '../shared/exact-json.ts'
@@ -79,12 +80,15 @@ export class StatusResource<Tx, Req> {
     const tenant = await callScope(this.policy, { ...ROUTE, request })
     if (isMissing(tenant)) this.policy.trouble.statusLacksTenant(ROUTE)
     const ref = lastSegment(path)
-    const id = await (await this.#routes.references()).idOf(ref)
+    const stalled = () => this.policy.trouble.stalled(ROUTE)
+    const id = await (await watched(Promise.resolve(this.#routes.references()), stalled)).idOf(ref)
     if (id === undefined || isMissing(tenant)) return notFound(ref, id)
-    const record = await this.#engine.store.operations.lookup(id)
+    const record = await watched(this.#engine.store.operations.lookup(id), stalled)
     this.policy.trouble.outage.served(false)
     if (record === undefined) {
-      const running = this.#engine.inFlight.get(id) !== undefined || (await this.#engine.store.operations.running(id))
+      const running =
+        this.#engine.inFlight.get(id) !== undefined ||
+        (await watched(this.#engine.store.operations.running(id), stalled))
       return running ? jsonResponse(200, { operation_ref: ref, state: 'in-progress' }, RETRY_AFTER) : notFound(ref, id)
     }
     const scope = scopeOf(record)

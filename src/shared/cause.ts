@@ -12,13 +12,20 @@ const CAUSES_DEPTH_MAX = 4
 /** Classes of SQLSTATE whose messages name objects and settings. A syntax error (42601) quotes the statement. */
 const WITHOUT_DATA = /^(?!42601)(08|23|25|28|3D|3F|40|42|53|54|55|57|58)[0-9A-Z]{3}$/
 const NETWORK_CALLS = /^(connect|getaddrinfo|read|write)$/
+/** By SQLSTATE: the causes that no change of the code mends. */
+const STEPS: ReadonlyMap<unknown, string> = new Map([
+  ['53100', 'Free space on the disk of the database server'],
+  ['42501', 'GRANT that right to the role of the application, or check its row security policies'],
+])
 
-/** For example `error 42501: permission denied for table orders`. Never throws. */
+/** For example `error 42P01: relation "orders" does not exist`. Never throws. */
 export function causeOf(error: unknown): string {
   try {
     if (isOnceError(error)) return error.message
     const words = wordsOf(error)
-    return words === undefined ? describeError(error) : `${describeError(error)}: ${words}`
+    const cause = words === undefined ? describeError(error) : `${describeError(error)}: ${words}`
+    const step = stepOf(error)
+    return step === undefined ? cause : `${cause}. ${step}`
   } catch {
     return 'an error that cannot be read'
   }
@@ -34,4 +41,10 @@ export function wordsOf(error: unknown, depth = 0): string | undefined {
   const answered = status ?? statusCode
   if (typeof answered === 'number') return `HTTP ${answered}`
   return wordsOf(cause ?? (Array.isArray(errors) ? errors[0] : undefined), depth + 1)
+}
+
+function stepOf(error: unknown, depth = 0): string | undefined {
+  if (typeof error !== 'object' || error === null || depth > CAUSES_DEPTH_MAX) return undefined
+  const { code, cause } = error as Record<string, unknown>
+  return STEPS.get(code) ?? stepOf(cause, depth + 1)
 }

@@ -72,9 +72,17 @@ export class Reporter {
     this.#troubles.occurred(code, about, message, afterMs)
   }
 
-  /** Reports `message` if the failure was reported. Without a message it only cancels a delayed report, as `stop` must. */
-  recovered(code: string, message: string | undefined, about = ''): void {
-    this.#troubles.recovered(code, about, message)
+  /**
+   * Reports `message` if the failure was reported, and returns whether it was. An empty message ends the failure without a
+   * line. Without a message it only cancels a delayed report, as `stop` must.
+   */
+  recovered(code: string, message: string | undefined, about = ''): boolean {
+    return this.#troubles.recovered(code, about, message)
+  }
+
+  /** Whether warnings go anywhere. */
+  get isHeard(): boolean {
+    return this.#onEvent !== undefined || !this.#quiet
   }
 
   /** The reporter for failures that a part also passes to its own `listener`, which then takes the place of the console. */

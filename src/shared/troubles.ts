@@ -34,8 +34,8 @@ export class Troubles {
     )
   }
 
-  recovered(code: string, about: string, message: string | undefined): void {
-    this.#byCode.get(code)?.get(about)?.recovered(message)
+  recovered(code: string, about: string, message: string | undefined): boolean {
+    return this.#byCode.get(code)?.get(about)?.recovered(message) ?? false
   }
 }
 
@@ -77,11 +77,12 @@ class Trouble {
     else this.#delay ??= setTimeout(() => this.#report(), afterMs).unref()
   }
 
-  recovered(message: string | undefined): void {
+  recovered(message: string | undefined): boolean {
     this.#endDelay()
-    if (!this.#isReported) return
+    if (!this.#isReported) return false
     this.#recovery = message
     if (this.#recoveries < RECOVERIES_MAX) this.#reportRecovery()
+    return true
   }
 
   #endDelay(): void {
@@ -103,6 +104,7 @@ class Trouble {
     this.#isReported = false
     this.#unreported = 0
     this.#recoveries++
+    if (message === '') return
     if (count === 0) this.#say('recovered', message)
     else this.#say('recovered', `${message} (it failed ${moreTimes(count)})`, count)
   }

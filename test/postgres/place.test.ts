@@ -1,6 +1,6 @@
 /** Errors name where a pool leads and which setting says so, and never a password. */
 import { afterEach, expect, test, vi } from 'vitest'
-import { serverAt } from '../../src/adapters/stores/postgres/connection/place.ts'
+import { roleOf, serverAt } from '../../src/adapters/stores/postgres/connection/place.ts'
 
 const from = (options: object) => serverAt({ pool: { options } })
 
@@ -49,3 +49,13 @@ test.each(['12/34', '12#34', '12?34', 'a/b', 'a#b'])(
     expect(shown).not.toMatch(/34|12/)
   },
 )
+
+test('rights are missing for the role that the connection sets, not for its user', () => {
+  const url = 'postgres://login@127.0.0.1:1/shop'
+  const settings = [
+    { connectionString: `${url}?options=-c%20role%3Dapp` },
+    { connectionString: url, options: '-c jit=off --role=app' },
+    { connectionString: url, options: '-c session_replication_role=replica' },
+  ]
+  expect(settings.map((options) => roleOf({ pool: { options } }))).toEqual(['app', 'app', 'login'])
+})

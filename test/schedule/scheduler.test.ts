@@ -40,7 +40,8 @@ function node(
 ) {
   const pool = new pg.Pool({ connectionString: database.url, pipeline: true, max: 5 })
   ending.push(() => pool.end())
-  const once = createOnce({ store: postgres(pool) })
+  const warned: string[] = []
+  const once = createOnce({ store: postgres(pool), onEvent: ({ code }) => warned.push(code) })
   const kind = once.define(`${name}.run`, { leaseMs: 1_000, handler })
   const events: SchedulerEvent[] = []
   const schedule = once.schedule(name, {
@@ -55,7 +56,7 @@ function node(
     await schedule.start()
     ending.push(() => schedule.stop())
   }
-  return { once, kind, schedule, events, start }
+  return { once, kind, schedule, events, warned, start }
 }
 const jobs = async (name: string): Promise<string[]> => {
   const { rows } = await admin.query(
@@ -141,11 +142,12 @@ test('R37: only ticks that are barely late are started with catchUp none, and no
 test('R37, SC57: a schedule that was ahead by days, for the clock was wrong, says so and goes on at the next tick', async () => {
   await begun('ahead', node('ahead').schedule)
   await setBack('ahead', -5 * 24 * HOUR)
-  const { start, schedule, events } = node('ahead', { everyMs: 1_000 })
+  const { start, schedule, events, warned } = node('ahead', { everyMs: 1_000 })
   await start()
   await eventually('it has ticked', () => events.some(({ event }) => event === 'ticked'))
   await schedule.stop()
   expect(events.filter(({ event }) => event === 'clockSetBack')).toHaveLength(1)
+  expect(warned).toContain('clock-set-back')
   expect((await jobs('ahead')).length).toBeGreaterThan(0)
 })
 
@@ -158,6 +160,7 @@ test('R37: a worker runs the due ticks, and a tick that was started by hand with
   await n.kind.start({ scope: 'schedule', key, payload: { at: 'by hand' } })
   await n.start()
   await eventually('the mismatch was told', () => n.events.some(({ event }) => event === 'mismatch'))
+  expect(n.warned).toContain('tick-mismatch')
   const worker = n.once.worker({ kinds: [n.kind], pollMs: 20 })
   await worker.start()
   await eventually('ticked', () => n.events.some(({ event }) => event === 'ticked'))
@@ -196,7 +199,7 @@ async function overlapping(name: string, overlap: 'skip' | 'replace', first: (op
     await n.schedule.stop()
     await worker.drain()
   }
-  return { ran, outcome, told, end }
+  return { ran, warned: n.warned, outcome, told, end }
 }
 
 function latch(): { readonly opened: Promise<void>; open(): void } {
@@ -252,6 +255,7 @@ test.concurrent('SC52, SC47, I5: with overlap replace the older run is ended: it
   await eventually('it was replaced', () => n.told('replaced').length === 1)
   const [first, second] = [n.ran[0] as string, n.told('replaced')[0]?.tick.at.toISOString()]
   expect(n.told('replaced')[0]?.earlier).toBe('ended')
+  expect(n.warned).toContain('tick-replaced')
   await eventually('the next has run', () => n.ran.length >= 2)
   go.open()
   await done.opened

@@ -233,3 +233,14 @@ test.each<[string, object, (event: object) => unknown, RegExp[]]>([
     printed.mockRestore()
   }
 })
+
+test('an answer of a provider that the database refuses is reported', async ({ onTestFinished }) => {
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  onTestFinished(() => pool.end().then(() => database.drop()))
+  const { once, line } = observed(postgres(pool))
+  const call = () =>
+    pool.query('alter table effectively_once.step add constraint broken check (false) not valid').then(() => 'SECRET')
+  await expect(once.run(JOB, (op) => op.effect('charge', { request: null, delivery: 'keyed', call }))).rejects.toThrow()
+  expect(await line('answer-not-stored', once)).toMatch(/"broken".*Look the call up/)
+})

@@ -103,6 +103,18 @@ describe.concurrent.for([
     expect(await scene.seen(HOUR_MS)).toEqual([])
   })
 
+  test('a job that hangs outside a call is listed if another job waits', async (context) => {
+    const scene = await open(context)
+    const pack = scene.once.define('pack', { handler: () => never })
+    const worker = scene.once.worker({ kinds: [pack], concurrency: 1 })
+    context.onTestFinished(() => worker.stop())
+    const never: Promise<void> = hanging(context)
+    await Promise.all([pack.start(job('p-1')), worker.start()])
+    await shows(scene)
+    await pack.start(job('p-2'))
+    await shows(scene, 'job-hangs 1 pack p-1')
+  })
+
   test('a failing job and a half-done request are listed, a request that did nothing is not', async (context) => {
     const { once, seen } = await open(context)
     const mail = once.define('mail', { handler: fail })

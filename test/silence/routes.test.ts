@@ -60,7 +60,7 @@ async function serve<Tx>(
   onTestFinished(() => served.close().then(() => once.stop()))
   const post = (path: string) =>
     send(served.port, { path, body: '{}', ...(path.startsWith('/keyless') ? {} : { key: crypto.randomUUID() }) })
-  return { warnings, errors, post, port: served.port }
+  return { once, warnings, errors, post, port: served.port }
 }
 
 test.concurrent('a silent handler is named before its time-out, unless its route is declared slow', async (t) => {
@@ -80,7 +80,7 @@ test.concurrent('a silent handler is named before its time-out, unless its route
       memory(),
       [
         { path: '/quick', handler: created },
-        { path: '/slow', handler, options: { timeoutMs: 120_000 } },
+        { path: '/slow', handler, options: { warnAfterMs: 120_000 } },
         ...inAllModes(handler),
       ],
       'no-response',
@@ -101,16 +101,25 @@ test.concurrent('a silent handler is named before its time-out, unless its route
 })
 
 test.concurrent('a database that hangs is reported while the request still waits', async (t) => {
-  const { proxy, store } = await proxiedStore(t)
-  const { warnings, post } = await serve(t, fastifyAdapter, store, inAllModes(created), 'routes-stalled')
-  await post('/atomic')
-  const held = proxy.hold(() => true)
-  const answer = post('/atomic')
-  await eventually('the warning', () => warnings.length > 0)
-  held.disarm()
-  held.release()
-  await answer
-  t.expect(warnings[0]).toMatchObject({ code: 'routes-stalled' })
+  const onOne = async ([path, options]: readonly [string, ScenarioOptions?]) => {
+    const { proxy, store } = await proxiedStore(t)
+    const held = proxy.hold(() => true)
+    const { warnings, post, port } = await serve(
+      t,
+      fastifyAdapter,
+      store,
+      inAllModes(created, options),
+      'routes-stalled',
+    )
+    const answer = path in MODES ? post(path) : send(port, { method: 'GET', path })
+    await eventually('the warning', () => warnings.length > 0)
+    held.disarm()
+    held.release()
+    await answer
+    t.expect(warnings[0], path).toMatchObject({ code: 'routes-stalled' })
+  }
+  const requests = [['/atomic'], ['/atomic', { whenInProgress: 'wait' }], ['/keyless'], ['/operations/op_1']] as const
+  await Promise.all(requests.map(onOne))
 })
 
 test.concurrent('a step that loses the database is reported, although Fastify answers its error', async (t) => {
@@ -123,6 +132,20 @@ test.concurrent('a step that loses the database is reported, although Fastify an
   const { errors, post } = await serve(t, fastifyAdapter, store, routes)
   t.expect((await post('/run')).headers['content-type']).toBe('application/problem+json')
   t.expect(errors).toMatchObject([{ status: 503 }])
+})
+
+test.concurrent('a response that was sent but is not stored at the stop is reported', async (t) => {
+  const { proxy, store } = await proxiedStore(t)
+  const routes = inAllModes<pg.PoolClient>(async ({ once }) => {
+    await once.op.transaction('pay', created)
+    proxy.refuse()
+    proxy.cut()
+    return { status: 201 }
+  })
+  const { once, warnings, post } = await serve(t, fetchAdapter, store, routes)
+  t.expect((await post('/run')).status).toBe(201)
+  await once.stop({ stopTimeoutMs: 0 })
+  await eventually('the warning', () => warnings.some(({ code }) => code === 'outcome-not-stored'))
 })
 
 test.concurrent('a full disk is an outage', async (t) => {

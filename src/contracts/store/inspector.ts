@@ -16,6 +16,7 @@ export type StandstillState =
   | 'needs-caller'
   | 'no-worker'
   | 'job-fails'
+  | 'job-hangs'
   | 'call-hangs'
   | 'unaccounted'
   | 'no-relay'

@@ -7,7 +7,7 @@
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
-import { Watch } from '../job/watch.ts'
+import { Watch } from '../transaction/watch.ts'
 import { refuseFailed } from './fetched.ts'
 import { type CallContext, isReconciled } from './options.ts'
 import { type Classified, classifyFailure, isAnswerKind } from './provider/index.ts'

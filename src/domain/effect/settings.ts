@@ -9,7 +9,7 @@ import { hash } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { AS_GIVEN, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 import { shown } from '../../shared/options.ts'
-import { WARN_AFTER_MS } from '../job/settings.ts'
+import { WARN_AFTER_MS } from '../transaction/watch.ts'
 import type { Delivery, EffectOptions } from './options.ts'
 import { checkProfile, keyLifetimeOf, type ProviderName, type ProviderProfile, providers } from './provider/index.ts'
 

@@ -12,9 +12,9 @@ import { failureOf, tell } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
 import { Reporter } from '../../shared/reporter.ts'
-import { keepLooking, watched } from '../../shared/stall.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../outbox/connection-trouble.ts'
+import { keepLooking, watched, watchOldest } from '../transaction/watch.ts'
 import { Dispatcher } from './dispatcher.ts'
 import type { ConsumerReport } from './events.ts'
 import { kindOfError } from './message-events.ts'
@@ -83,7 +83,7 @@ export class ConsumerShell<Tx> implements Consumer {
     try {
       await this.#loop.open(() => this.#connect(abort))
     } finally {
-      if (abort.aborted) this.#connections.forgiveBroker()
+      if (abort.aborted || this.#loop.state === 'idle') this.#connections.forgiveBroker()
       if (this.#loop.state === 'idle') this.#become('idle')
     }
   }
@@ -96,7 +96,7 @@ export class ConsumerShell<Tx> implements Consumer {
     if (this.#loop.signal.aborted) return await closeSubscription(this.#subscription)
     this.#onBrokerState(this.#subscription.state)
     this.#polling = this.#poller.run()
-    keepLooking(this.#loop.signal, () => this.#look())
+    this.#watch(this.#loop.signal)
   }
 
   async #subscribe(signal: AbortSignal): Promise<Subscription> {
@@ -170,11 +170,16 @@ export class ConsumerShell<Tx> implements Consumer {
 
   // ---- outages of the broker or the store
 
+  #watch(signal: AbortSignal): void {
+    const attempt = () => (this.#dispatcher.isSuspended ? undefined : this.#dispatcher.oldestAttempt)
+    watchOldest(signal, attempt, (slow) => this.#trouble.handlerIsSlow(slow), this.#settings.warnAfterMs)
+    this.#connections.watchDatabase(signal, () => this.#poller.question)
+    keepLooking(signal, () => this.#look())
+  }
+
   #look(): void {
-    this.#connections.lookAtDatabase(this.#poller.question)
     if (this.#subscription?.state.kind === 'open') this.#connections.brokerWorks()
     if (this.#dispatcher.isSuspended) return
-    this.#trouble.lookAtHandlers(this.#dispatcher.oldestAttempt)
     const read = () => this.#store.listWaiting({ consumer: this.#settings.consumer, limit: REVIEW_ROWS_MAX })
     // The poller reads the same table, and reports a failure.
     this.#trouble.lookAtWaiting(read).catch(() => {})

@@ -121,11 +121,10 @@ export interface ConsumerOptions<Tx> {
   readonly backoff?: Partial<Backoff> | undefined
   /** Isolation level of the transactions. Default: the setting of the database, usually `read committed`. */
   readonly isolation?: Isolation | undefined
-  /**
-   * Time limit of a handler, milliseconds. Unless you set it, a handler that takes over three seconds causes a warning.
-   * Default 300_000; 10 to 3_600_000.
-   */
+  /** Time limit of a handler, milliseconds. Default 300_000; 10 to 3_600_000. */
   readonly handlerTimeoutMs?: number | undefined
+  /** Warn if a handler has not ended after this time, milliseconds. Default 3_000; 100 to 86_400_000. */
+  readonly warnAfterMs?: number | undefined
   /**
    * How long a waiting message stays reserved for this process without a sign of life, milliseconds. Default 30_000;
    * 1_000 to 3_600_000.

@@ -11,6 +11,7 @@ import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../..
 import { describe, functionOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
+import { WARN_AFTER_MS } from '../transaction/watch.ts'
 import type { AttemptSettings, Work } from './attempt.ts'
 import type { EnvelopeSettings } from './envelope.ts'
 import { type ConsumerReport, consumerEvent } from './events.ts'
@@ -25,8 +26,7 @@ export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings,
   readonly concurrency: number
   readonly stopTimeoutMs: number
   readonly onEvent: ((event: ConsumerReport) => void) | undefined
-  /** The application has chosen a time limit, so a handler within it is not reported. */
-  readonly expectsSlowHandlers: boolean
+  readonly warnAfterMs: number
   /** Types that have a handler; undefined if no message waits for one. */
   readonly types: readonly string[] | undefined
   /** Set when messages are handled in batches. */
@@ -78,6 +78,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
   backoff: backoff(BACKOFF_DEFAULT),
   isolation: ISOLATION,
   handlerTimeoutMs: integer(10, 3_600_000, 300_000),
+  warnAfterMs: integer(100, 86_400_000, WARN_AFTER_MS),
   leaseMs: integer(1_000, 3_600_000, 30_000),
   pollMs: integer(10, 60_000, 1_000),
   retentionMs: integer(1, YEARS_TEN_MS, 14 * DAY_MS),
@@ -119,7 +120,6 @@ export function checkedSettings<Tx>(options: ConsumerOptions<Tx>): ConsumerSetti
     onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
     idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
     stopKeyOnWaiting,
-    expectsSlowHandlers: options.handlerTimeoutMs !== undefined,
     types: options.handlers === undefined || otherWork !== undefined ? undefined : Object.keys(options.handlers),
     batch: handleBatch && { max: batchMax, work: batchWorkOf(handleBatch) },
     workFor: (type) => handlers(type) ?? otherWork,

@@ -5,7 +5,6 @@
  */
 
 import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
-import { STALL_SECONDS, Stall } from '../../shared/stall.ts'
 import { LIST, type Part, quoted, type Reporters } from '../outbox/connection-trouble.ts'
 import { type Envelope, NAMELESS } from './envelope.ts'
 import type { ConsumerReport } from './events.ts'
@@ -36,7 +35,7 @@ export function consumerPart(name: string): ConsumerPart {
 
 type Settings = Pick<
   ConsumerSettings<unknown>,
-  'types' | 'attemptsMax' | 'stopKeyOnWaiting' | 'handlerTimeoutMs' | 'expectsSlowHandlers'
+  'types' | 'attemptsMax' | 'stopKeyOnWaiting' | 'handlerTimeoutMs' | 'warnAfterMs'
 >
 
 const QUARANTINE: Readonly<Record<InboxQuarantineReason, readonly [why: string, step: string]>> = {
@@ -66,7 +65,6 @@ export class ConsumerTrouble {
   readonly #reporters: Reporters
   readonly #part: ConsumerPart
   readonly #settings: Settings
-  readonly #handler = new Stall()
   /** Messages without a handler that an earlier process stored are never claimed, so no event names them. */
   #mayHaveUnhandled: boolean
   #mayHaveStoppedKey = false
@@ -98,16 +96,13 @@ export class ConsumerTrouble {
     }
   }
 
-  lookAtHandlers(oldest: readonly Envelope[] | undefined): void {
-    const { expectsSlowHandlers, handlerTimeoutMs } = this.#settings
-    if (expectsSlowHandlers || !this.#handler.begins(oldest)) return
+  handlerIsSlow(oldest: readonly Envelope[]): void {
+    const { warnAfterMs, handlerTimeoutMs } = this.#settings
     const type = quoted(oldest[0]?.message.type ?? '')
-    const cause = `${this.#part.subject} has not finished a message of type ${type} after ${STALL_SECONDS} s`
-    const step = 'Look for a call or a lock that the handler waits for. If it needs this long, set handlerTimeoutMs'
-    this.#reporters.always.report(
-      'consumer-slow',
-      `${cause}, and gives up after ${handlerTimeoutMs / 1_000} s. ${step}`,
-    )
+    const cause = `${this.#part.subject} has not finished a message of type ${type} after ${warnAfterMs} ms`
+    const step = 'Look for a call or a lock that the handler waits for. If it needs this long, raise warnAfterMs'
+    const message = `${cause}, and gives up after ${handlerTimeoutMs} ms (handlerTimeoutMs). ${step}`
+    this.#reporters.always.trouble('consumer-slow', message, cause)
   }
 
   /** Reads the oldest waiting rows if they may show trouble that no event explains. */

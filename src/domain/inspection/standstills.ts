@@ -40,7 +40,8 @@ const WATCH_MS: Partial<Record<StandstillState, number>> = {
   'no-consumer': 500,
   'no-worker': 500,
   'relay-stalled': 1_500,
-  'handler-hangs': 3_000,
+  'handler-hangs': 1_500,
+  'job-hangs': 1_500,
 }
 
 export async function standstills(store: Store<unknown>, filter: StandstillFilter = {}): Promise<Standstills> {

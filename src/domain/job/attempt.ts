@@ -11,6 +11,7 @@
 import type { JobRecord, Lease, Release } from '../../contracts/store/job.ts'
 import { type Attempt, isFinished, type NewRecord, type OperationRecord } from '../../contracts/store/operation.ts'
 import { nameOfError, stored } from '../../shared/error-name.ts'
+import { withReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
@@ -19,13 +20,14 @@ import { Ending, endingOf } from '../operation/ending.ts'
 import type { Engine } from '../operation/engine.ts'
 import { recordWith } from '../operation/operation.ts'
 import { encodeDone } from '../operation/outcome.ts'
+import { Watch } from '../transaction/watch.ts'
 import { type OwnerEngine, ownerEngine, refuseEncrypted } from './encrypted.ts'
 import { finisherOf, LeftToCaller } from './finish/caller.ts'
 import { StepHistory } from './history.ts'
 import { saveLate } from './late-save.ts'
 import type { HeldLease, LeaseKeeper } from './lease.ts'
 import { type Op, OpRun } from './op.ts'
-import { type LeaseSettings, WARN_AFTER_MS } from './settings.ts'
+import type { LeaseSettings } from './settings.ts'
 import { Stopping } from './stopping.ts'
 import {
   named,
@@ -36,7 +38,6 @@ import {
   reportWaiting,
   type Subject,
 } from './trouble.ts'
-import { Watch } from './watch.ts'
 
 /** A claimed operation. */
 export interface Claimed {
@@ -135,8 +136,8 @@ class JobAttempt<Tx> {
     const isShared = finishes || (unordered && finisherOf(job?.kind) !== undefined)
     const history = new StepHistory(steps, !unordered, isShared)
     const watch = new Watch(warnAfterMs, () => {
-      // An effect reports its own provider, and a route its own requests unless `run.warnAfterMs` is set.
-      const isReported = run.isInEffect || (this.#settings.saveLater === true && warnAfterMs === WARN_AFTER_MS)
+      // An effect reports its own provider, and a route its own requests.
+      const isReported = run.isInEffect || this.#settings.saveLater === true
       if (!isReported) reportSlow(reporter, this.#subject, history.lastStarted, this.#settings)
     })
     const run: OpRun<Tx> = new OpRun(this.#engine, this.#held, history, watch, {
@@ -174,7 +175,9 @@ class JobAttempt<Tx> {
     const held = this.#held
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        held.stop(new OnceError('TOO_BUSY', `The handler ran longer than ${timeoutMs} ms (timeoutMs)`))
+        held.stop(
+          withReason('timedOut', new OnceError('TOO_BUSY', `The handler ran longer than ${timeoutMs} ms (timeoutMs)`)),
+        )
       }, timeoutMs)
       const end = () => {
         clearTimeout(timer)

@@ -171,6 +171,7 @@ export function defineKind<Tx, Payload, Result>(
       const wanted = await encrypted(wantedOf(job))
       refuseOwnJob(wanted.attempt.id, name)
       const started = await store(engine, wanted, settings.version, startSettings(startOptions))
+      engine.followUp.jobs.added()
       if (started !== 'exists') wake.ring()
       return started
     },
@@ -180,6 +181,7 @@ export function defineKind<Tx, Payload, Result>(
       refuseOwnJob(wanted.attempt.id, name)
       const { delayMs, replaceInMs, latest } = startSettings(startOptions)
       await engine.store.operations.assertTransaction(tx)
+      engine.followUp.jobs.added()
       const stored = newJob(engine, wanted, settings.version)
       if (latest) return startedOf(await latestOf(engine.store.jobs, 'latestIn')(tx, stored, delayMs))
       const answer = await engine.store.jobs.enqueueIn(tx, stored, delayMs)

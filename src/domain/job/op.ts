@@ -19,12 +19,12 @@ import { decodeOutcome, encodeOutcome, OUTCOME_VERSION } from '../operation/outc
 import type { Storable } from '../operation/storable.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { refuseNestedStep, runStep } from '../transaction/running.ts'
+import type { Watch } from '../transaction/watch.ts'
 import type { OwnerEngine } from './encrypted.ts'
 import type { StartedStep, StepHistory } from './history.ts'
 import type { HeldLease } from './lease.ts'
 import type { StepTransactionOptions } from './settings.ts'
 import { runStepTransaction } from './step-transaction.ts'
-import type { Watch } from './watch.ts'
 
 /** The argument of a handler: the steps of an operation. */
 export interface Op<Tx> {

@@ -10,8 +10,7 @@ import { causeOf } from '../../shared/cause.ts'
 import { nameOfError } from '../../shared/error-name.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS } from './settings.ts'
-import { Watch } from './watch.ts'
+import { WARN_AFTER_MS, watched } from '../transaction/watch.ts'
 
 const CODES = { Jobs: 'jobs-unavailable', Schedules: 'schedules-unavailable' } as const
 
@@ -31,16 +30,11 @@ export class Outage {
   }
 
   /** Reports if the database leaves `asking` without an answer. */
-  async watched<T>(asking: Promise<T>): Promise<T> {
-    const watch = new Watch(WARN_AFTER_MS, () => {
+  watched<T>(asking: Promise<T>): Promise<T> {
+    return watched(asking, () => {
       const next = 'Check the connection settings, the free connections of the pool, and locks in pg_stat_activity'
       this.#report(this.#reporter, 'silent', `The database has not answered for ${WARN_AFTER_MS} ms. ${next}`)
     })
-    try {
-      return await asking
-    } finally {
-      watch.end()
-    }
   }
 
   /** A single failure is not reported: an idle connection was closed, and the next try follows at once. */

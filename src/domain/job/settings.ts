@@ -6,10 +6,8 @@
 
 import { boolean, choice, integer, OptionTable, type Settings, SIGNAL } from '../../shared/option-table.ts'
 import { RETENTION } from '../operation/options.ts'
+import { WARN_AFTER_MS } from '../transaction/watch.ts'
 import type { Encryption } from './encrypted.ts'
-
-/** Work that hangs is reported after this time, milliseconds. */
-export const WARN_AFTER_MS = 3_000
 
 /** Options of `once.run` and `once.define`. */
 export interface LeaseOptions {

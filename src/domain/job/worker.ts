@@ -15,6 +15,7 @@ import { integerOption, refuseBound, waitOptions } from '../../shared/options.ts
 import type { Reporter } from '../../shared/reporter.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
+import { markServed } from '../inspection/follow-up.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type Attempted, runClaimed } from './attempt.ts'
 import { decryptedPayload } from './encrypted.ts'
@@ -151,6 +152,7 @@ export class JobWorker<Tx> implements Worker {
   async #work(): Promise<void> {
     const idle = new IdlePoll(this.#settings.pollMs)
     let failures = 0
+    markServed(this.#engine.store.jobs)
     this.#wakes.add(this.#loop.wake)
     while (this.#loop.state === 'running') {
       // The claim that follows reports a store that cannot be asked.

@@ -53,6 +53,7 @@ const KNOWN: readonly (keyof Listener<unknown>)[] = [
   'backoff',
   'isolation',
   'handlerTimeoutMs',
+  'warnAfterMs',
   'leaseMs',
   'pollMs',
   'onEvent',

@@ -32,7 +32,15 @@ export interface ListenerJob<Tx> {
 export interface Listener<Tx>
   extends Pick<
     ConsumerOptions<Tx>,
-    'decode' | 'attemptsMax' | 'backoff' | 'isolation' | 'handlerTimeoutMs' | 'leaseMs' | 'pollMs' | 'onEvent'
+    | 'decode'
+    | 'attemptsMax'
+    | 'backoff'
+    | 'isolation'
+    | 'handlerTimeoutMs'
+    | 'warnAfterMs'
+    | 'leaseMs'
+    | 'pollMs'
+    | 'onEvent'
   > {
   /** The topics that the listener takes, by their full names. */
   readonly topics?: readonly string[] | undefined

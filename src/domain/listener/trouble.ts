@@ -67,8 +67,8 @@ export class JobReporter extends Reporter {
     this.#to.report(code, message, about)
   }
 
-  override recovered(code: string, message: string | undefined, about?: string): void {
-    this.#to.recovered(code, message, about)
+  override recovered(code: string, message: string | undefined, about?: string): boolean {
+    return this.#to.recovered(code, message, about)
   }
 
   override unlessHeardBy(): Reporter {

@@ -8,6 +8,7 @@ import type { Store } from '../../contracts/store/store.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import type { FollowUp } from '../inspection/follow-up.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { FlowHost } from '../transaction/flow.ts'
 import type { InFlight } from './in-flight.ts'
@@ -24,6 +25,7 @@ export interface Engine<Tx> {
   readonly inFlight: InFlight
   readonly runs: Runs
   readonly reporter: Reporter
+  readonly followUp: { readonly jobs: FollowUp; readonly outbox: FollowUp }
   readonly routeCounts: Map<string, RouteCounts>
   /** `checked`: a `migrate` or `check` has begun, so routes need not check the tables at their start. */
   readonly tables: { checked: boolean }

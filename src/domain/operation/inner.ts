@@ -141,6 +141,7 @@ async function addNow<Tx>(engine: Engine<Tx>, tx: Tx, messages: Message): Promis
   if (rows.length > 0) {
     await engine.store.operations.assertTransaction(tx)
     await engine.store.operations.addIn(tx, rows)
+    engine.followUp.outbox.added()
   }
   return ids
 }

@@ -9,6 +9,7 @@
 import { type Attempt, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { randomUUID } from '../../shared/crypto.ts'
+import { withReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
@@ -258,13 +259,8 @@ class Transaction<Tx, W> {
   async #afterConflict(error: unknown): Promise<undefined> {
     this.#tries += 1
     if (this.#tries >= this.#settings.attemptsMax) {
-      raise(
-        error ??
-          new OnceError(
-            'STORE_UNAVAILABLE',
-            `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`,
-          ),
-      )
+      const message = `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`
+      raise(error ?? withReason('conflict', new OnceError('STORE_UNAVAILABLE', message)))
     }
     await pause(backoffMs(this.#tries, RETRY))
     return undefined

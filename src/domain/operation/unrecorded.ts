@@ -7,6 +7,7 @@
 import { openOperation } from '../../contracts/store/open.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { randomUUID } from '../../shared/crypto.ts'
+import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { DISCARD, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
@@ -39,5 +40,6 @@ export async function runUnrecorded<Tx>(
   if (end.kind === 'committed' || end.kind === 'discarded') return
   if (end.kind === 'unresolved') throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit')
   if ('error' in end && (end.error !== undefined || end.kind === 'failed')) throw end.error
-  throw new OnceError('STORE_UNAVAILABLE', `The transaction was rolled back (${end.kind})`)
+  const error = new OnceError('STORE_UNAVAILABLE', `The transaction was rolled back (${end.kind})`)
+  throw end.kind === 'conflict' ? withReason('conflict', error) : error
 }

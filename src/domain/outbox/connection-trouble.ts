@@ -8,7 +8,7 @@ import type { Broker } from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { STALL_SECONDS, Stall } from '../../shared/stall.ts'
+import { WARN_AFTER_MS, Watch, watchOldest } from '../transaction/watch.ts'
 
 export interface Reporters {
   /** For trouble that the part's `onEvent` does not get. */
@@ -29,6 +29,7 @@ const CHECK_BROKER = 'Check that the broker is running, and its host and port'
 const CALM_MS = 2_500
 /** RabbitMQ may close a connection in a clean start, if relay and consumer declare the same new queue at once. */
 const RECONNECT_GRACE_MS = 2_000
+const REMIND_MS = 30_000
 const NAME_CHARS_MAX = 120
 
 export function reportersOf(reporter: Reporter, onEvent: unknown): Reporters {
@@ -50,7 +51,7 @@ export class ConnectionTrouble {
   readonly #adapter: Pick<Broker, 'advise'>
   readonly #database: ReportedOutage
   readonly #broker: ReportedOutage
-  readonly #question = new Stall()
+  #reminder: Watch | undefined
 
   constructor(reporters: Reporters, { subject, databaseCode, brokerCode }: Part, adapter: Pick<Broker, 'advise'>) {
     this.#reporters = reporters
@@ -70,13 +71,13 @@ export class ConnectionTrouble {
     this.#database.works()
   }
 
-  /** Call at each look with the statement that is on its way, if there is one. */
-  lookAtDatabase(question: unknown): void {
-    if (this.#question.begins(question)) this.databaseIsSilent()
+  /** @param question - Returns the statement that is on its way, if there is one. */
+  watchDatabase(signal: AbortSignal, question: () => unknown): void {
+    watchOldest(signal, question, () => this.databaseIsSilent())
   }
 
   databaseIsSilent(): void {
-    const cause = `${this.#subject} has waited ${STALL_SECONDS} s for the database`
+    const cause = `${this.#subject} has waited ${WARN_AFTER_MS / 1_000} s for the database`
     const step = 'Check its host and port, its locks, and that the pool has a free connection'
     this.#database.failed(this.#reporters.always, step, `${cause}. ${step}`)
   }
@@ -85,20 +86,22 @@ export class ConnectionTrouble {
   brokerFailed(effect: string, reason: string, to: keyof Reporters = 'unlessHeard'): void {
     const step = adviceOf(this.#adapter, reason)
     const afterMs = step === CHECK_BROKER ? RECONNECT_GRACE_MS : 0
-    this.#broker.failed(this.#reporters[to], step, `${this.#subject} ${effect}: ${reason}. ${step}`, afterMs)
+    this.#brokerFails(this.#reporters[to], step, `${this.#subject} ${effect}: ${reason}. ${step}`, afterMs)
   }
 
   brokerIsSilent(effect: string): void {
-    const cause = `${this.#subject} ${effect}: the broker has not answered for ${STALL_SECONDS} s`
-    this.#broker.failed(this.#reporters.always, CHECK_BROKER, `${cause}. ${CHECK_BROKER}`)
+    const cause = `${this.#subject} ${effect}: the broker has not answered for ${WARN_AFTER_MS / 1_000} s`
+    this.#brokerFails(this.#reporters.always, CHECK_BROKER, `${cause}. ${CHECK_BROKER}`)
   }
 
   /** Drops a failure of the broker that is not reported yet, because the connection is back or the part stops. */
   forgiveBroker(): void {
+    this.#reminder?.end()
     this.#broker.end(undefined)
   }
 
   brokerWorks(): void {
+    this.#reminder?.end()
     this.#broker.works()
   }
 
@@ -112,6 +115,13 @@ export class ConnectionTrouble {
   notReleased(error: unknown): void {
     const effect = 'could not hand back its messages, so other processes take them only after leaseMs'
     this.#reporters.always.trouble('messages-not-released', `${this.#subject} ${effect}: ${causeOf(error)}`)
+  }
+
+  /** An adapter reports only changes of its state, so an outage that stays the same is counted here for the summaries. */
+  #brokerFails(reporter: Reporter, step: string, message: string, afterMs = 0): void {
+    this.#reminder?.end()
+    this.#reminder = new Watch(REMIND_MS, () => this.#brokerFails(reporter, step, message))
+    this.#broker.failed(reporter, step, message, afterMs)
   }
 }
 
@@ -141,8 +151,12 @@ class ReportedOutage {
   }
 
   end(message: string | undefined): void {
+    let line = message
     for (const [about, reporters] of this.#causes) {
-      for (const reporter of reporters) reporter.recovered(this.#code, message, about)
+      for (const reporter of reporters) {
+        // One line ends all causes.
+        if (reporter.recovered(this.#code, line, about) && reporter.isHeard) line &&= ''
+      }
     }
   }
 }

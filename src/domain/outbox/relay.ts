@@ -14,8 +14,9 @@ import { failureOf } from '../../shared/listener.ts'
 import { Loop } from '../../shared/loop.ts'
 import { refuseBound, waitOptions } from '../../shared/options.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { keepLooking, watched } from '../../shared/stall.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
+import { markServed } from '../inspection/follow-up.ts'
+import { watched } from '../transaction/watch.ts'
 import { reportersOf } from './connection-trouble.ts'
 import type { RelayReport } from './events.ts'
 import { Lane } from './lane.ts'
@@ -101,6 +102,7 @@ export class RunningRelay implements Relay {
 
   async start(...given: readonly never[]): Promise<void> {
     refuseBound('relay.start', given, 'call relay.stop() to stop it')
+    markServed(this.#settings.store)
     if (this.#loop.state !== 'running') {
       const previous = this.#loop
       const loop = new Loop('relay')
@@ -175,7 +177,8 @@ export class RunningRelay implements Relay {
     )
     this.#active = loop
     if (publisher.state.kind !== 'closed') this.#trouble.connectionIs(publisher.state)
-    keepLooking(loop.signal, () => this.#look())
+    this.#trouble.watchBroker(loop.signal, () => this.#oldestFlight())
+    this.#trouble.connections.watchDatabase(loop.signal, () => this.#question)
     return this.#manage(publisher, loop).then(async () => {
       await Promise.all([...this.#lanes.values()].map(({ ended }) => ended))
       await bell.close()
@@ -264,10 +267,9 @@ export class RunningRelay implements Relay {
     emit(event, this.#onEventFailed)
   }
 
-  #look(): void {
+  #oldestFlight(): unknown {
     const flights = [...this.#lanes.values()].flatMap(({ lane }) => lane.oldestFlight ?? [])
-    this.#trouble.lookAtBroker(flights.sort((a, b) => a.sentAt - b.sentAt)[0])
-    this.#trouble.connections.lookAtDatabase(this.#question)
+    return flights.sort((a, b) => a.sentAt - b.sentAt)[0]
   }
 
   #ringLanes(): void {

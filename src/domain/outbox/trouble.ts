@@ -6,7 +6,7 @@
 
 import type { Broker, ConnectionState, PublishResult } from '../../contracts/broker/contract.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { Stall } from '../../shared/stall.ts'
+import { keepLooking, watchOldest } from '../transaction/watch.ts'
 import { ConnectionTrouble, LIST, type Part, quoted, type Reporters } from './connection-trouble.ts'
 import type { RelayReport } from './events.ts'
 
@@ -42,7 +42,6 @@ export class RelayTrouble {
   readonly #reporter: Reporter
   readonly #part: RelayPart
   readonly #broker: Broker
-  readonly #answer = new Stall()
   /** Undefined until the first attempt to connect has ended. */
   #connection: ConnectionState['kind'] | undefined
   /** A broker may accept every connection and close it at the first message, so only an answer ends this outage. */
@@ -73,13 +72,16 @@ export class RelayTrouble {
     if (this.#connection === 'open') this.connections.brokerFailed(CANNOT_PUBLISH, result.reason, 'always')
   }
 
-  lookAtBroker(oldestFlight: unknown): void {
-    const isOpen = this.#connection === 'open'
-    const awaited = this.#connection === undefined ? 'connection' : isOpen ? oldestFlight : undefined
-    if (this.#answer.begins(awaited)) {
-      this.#needsAnswer = isOpen
+  watchBroker(signal: AbortSignal, oldestFlight: () => unknown): void {
+    const isOpen = () => this.#connection === 'open'
+    const awaited = () => (this.#connection === undefined ? 'connection' : isOpen() ? oldestFlight() : undefined)
+    watchOldest(signal, awaited, () => {
+      this.#needsAnswer = isOpen()
       this.connections.brokerIsSilent(CANNOT_PUBLISH)
-    } else if (isOpen && !this.#needsAnswer) this.connections.brokerWorks()
+    })
+    keepLooking(signal, () => {
+      if (isOpen() && !this.#needsAnswer) this.connections.brokerWorks()
+    })
   }
 
   onEvent(event: RelayReport): void {

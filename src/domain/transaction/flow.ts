@@ -19,6 +19,7 @@ import {
   type GuardedTransaction,
 } from '../../contracts/store/transaction.ts'
 import { wordsOf } from '../../shared/cause.ts'
+import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
@@ -234,6 +235,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     const { workKind, timeoutMs } = this.#options
     const limit = `${timeoutMs} ms (${workKind === 'consumer' ? 'handlerTimeoutMs' : 'timeoutMs'})`
     const error = new OnceError('TOO_BUSY', `The work ran longer than ${limit} and was rolled back`, { cause })
+    withReason('timedOut', error)
     if (!this.#cutOff(error)) return
     // A duplicate that hangs is still a duplicate. A question that the cut left unanswered explains nothing.
     this.#rollBack(

@@ -60,6 +60,7 @@ export function guardFetch<Tx, Req>(
     headers: raw.headers,
     keyLines: key === null ? [] : [key],
     template: exchange.template,
+    watch: undefined,
     body(bytesMax) {
       if (raw.bodyUsed) {
         if (exchange.readAlready !== undefined) return exchange.readAlready()

@@ -16,6 +16,7 @@ import { type Exchange, type GuardAnswer, instead } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
+import type { Overdue } from '../reports/overdue.ts'
 import { newRouteAttempt, refuseGuardInWork } from '../request/attempt.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { type Intent, routeOf, tenantIfAny } from '../request/intent.ts'
@@ -28,13 +29,15 @@ import { AtomicFlow } from './atomic.ts'
 export class KeylessFlow<Tx, Req> {
   readonly #engine: Engine<Tx>
   readonly #policy: Policy<Req>
+  readonly #overdue: Overdue<Tx, Req>
   readonly #shares: Shares
   readonly #doubleSubmits: AtomicFlow<Tx, Req> | undefined
 
-  constructor(engine: Engine<Tx>, policy: Policy<Req>) {
+  constructor(engine: Engine<Tx>, policy: Policy<Req>, overdue: Overdue<Tx, Req>) {
     const { doubleSubmitMs } = policy
     this.#engine = engine
     this.#policy = policy
+    this.#overdue = overdue
     this.#shares = sharesOf(engine)
     this.#doubleSubmits =
       doubleSubmitMs === undefined ? undefined : new AtomicFlow(engine, doubleSubmitPolicy(policy, doubleSubmitMs))
@@ -53,6 +56,7 @@ export class KeylessFlow<Tx, Req> {
     // The body has to arrive before the transaction opens, or a few slow callers would hold all connections.
     const body = await exchange.peekBody(policy.bodyBytesMax).catch(() => undefined)
     if (body === 'gone') return { kind: 'gone' }
+    this.#overdue.awaitsDatabase(exchange)
     const share = this.#shares.enter(tenant ?? [''], policy.inProgressMax)
     try {
       return await this.#runUnrecorded(exchange)
@@ -68,6 +72,7 @@ export class KeylessFlow<Tx, Req> {
   }
 
   async #runRecorded(flow: AtomicFlow<Tx, Req>, exchange: Exchange<Tx, Req>, intent: Intent): Promise<GuardAnswer> {
+    this.#overdue.awaitsDatabase(exchange)
     const { attempt, references } = await newRouteAttempt(this.#engine, this.#policy, exchange, intent)
     const share = this.#shares.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
     try {

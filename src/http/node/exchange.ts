@@ -9,7 +9,7 @@ import type { Exchange, GuardAnswer, HandlerContext, Instead, Raised } from '../
 import type { Guard } from '../guard.ts'
 import { failureProblem } from '../response/problem.ts'
 import { formattedRefusal } from '../response/refusal.ts'
-import { NO_BODY, type Produced, RECORDED, type WholeResponse } from '../response/response.ts'
+import { headOf, NO_BODY, type Produced, RECORDED, type WholeResponse } from '../response/response.ts'
 import { knownBody, type ParsedRequest, peekBody, readBody } from './body.ts'
 import { HeldResponse } from './held-response.ts'
 import { bindEvents } from './request-overlay.ts'
@@ -30,8 +30,11 @@ export interface NodeExchange<Req> {
 
 /** The adapter's callbacks for one request. */
 export interface NodeAdapter<Tx> {
-  /** Starts the handler on the held response; does not throw. `failed` takes its error if no framework does. */
-  start(context: HandlerContext<Tx>, failed: (error: unknown) => void): void
+  /**
+   * Starts the handler on the held response; does not throw. `failed` takes its error if no framework does, and `swallowed`
+   * an error that the framework answers without logging it.
+   */
+  start(context: HandlerContext<Tx>, failed: (error: unknown) => void, swallowed: (error: unknown) => void): void
   /** Runs the handler as if nothing were there. */
   unguarded(): void
   /** Takes an error of a hook; nothing was started. */
@@ -59,6 +62,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
     headers: raw.headers,
     keyLines: keyLines(raw),
     template: exchange.template,
+    watch: undefined,
     body: (bodyBytesMax) => knownBody(raw) ?? readBody(raw, bodyBytesMax, exchange.parsed),
     peekBody: (bodyBytesMax) => peekBody(raw, response, bodyBytesMax, exchange.parsed),
     run: (context, passUnstorable) => {
@@ -66,7 +70,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
       if (!raw.readableEnded) bindEvents(raw)
       held = new HeldResponse(response, { bytesMax, passUnstorable })
       guard.handlerStarts(facts)
-      adapter.start(context, handlerFailed)
+      adapter.start(context, handlerFailed, swallowed)
       return held.produced
     },
     produced: () => held?.result,
@@ -78,6 +82,13 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
       (answer) => guard.handlerFailed(error, facts, answer),
       (cause: unknown) => cause === error || trouble.alsoFailed('the handler', error, facts),
     )
+  }
+  const swallowed = (error: unknown): void => {
+    const report = (answer: GuardAnswer) => {
+      if (held?.result !== undefined && headOf(held.result).status >= 500) guard.handlerFailed(error, facts, answer)
+    }
+    // The start of the handler may throw before `answering` is set. A failure of the guard is reported below.
+    queueMicrotask(() => void answering.then(report, () => {}))
   }
   const answered = (answer: GuardAnswer): void => {
     if (answer.kind === 'unguarded') {

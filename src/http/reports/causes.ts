@@ -1,5 +1,5 @@
 /**
- * Causes: distinguishes failures that share an error code, which callers rely on, but need different fixes.
+ * Causes: finds the failures of the database among the errors and responses of a handler.
  *
  * @module
  */
@@ -16,21 +16,11 @@ const DISK_FULL = '53100'
 /** SQLSTATEs of a statement in a transaction that has failed already, and of a cancelled one. */
 const CUT_OFF: readonly unknown[] = ['25P02', '57014']
 
-/** A deadlock or a serialization failure, while the database is available. */
-export function isConflict(error: unknown): boolean {
-  return isOnceError(error, 'STORE_UNAVAILABLE') && error.message.startsWith('The transaction was rolled back')
-}
-
 /** A full disk refuses the commit with the driver's own error. */
 export function fullDiskError(cause: unknown): OnceError | undefined {
   if (!(cause instanceof Error) || Reflect.get(cause, 'code') !== DISK_FULL) return undefined
   const hint = 'Free space on the database server, then retry with the same key.'
   return new OnceError('STORE_UNAVAILABLE', `The disk of the database is full (${DISK_FULL})`, { cause, hint })
-}
-
-/** The handler has used up `timeoutMs`, which says nothing about the server's load. */
-export function isTimeOut(error: unknown): boolean {
-  return isOnceError(error, 'TOO_BUSY') && /^The (work|handler) ran longer/.test(error.message)
 }
 
 /** Whether a handler has failed only because the guard or the database had ended its work. */

@@ -5,14 +5,13 @@
  */
 
 import { causeOf, wordsOf } from '../../shared/cause.ts'
+import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { RouteOptions } from '../options.ts'
 import { SetupError } from '../routes/setup-error.ts'
-import { isConflict } from './causes.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { placeOfCaller } from './place.ts'
-import { OVERDUE_MS } from './watch.ts'
 
 interface Matched {
   readonly method: string
@@ -26,7 +25,7 @@ export interface RoutedRequest<Req> extends Matched {
 
 const ANSWER =
   'Check that every path of the handler sends or returns a response, and that no query or call in it hangs. ' +
-  'If the route is slow on purpose, set timeoutMs to the time that it needs.'
+  'If the route is slow on purpose, raise'
 
 export class RouteTrouble<Req> {
   readonly outage: Outage
@@ -51,7 +50,7 @@ export class RouteTrouble<Req> {
   failed(error: unknown, routed: RoutedRequest<Req>): void {
     this.#callOnError(error, routed)
     const route = this.#nameOf(routed)
-    if (isConflict(error)) {
+    if (hasReason(error, 'conflict')) {
       const cause = wordsOf(error) ?? 'a deadlock or a serialization failure'
       const next = 'A retry is safe. If this happens often, lock rows in the same order in all handlers.'
       this.#unlessHeard.trouble('route-conflict', `${route} was rolled back and answered 503: ${cause}. ${next}`, route)
@@ -79,16 +78,17 @@ export class RouteTrouble<Req> {
   timedOut(cause: unknown, timeoutMs: number, routed: RoutedRequest<Req>): void {
     const route = this.#nameOf(routed)
     const message = `The handler of ${route} did not answer within ${timeoutMs} ms (timeoutMs), so the caller got 503.`
-    this.#callOnError(new OnceError('TOO_BUSY', message, { cause, hint: ANSWER }), routed)
-    this.#unlessHeard.trouble('route-timed-out', `${message} ${ANSWER}`, route)
+    const hint = `${ANSWER} timeoutMs.`
+    this.#callOnError(new OnceError('TOO_BUSY', message, { cause, hint }), routed)
+    this.#unlessHeard.trouble('route-timed-out', `${message} ${hint}`, route)
   }
 
-  overdue(matched: Matched): void {
-    this.#noResponse(matched, `has not answered after ${OVERDUE_MS / 1_000} s. ${ANSWER}`)
+  overdue(matched: Matched, afterMs: number): void {
+    this.#noResponse(matched, `has not answered after ${afterMs} ms. ${ANSWER} warnAfterMs.`)
   }
 
   stalled(matched: Matched): void {
-    const cause = `has waited ${OVERDUE_MS / 1_000} s for the database before its handler could start`
+    const cause = 'is still waiting for an answer of the database'
     const next = 'Check that the server answers, that no lock blocks it, and that the pool has free connections.'
     this.#reporter.trouble('routes-stalled', `${this.#nameOf(matched)} ${cause}. ${next}`)
   }

@@ -5,9 +5,10 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
+import { hasReason, withReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Policy } from '../policy.ts'
-import { fullDiskError, isTimeOut } from '../reports/causes.ts'
+import { fullDiskError } from '../reports/causes.ts'
 import type { RoutedRequest } from '../reports/trouble.ts'
 import type { KeyError } from '../request/key.ts'
 import { SetupError } from '../routes/setup-error.ts'
@@ -26,7 +27,7 @@ export function problemOrRethrow<Tx, Req>(
   }
   const error = store.operations.failureOf(thrown) === 'retry' ? conflicted(thrown) : (fullDiskError(thrown) ?? thrown)
   if (!isOnceError(error)) throw error
-  if (isTimeOut(error)) {
+  if (hasReason(error, 'timedOut')) {
     trouble.timedOut(error, (run ?? transaction).timeoutMs, routed)
     return problemOf(error, problems, { title: 'The request timed out' })
   }
@@ -47,5 +48,8 @@ export function invalidKeyProblem({ problems }: Policy<never>, reason: KeyError)
 
 function conflicted(cause: unknown): OnceError {
   const message = 'The transaction was rolled back by a deadlock or a serialization failure'
-  return new OnceError('STORE_UNAVAILABLE', message, { cause, hint: 'Retry with the same key.' })
+  return withReason(
+    'conflict',
+    new OnceError('STORE_UNAVAILABLE', message, { cause, hint: 'Retry with the same key.' }),
+  )
 }

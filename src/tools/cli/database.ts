@@ -9,17 +9,23 @@ import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { SILENT_SERVER } from '../../adapters/stores/postgres/connection/diagnosis.ts'
 import type { PgPool } from '../../adapters/stores/postgres/connection/handle.ts'
-import { looksLikeUrl, URL_FORM } from '../../adapters/stores/postgres/connection/place.ts'
+import { looksLikeUrl, serverAt, URL_FORM } from '../../adapters/stores/postgres/connection/place.ts'
+import { WARN_AFTER_MS, Watch } from '../../domain/transaction/watch.ts'
 import { type CliIo, UsageError } from './io.ts'
 
 interface EndingPool extends PgPool {
-  on(event: 'error', listener: () => void): unknown
   end(): Promise<void>
 }
 
+interface ServerPool extends EndingPool {
+  readonly totalCount: number
+  on(event: 'error' | 'connect', listener: () => void): unknown
+}
+
 interface PgModule {
-  readonly Pool: new (options: Readonly<Record<string, unknown>>) => EndingPool
+  readonly Pool: new (options: Readonly<Record<string, unknown>>) => ServerPool
 }
 
 const CONNECT_MS = 10_000
@@ -35,7 +41,7 @@ export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<
   }
   const pool = connectionString.startsWith(EMBEDDED)
     ? await embedded(resolve(io.cwd, connectionString.slice(EMBEDDED.length)))
-    : await served(connectionString, io.cwd)
+    : await served(connectionString, io)
   try {
     return await use(pool)
   } finally {
@@ -43,14 +49,14 @@ export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<
   }
 }
 
-async function served(connectionString: string, cwd: string): Promise<EndingPool> {
+async function served(connectionString: string, io: CliIo): Promise<EndingPool> {
   // The driver would take any other text for a database on the host `base`.
   if (!looksLikeUrl(connectionString)) {
     throw new UsageError(
       `DATABASE_URL is not a URL. Write it as ${URL_FORM} or ${EMBEDDED}FOLDER, with no quotes in the value`,
     )
   }
-  const pg = await pgOf(cwd)
+  const pg = await pgOf(io.cwd)
   const pool = new pg.Pool({
     connectionString,
     max: 1,
@@ -58,6 +64,10 @@ async function served(connectionString: string, cwd: string): Promise<EndingPool
     application_name: 'effectively-once',
   })
   pool.on('error', () => {})
+  const watch = new Watch(WARN_AFTER_MS, () => {
+    if (pool.totalCount > 0) io.err(`Still waiting for ${serverAt({ pool })}. ${SILENT_SERVER}`)
+  })
+  pool.on('connect', () => watch.end())
   return pool
 }
 

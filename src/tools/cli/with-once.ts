@@ -5,10 +5,14 @@
  */
 
 import type { Command } from 'commander'
+import { watched } from '../../domain/transaction/watch.ts'
 import type { Once } from '../../once.ts'
 import { findConfig, loadConfig } from './config.ts'
 import { withDatabase } from './database.ts'
 import { type CliIo, UsageError } from './io.ts'
+
+/** A command that runs this long asks the database a question, which gets the same time. */
+const PROBE_MS = 1_500
 
 export interface OnceFlags {
   readonly config?: string
@@ -39,5 +43,8 @@ export async function withOnce<T>(flags: OnceFlags, io: CliIo, use: (once: Once<
     throw new UsageError(`Remove --schema: ${config} sets the schema`)
   }
   const { once } = await loadConfig(config)
-  return use(once)
+  const silent = () => io.err(`Still waiting for the database of ${config}. Check its host, its port and its locks.`)
+  // The pool is hidden in `once`, and a command may be slow for other reasons. The command reports any failure.
+  const probe = () => void watched(once.check(), silent, PROBE_MS).catch(() => {})
+  return watched(use(once), probe, PROBE_MS)
 }

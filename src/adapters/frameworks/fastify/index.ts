@@ -15,6 +15,7 @@ import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../htt
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
+import { watchFirstSend } from './first-send.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type { AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
@@ -99,7 +100,11 @@ export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
         parsed: request,
       }
       guardNode(guard, exchange, {
-        start: (context) => {
+        start: (context, _failed, swallowed) => {
+          watchFirstSend(reply, swallowed, () => {
+            const route = { method: request.raw.method ?? '', template: exchange.template }
+            guard.policy.trouble.returnedNothing(route, 'Fastify sent an empty 200. Return a value or reply.send()')
+          })
           lendContext(request, context)
           done()
         },

@@ -72,12 +72,16 @@ async function operations({ jobs, records }: Tables, nowMs: number, stillMs: num
       if (oldestMs >= stillMs) return [{ ...row, state: 'call-hangs', oldestMs, first: call }]
     }
     if (dueInMs !== undefined && -dueInMs >= stillMs) return [{ ...row, state: 'no-worker', oldestMs: -dueInMs }]
-    return job.kind !== null && job.ageMs >= stillMs && keepsFailing(job) ? [{ ...row, state: 'job-fails' }] : []
+    if (job.kind === null || job.ageMs < stillMs) return []
+    if (keepsFailing(job)) return [{ ...row, state: 'job-fails' }]
+    return isHeld ? [{ ...row, state: 'job-hangs' }] : []
   })
   // Workers take the oldest job first, so younger jobs of any kind may wait for the backlog of a kind that runs.
   const backlogMs = judged
     .filter((row) => running.some(({ kind, version }) => kind === row.name && version === row.version))
     .reduce((most, { state, oldestMs }) => (state === 'no-worker' ? Math.max(most, oldestMs) : most), -1)
+  // A job may run for hours, so it counts as hanging only while others wait.
+  if (!judged.some(({ state }) => state === 'no-worker')) return judged.filter(({ state }) => state !== 'job-hangs')
   return judged.filter(({ state, oldestMs }) => state !== 'no-worker' || oldestMs > backlogMs)
 }
 

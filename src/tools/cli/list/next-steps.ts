@@ -18,6 +18,10 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     'Workers retry these jobs until they are parked. Fix the cause. To retry one at once',
     actCommand('redrive ID'),
   ],
+  'job-hangs': [
+    'These jobs do not end, while others wait for a worker. Check what their handler waits for, or raise concurrency',
+    command('show ID'),
+  ],
   'call-hangs': [
     'The provider gives no result, or the calling process has just died. Check the provider, and do not repeat the call by hand',
     command('show ID'),

@@ -13,12 +13,15 @@ export interface Place {
 }
 
 export const URL_FORM = 'postgres://USER:PASSWORD@HOST:5432/DATABASE'
+const ROLE_SWITCH = /(?:^|\s)(?:-c\s*|--)role=((?:\\.|[^\s\\])+)/g
 
 interface Target {
   readonly host?: string | undefined
   readonly port?: string | undefined
   readonly database?: string | undefined
   readonly user?: string | undefined
+  /** The connection setting `options`. */
+  readonly switches?: string | undefined
   /** The variable or option that the settings came from. */
   readonly from: string
 }
@@ -64,9 +67,11 @@ export function isSameDatabase(one: object, other: object): boolean {
   return a?.host !== undefined && a.host === b?.host && a.port === b.port && a.database === b.database
 }
 
-/** The role that connects; undefined if the pool does not show it. */
+/** The role whose rights count: that of `-c role=`, otherwise the user; undefined if the pool does not show it. */
 export function roleOf({ pool }: Place): string | undefined {
-  return targetOf(pool)?.user
+  const target = targetOf(pool)
+  const role = [...(target?.switches ?? '').matchAll(ROLE_SWITCH)].at(-1)?.[1]?.replaceAll(/\\(.)/g, '$1')
+  return role === undefined || role === 'none' ? target?.user : role
 }
 
 /** The settings as node-postgres reads them: the connection string, then options, PG variables and defaults. */
@@ -88,6 +93,7 @@ function targetOf(pool: object | undefined): Target | undefined {
     port: text(parts['port']) ?? env['PGPORT'] ?? '5432',
     database: text(parts['database']) ?? env['PGDATABASE'] ?? user,
     user,
+    switches: text(parts['options']) ?? text(options['options']) ?? env['PGOPTIONS'],
     from: given ? `from ${originOf(connectionString)}` : sourceOf(text(parts['host']), host),
   }
 }
@@ -124,6 +130,7 @@ function partsOf(connectionString: string): Readonly<Record<string, unknown>> | 
     user: searchParams.get('user') ?? decoded(username),
     host: searchParams.get('host') ?? decoded(hostname),
     port: searchParams.get('port') ?? port,
+    options: searchParams.get('options'),
     database: decoded(pathname.slice(1)),
   }
 }

@@ -5,7 +5,7 @@
 -- name: inspection.operations
 -- prepared: no
 -- Due jobs are a backlog, not a standstill, while a job of their kind runs. Workers take the oldest job first, so the same
--- holds while a kind that runs has older due jobs.
+-- holds while a kind that runs has older due jobs. A job may run for hours, so it counts as hanging only while others wait.
 with unfinished as (
   select id, state, kind, kind_version, created_at, due_at, failures, claims, reason,
     coalesce(lease_until > pg_catalog.now(), false) as held,
@@ -29,6 +29,7 @@ with unfinished as (
         limit 1) end
       when due_at <= still then 'no-worker'
       when created_at <= still and (failures > held::int or claims > 2 or reason = 'SECRET_MISSING' and not held) then 'job-fails'
+      when held and created_at <= still and pg_catalog.bool_or(due_at <= still) over () then 'job-hangs'
     end as state
   from unfinished job
 ), grouped as (

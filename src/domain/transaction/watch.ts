@@ -1,0 +1,112 @@
+/**
+ * Watch: notices work that hangs, long before its time limit ends it.
+ *
+ * All watches share one timer, which does not keep the process alive. They count its ticks instead of reading the clock: a
+ * process that was blocked or paused must not blame the provider or the database. They form a linked list, because a Set
+ * with much traffic keeps finished work in memory until the next full garbage collection.
+ *
+ * @module
+ */
+
+import { withoutWork } from './running.ts'
+
+/** The default of every option `warnAfterMs`, and the time that a database or broker has for an answer. */
+export const WARN_AFTER_MS = 3_000
+const TICK_MS = 250
+
+let newest: Watch | undefined
+let timer: NodeJS.Timeout | undefined
+
+export class Watch {
+  readonly #afterMs: number
+  readonly #onSlow: () => void
+  #waitedMs = 0
+  #newer: Watch | undefined
+  #older: Watch | undefined
+
+  /** Calls `onSlow` after `afterMs`, unless `end` is called first. */
+  constructor(afterMs: number, onSlow: () => void) {
+    this.#afterMs = afterMs
+    this.#onSlow = onSlow
+    this.restart()
+  }
+
+  restart(): void {
+    this.end()
+    Watch.#add(this)
+  }
+
+  end(): void {
+    if (newest === this) newest = this.#older
+    if (this.#newer !== undefined) this.#newer.#older = this.#older
+    if (this.#older !== undefined) this.#older.#newer = this.#newer
+    this.#newer = undefined
+    this.#older = undefined
+    // The first tick may come at once, so it does not count.
+    this.#waitedMs = -TICK_MS
+  }
+
+  static #add(watch: Watch): void {
+    watch.#older = newest
+    if (newest !== undefined) newest.#newer = watch
+    newest = watch
+    // The timer outlives this caller, so it must not inherit its transaction or step.
+    timer ??= withoutWork(() => setInterval(() => Watch.#tick(), TICK_MS).unref())
+  }
+
+  static #tick(): void {
+    if (newest === undefined) {
+      clearInterval(timer)
+      timer = undefined
+    }
+    const due: Watch[] = []
+    for (let watch = newest; watch !== undefined; watch = watch.#older) {
+      watch.#waitedMs += TICK_MS
+      if (watch.#waitedMs >= watch.#afterMs) due.push(watch)
+    }
+    for (const watch of due.reverse()) {
+      // An earlier callback may have ended or restarted it.
+      if (watch.#waitedMs < watch.#afterMs) continue
+      watch.end()
+      watch.#onSlow()
+    }
+  }
+}
+
+/** Waits for `step`, and calls `onSlow` once if it takes longer than `afterMs`. */
+export async function watched<T>(step: Promise<T>, onSlow: () => void, afterMs: number = WARN_AFTER_MS): Promise<T> {
+  const watch = new Watch(afterMs, onSlow)
+  try {
+    return await step
+  } finally {
+    watch.end()
+  }
+}
+
+/** Calls `look` twice a second until `signal` aborts. */
+export function keepLooking(signal: AbortSignal, look: () => void): void {
+  const watch: Watch = new Watch(TICK_MS, () => {
+    if (signal.aborted) return
+    watch.restart()
+    look()
+  })
+}
+
+/** One watch for a whole queue: calls `onSlow` once for work that stays the `oldest` for `afterMs`. */
+export function watchOldest<Work>(
+  signal: AbortSignal,
+  oldest: () => Work | undefined,
+  onSlow: (work: Work) => void,
+  afterMs: number = WARN_AFTER_MS,
+): void {
+  let seen: Work | undefined
+  const watch = new Watch(afterMs, () => {
+    if (seen !== undefined && seen === oldest()) onSlow(seen)
+  })
+  signal.addEventListener('abort', () => watch.end(), { once: true })
+  keepLooking(signal, () => {
+    const before = seen
+    seen = oldest()
+    if (seen !== before) watch.restart()
+  })
+}

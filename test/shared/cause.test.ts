@@ -1,0 +1,39 @@
+import pg from 'pg'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { causeOf } from '../../src/shared/cause.ts'
+import { type Database, migratedDatabase } from '../database.ts'
+
+let database: Database
+let pool: pg.Pool
+beforeAll(async () => {
+  database = await migratedDatabase()
+  pool = new pg.Pool({ connectionString: database.url })
+  await pool.query(`create table card (number text primary key check (number <> 'SECRET-bad'))`)
+})
+afterAll(() => pool.end().then(() => database.drop()))
+
+test.for([
+  [`insert into card values ('SECRET'), ('SECRET')`, /card_pkey/],
+  [`insert into card values ('SECRET-bad')`, /card_number_check/],
+  [`select 'SECRET'::int`, /error/i],
+  [`select 1 'SECRET'`, /error/i],
+  [`do $$ begin raise 'SECRET' using errcode = '23505'; end $$`, /error/i],
+  [`do $$ begin raise 'SECRET' using errcode = '53100'; end $$`, /Free space/],
+  ['set local role pg_monitor; select from card', /permission denied for table card\. GRANT/],
+] as const)('the cause of %s quotes no data, even if a library wraps the error', async ([sql, words]) => {
+  const cause: unknown = await pool.query(sql).catch((error: unknown) => error)
+  for (const error of [cause, new Error('SECRET', { cause })]) {
+    expect(causeOf(error)).toMatch(words)
+    expect(causeOf(error)).not.toContain('SECRET')
+  }
+})
+
+test('the cause of any other thrown value quotes no data', () => {
+  const circle = new Error('SECRET')
+  circle.cause = circle
+  const { proxy, revoke } = Proxy.revocable({}, {})
+  revoke()
+  const thrown = ['SECRET', { message: 'SECRET' }, new AggregateError([circle], 'SECRET'), circle, proxy, null]
+  expect(thrown.map(causeOf).join()).not.toContain('SECRET')
+  expect(causeOf(Object.assign(new Error('SECRET'), { status: 401 }))).toMatch(/HTTP 401$/)
+})

@@ -1,0 +1,21 @@
+/** docs/warnings.md and the sources have the same warning codes. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+
+/** The first argument of a report, or a member such as `code` or `brokerCode`. */
+const DIRECT = /(?:(?<!#events\.)\b(?:trouble|report|reportIfServed|say)\(\s*|(?:\bcode|Code): )'([a-z][a-z-]+)'/g
+/** A choice or a table of codes. */
+const CHOSEN = /\.trouble\(\s*[^\n]* \? [^\n]*|const \[?code\b[^\n]*(?:\n\s+[?:][^\n]*)*|CODES\b[^=\n]*= \{[^}]*/g
+
+const captured = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map((match) => match[1] ?? match[0])
+
+test('each warning code has one row in docs/warnings.md, and each row has a code', () => {
+  const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts') && !/conformance|^client|^tools.(testing|drill)/.test(file))
+    .map((file) => readFileSync(`src/${file}`, 'utf8'))
+    .join('\n')
+  const chosen = captured(captured(sources, CHOSEN).join(), /'([a-z]+(?:-[a-z]+)+)'/g)
+  const cells = captured(readFileSync('docs/warnings.md', 'utf8'), /^\| (`[^|]+)\|/gm)
+  const codes = new Set([...captured(sources, DIRECT), ...chosen])
+  expect(captured(cells.join(), /`([^`]+)`/g).sort()).toEqual([...codes].sort())
+})
