@@ -39,7 +39,7 @@ async function proxiedStore({ onTestFinished }: TestContext, schema?: string) {
   const proxy = await tcpProxy({ target: { port: Number(new URL(database.url).port) } })
   const pool = new pg.Pool({ connectionString: proxy.through(database.url), max: 4 }).on('error', () => {})
   onTestFinished(() => pool.end().then(() => proxy.close()))
-  return { proxy, store: postgres(pool, { schema }) }
+  return { proxy, store: postgres(pool, { schema, acquireTimeoutMs: 60_000, answerTimeoutMs: 60_000 }) }
 }
 
 async function serve<Tx>(
