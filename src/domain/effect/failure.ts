@@ -4,8 +4,12 @@
  * @module
  */
 
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+
 const REFUSED = Symbol.for('effectively-once.EffectRefused')
 const SUSPENDED = Symbol.for('effectively-once.Suspended')
+
+const callErrors = /* @__PURE__ */ new WeakSet<object>()
 
 /**
  * The provider refused the effect permanently. The refusal is stored, and thrown again whenever the operation continues. A
@@ -60,7 +64,9 @@ export class Suspended extends Error {
     { message, cause }: { readonly message?: string; readonly cause?: unknown } = {},
   ) {
     const text = message ?? `effect "${effect}" is ${state === 'unknown' ? 'unknown' : 'not done yet'}: ${reason}`
-    super(text, cause === undefined ? undefined : { cause })
+    super(text)
+    setUnprintedCause(this, cause)
+    if (typeof cause === 'object' && cause !== null) callErrors.add(cause)
     this.name = 'Suspended'
     this.effect = effect
     this.state = state
@@ -73,4 +79,25 @@ export class Suspended extends Error {
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && SUSPENDED in value
   }
+}
+
+/** The error for the caller of an operation that waits for a provider. */
+export function providerPending(message: string, cause: unknown): OnceError {
+  const hint = 'Retry with the same key; if this lasts, check the service that the effect calls.'
+  const error = new OnceError('TOO_BUSY', message, { hint })
+  setUnprintedCause(error, cause)
+  return error
+}
+
+/** Whether `error` stands for a failed call, which its effect has reported. */
+export function isFailedCall(error: unknown): boolean {
+  if (error instanceof Suspended || callErrors.has(error as object)) return true
+  return isOnceError(error, 'TOO_BUSY') && isFailedCall(error.cause)
+}
+
+/** Errors of HTTP clients hold credentials and bodies. Node.js prints a `cause` in full, unless it is an accessor. */
+function setUnprintedCause(error: Error, cause: unknown): void {
+  if (cause === undefined) return
+  const set = (value: unknown) => Object.defineProperty(error, 'cause', { value, writable: true })
+  Object.defineProperty(error, 'cause', { get: () => cause, set, configurable: true })
 }

@@ -32,5 +32,7 @@ export async function refuseFailed<Result>(result: Result): Promise<Result> {
   const { status, headers } = result
   // A body that was read before, or is cut off, leaves the status to judge by.
   const body = await result.text().catch(() => '')
-  throw Object.assign(new Error(`the call returned status ${status}`), { status, headers, body })
+  const error = Object.assign(new Error(`the call returned status ${status}`), { status, headers, body })
+  // Loggers print enumerable members, and a provider may quote the API key.
+  throw Object.defineProperties(error, { headers: { enumerable: false }, body: { enumerable: false } })
 }

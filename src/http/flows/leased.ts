@@ -5,7 +5,7 @@
  */
 
 import type { Attempt } from '../../contracts/store/operation.ts'
-import { Suspended } from '../../domain/effect/failure.ts'
+import { providerPending, Suspended } from '../../domain/effect/failure.ts'
 import { LeftToCaller } from '../../domain/job/finish/caller.ts'
 import { rememberRing } from '../../domain/job/known-rings.ts'
 import type { Op } from '../../domain/job/op.ts'
@@ -14,7 +14,7 @@ import type { RunSettings } from '../../domain/job/settings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { isOnceError, type OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, type HandlerContext, instead, type RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { endingOfResponse, notStorable } from '../response/outcome.ts'
@@ -122,7 +122,7 @@ class NotFinal extends Error {
 }
 
 function noAnswerYet(cause: unknown): OnceError {
-  return new OnceError('TOO_BUSY', 'A call to another service has no answer yet', { cause })
+  return providerPending('A call to another service has no answer yet', cause)
 }
 
 /** Adds Retry-After to the handler's own failure. The retry continues after the last finished step. */

@@ -14,6 +14,7 @@ import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 import { watchOrder } from './order.ts'
+import { catchSuspendedLast } from './suspended.ts'
 import { templateOf } from './template.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -76,6 +77,7 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
 ): ExpressMiddleware {
   const guard = new Guard<Tx, Req>('idempotency', once, options)
   const guarding: ExpressMiddleware = (request, response, next) => {
+    if (guard.policy.run !== undefined) catchSuspendedLast(request)
     const exchange = {
       // The options of the route determine the type of its requests.
       request: request as Req,
