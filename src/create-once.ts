@@ -9,6 +9,7 @@ import type { Store } from './contracts/store/store.ts'
 import { deprecatedMembers } from './deprecated.ts'
 import { createConsumer } from './domain/inbox/create-consumer.ts'
 import { FollowUp } from './domain/inspection/follow-up.ts'
+import { Unstarted } from './domain/inspection/unstarted.ts'
 import { createWorker } from './domain/job/create-worker.ts'
 import { defineKind } from './domain/job/kind.ts'
 import { runLeased } from './domain/job/run.ts'
@@ -73,7 +74,8 @@ const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
  */
 export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
   const engine = createEngine(options)
-  const { store } = engine
+  const { store, followUp } = engine
+  const unstarted = new Unstarted(engine.reporter)
   const wakes = new Set<Wake>()
   const workers = {
     ring() {
@@ -87,31 +89,38 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     in: (tx) => inTransaction(engine, tx),
     run: (operation, handler, runOptions) => runLeased(engine, operation, handler, runOptions),
     define: (name, kindOptions) => defineKind(engine, workers, name, kindOptions),
-    worker: (workerOptions) => createWorker(engine, wakes, workerOptions),
-    schedule: (name, scheduleOptions) => createScheduler(engine, workers, name, scheduleOptions),
+    worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions), followUp.jobs),
+    schedule: (name, scheduleOptions) =>
+      unstarted.follow(createScheduler(engine, workers, name, scheduleOptions), `schedule "${name}"`),
     chunk: async (chunkOptions, work) => await (await chunks.get()).runChunk(engine, chunkOptions, work),
     checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
     relay: (relayOptions) =>
-      createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, async () =>
-        (await import('./domain/listener/routing.ts')).relayRouting(engine),
+      unstarted.follow(
+        createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, async () =>
+          (await import('./domain/listener/routing.ts')).relayRouting(engine),
+        ),
+        followUp.outbox,
       ),
-    listen: async (...given) => await (await listening.get()).listen(engine, wakes, ...given),
+    listen: async (...given) => await unstarted.after((await listening.get()).listen(engine, wakes, ...given)),
     consumer: (consumerOptions) =>
-      createConsumer(consumerOptions, {
-        store: store.inbox,
-        reporter: engine.reporter,
-        outbox: engine.outboxLimits,
-        afterCommit: engine.flow.afterCommit,
-      }),
+      unstarted.follow(
+        createConsumer(consumerOptions, {
+          store: store.inbox,
+          reporter: engine.reporter,
+          outbox: engine.outboxLimits,
+          afterCommit: engine.flow.afterCommit,
+        }),
+        `consumer "${consumerOptions.name}"`,
+      ),
     wake: () => store.outbox.bell.ring(),
     migrate: (migrateOptions) => {
       engine.tables.checked ||= migrateOptions?.dryRun !== true
-      return store.migrate(migrateOptions)
+      return unstarted.after(store.migrate(migrateOptions))
     },
     check: () => {
       engine.tables.checked = true
-      return store.check()
+      return unstarted.after(store.check())
     },
     admin,
     ...deprecatedMembers(admin),
@@ -134,7 +143,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
   }
   const limits = outboxLimits(outbox)
-  const reporter = new Reporter({ onEvent, quiet })
+  const reporter = new Reporter({ onEvent, quiet }, () => store.shortage?.())
   const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
   const afterCommit = () => {
     followUp.outbox.added()

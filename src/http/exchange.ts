@@ -51,6 +51,8 @@ export interface Exchange<Tx, Req> {
   readonly template: string | undefined
   /** Set by the guard while the request waits for the database or the handler. */
   watch?: Watch | undefined
+  /** Set by the flow of `mode: 'run'`. */
+  isInEffect?: () => boolean
   body(bytesMax: number): ReadBody | Promise<ReadBody>
   /** As `body`, but the handler can read the whole body afterwards even if it is too large. */
   peekBody(bytesMax: number): Promise<ReadBody>

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { isOnceError } from './errors.ts'
 import { failureOf, tell } from './listener.ts'
 import { Troubles } from './troubles.ts'
 
@@ -40,12 +41,14 @@ const CONTROL = /[\p{Cc}\u2028\u2029]+/gu
 export class Reporter {
   readonly #onEvent: ReporterOptions['onEvent']
   readonly #quiet: boolean
+  readonly #shortage: (() => string | undefined) | undefined
   readonly #reported: Map<string, Set<string>> = new Map()
   readonly #troubles: Troubles = new Troubles((code, message, count) => this.#say(code, message, count))
   /** Takes the warnings for which `onEvent` throws. */
   #console: Reporter | undefined
 
-  constructor({ onEvent, quiet = false }: ReporterOptions = {}) {
+  constructor({ onEvent, quiet = false }: ReporterOptions = {}, shortage?: () => string | undefined) {
+    this.#shortage = shortage
     this.#onEvent = onEvent
     this.#quiet = quiet
   }
@@ -78,6 +81,18 @@ export class Reporter {
    */
   recovered(code: string, message: string | undefined, about = ''): boolean {
     return this.#troubles.recovered(code, about, message)
+  }
+
+  /**
+   * Call it before blaming the database for a wait or for `error`. If handlers hold all connections, it reports that in one
+   * warning for all parts and returns true.
+   */
+  blamesHandlers(error?: unknown): boolean {
+    const shortage = this.#shortage?.()
+    if (shortage === undefined || (error !== undefined && !(isOnceError(error) && error.hint === shortage)))
+      return false
+    this.trouble('pool-held', `Work waits for a connection of the pool. ${shortage}`)
+    return true
   }
 
   /** Whether warnings go anywhere. */

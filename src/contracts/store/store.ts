@@ -29,6 +29,8 @@ export interface Store<Tx> {
   readonly routes?: RouteStore | undefined
   /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
   inspector?(): Promise<Inspector>
+  /** If handlers hold all connections: sentences for a warning, which name them and the next step. */
+  shortage?(): string | undefined
   /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */
   readonly repairs?: RepairStore | undefined
   /** Creates or updates the tables. Safe to call in several processes at once. */

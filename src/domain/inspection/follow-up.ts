@@ -41,6 +41,10 @@ export class FollowUp {
     if (this.#isNeeded()) new Watch(WARN_AFTER_MS, () => void this.#check())
   }
 
+  checkNow(): void {
+    if (!this.#isPlanned) void this.#check()
+  }
+
   #isNeeded(): boolean {
     return this.#reporter.isHeard && !served.has(this.#store[this.#queue])
   }

@@ -15,7 +15,7 @@ import { withReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
-import { EffectRefused, type RefusedEffect, Suspended } from '../effect/failure.ts'
+import { EffectRefused, providerPending, type RefusedEffect, Suspended } from '../effect/failure.ts'
 import { Ending, endingOf } from '../operation/ending.ts'
 import type { Engine } from '../operation/engine.ts'
 import { recordWith } from '../operation/operation.ts'
@@ -280,7 +280,7 @@ class JobAttempt<Tx> {
   #callerError(cause: Error, state: JobRecord['state']): unknown {
     if (state === 'unknown') return new OnceError('OUTCOME_UNKNOWN', cause.message, { cause })
     if (cause instanceof Stopping) return new OnceError('LEASE_LOST', cause.message, { cause })
-    return cause.cause ?? new OnceError('TOO_BUSY', cause.message, { cause })
+    return cause.cause ?? providerPending(cause.message, cause)
   }
 
   #releaseFor(cause: unknown): Release {

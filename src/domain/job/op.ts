@@ -82,8 +82,14 @@ class OpOf<Tx> implements Op<Tx> {
   readonly memo: Acts<Tx>['memo']
   readonly downstreamKey: Acts<Tx>['downstreamKey']
   readonly #held: HeldLease
+  readonly #run: OpRun<Tx>
 
-  constructor(held: HeldLease, { key, version }: { readonly key: string; readonly version: number }, acts: Acts<Tx>) {
+  constructor(
+    run: OpRun<Tx>,
+    held: HeldLease,
+    { key, version }: { readonly key: string; readonly version: number },
+    acts: Acts<Tx>,
+  ) {
     this.key = key
     this.fence = held.lease.fence
     this.version = version
@@ -92,6 +98,11 @@ class OpOf<Tx> implements Op<Tx> {
     this.memo = acts.memo
     this.downstreamKey = acts.downstreamKey
     this.#held = held
+    this.#run = run
+  }
+
+  static isInEffect(op: object): boolean {
+    return #run in op && op.#run.isInEffect
   }
 
   get signal(): AbortSignal {
@@ -129,7 +140,7 @@ export class OpRun<Tx> {
     const { id } = held.lease
     const { store, reporter, outcomeBytesMax } = engine
     this.#port = { operationId: id, held, store: store.jobs, reporter, resultBytesMax: outcomeBytesMax }
-    this.op = new OpOf<Tx>(held, facts, {
+    this.op = new OpOf<Tx>(this, held, facts, {
       transaction: (name, work, options) => this.#counted(this.#transaction(name, work, options)),
       effect: (name, options) => this.#counted(held.pending.add(this.#effect(name, options))),
       memo: (name, compute) => this.#counted(this.#memo(name, compute)),
@@ -284,4 +295,8 @@ function decoded({ result, resultVersion }: Pick<StepRecord, 'result' | 'resultV
 function requireName(name: string): string {
   if (typeof name !== 'string' || name === '') throw inOwnWords(new TypeError('op.downstreamKey takes a name'))
   return name
+}
+
+export function isInEffect(op: object): boolean {
+  return OpOf.isInEffect(op)
 }

@@ -32,6 +32,7 @@ export class Outage {
   /** Reports if the database leaves `asking` without an answer. */
   watched<T>(asking: Promise<T>): Promise<T> {
     return watched(asking, () => {
+      if (this.#reporter.blamesHandlers()) return
       const next = 'Check the connection settings, the free connections of the pool, and locks in pg_stat_activity'
       this.#report(this.#reporter, 'silent', `The database has not answered for ${WARN_AFTER_MS} ms. ${next}`)
     })
@@ -41,6 +42,7 @@ export class Outage {
   failed(error: unknown): void {
     this.#failures += 1
     if (this.#failures === 1) return
+    if (this.#unheard.blamesHandlers(error)) return
     if (isOnceError(error)) this.#report(this.#unheard, nameOfError(error.cause ?? error), causeOf(error))
     else this.#report(this.#unheard, nameOfError(error), `${causeOf(error)}. Check the log of the database`)
   }

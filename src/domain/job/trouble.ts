@@ -8,7 +8,7 @@ import type { ClaimableKind, Release } from '../../contracts/store/job.ts'
 import { causeOf } from '../../shared/cause.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { type RefusedEffect, Suspended } from '../effect/failure.ts'
-import { statusAndCodes } from '../effect/provider/words.ts'
+import { statusAndCodes, thrownWords } from '../effect/provider/words.ts'
 import { finisherOf, LeftToCaller } from './finish/caller.ts'
 
 const COMMAND = 'npx --no effectively-once'
@@ -32,7 +32,7 @@ export function reportWaiting(reporter: Reporter, subject: Subject, release: Rel
   if (state === 'unknown' && cause instanceof Suspended) reportUnknown(reporter, subject, cause)
   const hasGivenUp = failed && dueInMs === null && !(cause instanceof LeftToCaller)
   if (state !== 'parked' && !hasGivenUp) return
-  const why = `it failed too often (failuresMax), last with: ${cause instanceof Suspended ? cause.message : causeOf(cause)}`
+  const why = `it failed too often (failuresMax), last with: ${cause instanceof Suspended ? cause.message : thrownWords(cause)}`
   if (state === 'parked') reportParked(reporter, subject, why)
   else reportGivenUp(reporter, subject, why)
 }
@@ -45,7 +45,7 @@ function reportGivenUp(reporter: Reporter, job: Subject, why: string): void {
 export function reportFailed(reporter: Reporter, subject: Subject, { dueInMs, failed }: Release, cause: unknown): void {
   // The effect has reported its provider.
   if (dueInMs === null || !failed || cause instanceof Suspended) return
-  const why = causeOf(cause)
+  const why = thrownWords(cause)
   const next = 'Fix the cause; the job is tried again. The onEvent option of once.worker gets the error itself'
   reporter.trouble('job-failed', `${named(subject)} failed: ${why}. ${next}`, `${subject.kind} ${why}`)
 }

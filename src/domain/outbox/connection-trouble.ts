@@ -62,6 +62,7 @@ export class ConnectionTrouble {
   }
 
   databaseFailed(error: unknown, to: keyof Reporters = 'unlessHeard'): void {
+    if (this.#reporters[to].blamesHandlers(error)) return
     const cause = isOnceError(error) ? error.message : `${causeOf(error)}. Check the log of the database`
     const message = `${this.#subject} cannot use the database and keeps trying: ${cause}`
     this.#database.failed(this.#reporters[to], isOnceError(error) ? error.hint : '', message)
@@ -77,6 +78,7 @@ export class ConnectionTrouble {
   }
 
   databaseIsSilent(): void {
+    if (this.#reporters.always.blamesHandlers()) return
     const cause = `${this.#subject} has waited ${WARN_AFTER_MS / 1_000} s for the database`
     const step = 'Check its host and port, its locks, and that the pool has a free connection'
     this.#database.failed(this.#reporters.always, step, `${cause}. ${step}`)

@@ -8,7 +8,7 @@ import type { Attempt } from '../../contracts/store/operation.ts'
 import { providerPending, Suspended } from '../../domain/effect/failure.ts'
 import { LeftToCaller } from '../../domain/job/finish/caller.ts'
 import { rememberRing } from '../../domain/job/known-rings.ts'
-import type { Op } from '../../domain/job/op.ts'
+import { isInEffect, type Op } from '../../domain/job/op.ts'
 import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
@@ -17,6 +17,7 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError, type OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, type HandlerContext, instead, type RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
+import { Abandoned } from '../reports/abandoned.ts'
 import { endingOfResponse, notStorable } from '../response/outcome.ts'
 import { acceptedResponse, problemOf } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
@@ -37,12 +38,14 @@ export class LeasedFlow<Tx, Req> {
   readonly #policy: Policy<Req>
   readonly #settings: RunSettings
   readonly #finish: RouteFinish<Tx, Req>
+  readonly #abandoned: Abandoned
 
   constructor(engine: Engine<Tx>, policy: Policy<Req>, settings: RunSettings) {
     this.#engine = engine
     this.#policy = policy
     this.#settings = settings
     this.#finish = new RouteFinish(engine, policy, settings)
+    this.#abandoned = new Abandoned(engine, settings.leaseMs)
     if (policy.ring !== undefined) rememberRing(engine, policy.ring)
   }
 
@@ -59,6 +62,7 @@ export class LeasedFlow<Tx, Req> {
     let repeated = false
     const handler = async (op: Op<Tx>) => {
       repeated = op.fence > 1n
+      exchange.isInEffect = () => isInEffect(op)
       // The handler runs as a step outside the operation, so that it may start steps and transactions itself.
       produced = await runStep(exchange, () => exchange.run(leasedContext(op, key, ref), true)).catch(
         (error: unknown) => {
@@ -74,6 +78,7 @@ export class LeasedFlow<Tx, Req> {
       }
       return ending
     }
+    this.#abandoned.requestStarts()
     const wanted = this.#finish.wanted(exchange, attempt, key, body)
     try {
       const found = await settleWanted(this.#engine, isPromise(wanted) ? await wanted : wanted, handler, this.#settings)
@@ -82,6 +87,7 @@ export class LeasedFlow<Tx, Req> {
         : { kind: 'handler', recorded: true }
     } catch (error) {
       this.#finish.expectWorker()
+      this.#abandoned.requestFailed()
       const unfinished = suspended && !isOnceError(error) ? noAnswerYet(error) : error
       return this.#notFinished(ref, unfinished, produced, repeated)
     }

@@ -57,8 +57,11 @@ const MEMBERS: PropertyDescriptorMap = Object.fromEntries(
 export function onceOf<Tx>(once: Once<Tx>, request: object): HandlerContext<Tx> {
   const context = lentContext(request)
   if (context !== undefined) return context as HandlerContext<Tx>
-  const message =
-    'onceOf: this request is not guarded. Put idempotency() before the handler, add the method to its option methods, or remove observe: true'
+  const isFastify = 'routeOptions' in Object(request)
+  const guard = isFastify
+    ? 'Await app.register(idempotencyPlugin(once, options)) before a route with config.idempotent (or use idempotency())'
+    : 'Put idempotency() before the handler'
+  const message = `onceOf: this request is not guarded. ${guard}, add the method to its option methods, or remove observe: true`
   // Some frameworks log no errors by default.
   const place = placeOfCaller()
   engineOf('onceOf', once).reporter.report('not-guarded', place === undefined ? message : `${place}: ${message}`)

@@ -34,7 +34,9 @@ export class Overdue<Tx, Req> {
     const { warnAfterMs, trouble } = this.#policy
     exchange.watch?.end()
     exchange.watch = new Watch(warnAfterMs, () => {
-      if (exchange.produced?.() === undefined) trouble.overdue(exchange, warnAfterMs)
+      // An effect reports its own provider.
+      if (exchange.isInEffect?.() === true) exchange.watch?.restart()
+      else if (exchange.produced?.() === undefined) trouble.overdue(exchange, warnAfterMs)
       else this.awaitsDatabase(exchange, GRACE_MS)
     })
   }

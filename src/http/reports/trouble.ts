@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isFailedCall } from '../../domain/effect/failure.ts'
 import { causeOf, wordsOf } from '../../shared/cause.ts'
 import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
@@ -49,6 +50,7 @@ export class RouteTrouble<Req> {
   /** Reports an error that neither the caller nor the framework gets. */
   failed(error: unknown, routed: RoutedRequest<Req>): void {
     this.#callOnError(error, routed)
+    if (isFailedCall(error)) return
     const route = this.#nameOf(routed)
     if (hasReason(error, 'conflict')) {
       const cause = wordsOf(error) ?? 'a deadlock or a serialization failure'
@@ -88,6 +90,7 @@ export class RouteTrouble<Req> {
   }
 
   stalled(matched: Matched): void {
+    if (this.#reporter.blamesHandlers()) return
     const cause = 'is still waiting for an answer of the database'
     const next = 'Check that the server answers, that no lock blocks it, and that the pool has free connections.'
     this.#reporter.trouble('routes-stalled', `${this.#nameOf(matched)} ${cause}. ${next}`)

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { mayCheckUnasked } from '../../domain/inspection/unstarted.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { withoutWork } from '../../domain/transaction/running.ts'
 import { outageOf } from '../reports/outage.ts'
@@ -13,9 +14,7 @@ const CHECK_AFTER_MS = 500
 
 /** Checks the tables soon, unless the application does so itself. The timer keeps no process alive. */
 export function checkTablesSoon(engine: Engine<unknown>): void {
-  // A unit test that only imports the routes must not open a connection, and a drill counts every statement.
-  const { NODE_ENV, NODE_TEST_CONTEXT, DRILL } = process.env
-  if (NODE_ENV === 'test' || NODE_TEST_CONTEXT !== undefined || DRILL === '1') return
+  if (!mayCheckUnasked()) return
   withoutWork(() => setTimeout(() => checkTables(engine), CHECK_AFTER_MS).unref())
 }
 

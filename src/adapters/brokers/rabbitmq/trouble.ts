@@ -12,8 +12,14 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
     /Expected ConnectionOpenOk|NOT.ALLOWED.*vhost/,
     'Check that the virtual host of the AMQP URL exists (`rabbitmqctl list_vhosts`) and that the user has permissions on it',
   ],
-  [/access to topic/, 'Let the user write this topic: `rabbitmqctl set_topic_permissions`'],
-  [/ACCESS.REFUSED.*access to/, 'Give the user that permission: `rabbitmqctl set_permissions`'],
+  [
+    /access to topic/,
+    'Let the user write this topic: `rabbitmqctl set_topic_permissions -p VHOST USER EXCHANGE ".*" ".*"`, or narrower patterns for write and read',
+  ],
+  [
+    /ACCESS.REFUSED.*access to/,
+    'Give the user that permission: `rabbitmqctl set_permissions -p VHOST USER ".*" ".*" ".*"`, or narrower patterns for configure, write and read',
+  ],
   [/no exchange '/, 'Check the name of the exchange, or declare it with topology: [topicExchange(name)]'],
   [/no queue '/, 'Check the name of the queue, or declare it with topology: [quorumQueue(name)]'],
   [/inequivalent arg/, 'Make topology match the existing queue or exchange, or leave that one out of topology'],

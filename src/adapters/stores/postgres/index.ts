@@ -82,6 +82,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     references: new PostgresReferences(connections, settings),
     routes: new PostgresRoutes(connections, settings),
     inspector: async () => (await import('./inspection/inspector.ts')).inspector(connections, settings),
+    shortage: () => connections.shortage(),
     repairs: new PostgresRepairs(connections, settings),
     migrate: async (migrateOptions = {}) => {
       // Before they are spread, which would drop a signal given in their place.

@@ -22,7 +22,10 @@ const VOCABULARY: ReadonlySet<string> = new Set(
   exceeded expired failed for forbidden found gateway has have header incorrect insufficient internal invalid is key limit
   maintenance many missing no not or overloaded parameter permission permissions provide provided quota rate request
   requests required revoked scope server service signature suspended temporarily the this timeout token too unauthorized
-  unavailable unknown valid wrong you your`.split(/\s+/),
+  unavailable unknown valid wrong you your
+  address already be cannot closed configured connect connection could customer database email empty exist exists fetch file
+  function json login mail must null of order out payment properties read refused rejected send smtp timed to undefined
+  unexpected user was`.split(/\s+/),
 )
 
 /** For example `HTTP 401 invalid_request_error, "Invalid API Key provided ..."`. */
@@ -34,6 +37,18 @@ export function failureWords(profile: ProviderProfile, error: unknown): string {
   const head = statusAndCodes(answer.status, codesIn(body, profile.codesAt))
   const words = harmlessStart(typeof body === 'string' ? body : (codesIn(body, MESSAGES_AT)[0] ?? ''))
   return words === '' ? head : `${head}, "${words}"`
+}
+
+/** The cause of an error of the application, with the harmless start of its message. */
+export function thrownWords(error: unknown): string {
+  const cause = causeOf(error)
+  try {
+    if (!(error instanceof Error) || cause.includes(error.message) || wordsOf(error) !== undefined) return cause
+    const words = harmlessStart(error.message)
+    return words === '' ? `${cause} (its message is left out, because it may quote data)` : `${cause}, "${words}"`
+  } catch {
+    return cause
+  }
 }
 
 export function statusAndCodes(status: number | null, codes: readonly string[]): string {

@@ -13,6 +13,7 @@ import { classify } from './classify.ts'
 import { insideAnother } from './errors.ts'
 import { FairQueue, type Waiter } from './fair-queue.ts'
 import type { PgClient, PgPool } from './handle.ts'
+import { holdersOf, latestTenures } from './holders.ts'
 import { poolFailed, poolTimedOut, tooBusy } from './shortage.ts'
 import { type Candidate, Tenure } from './tenure.ts'
 import { wireOf } from './wire/strategies.ts'
@@ -68,6 +69,10 @@ export class Connections<C extends PgClient> {
     )
   }
 
+  shortage(): string | undefined {
+    return this.#held < this.#limits.limit ? undefined : holdersOf(this.pool, this.#held)
+  }
+
   /** @param client - Acquired and not yet released. */
   tenureOf(client: C): Tenure {
     return this.#tenures.get(client) as Tenure
@@ -97,6 +102,7 @@ export class Connections<C extends PgClient> {
       tenure.endSharing()
       return
     }
+    tenure.holder = undefined
     const next = this.#waiting.first
     if (next !== undefined && tenure.mayPassWhenDone()) {
       tenure.scope = next.scope
@@ -185,6 +191,7 @@ export class Connections<C extends PgClient> {
           waiting = false
           clearTimeout(timer)
           this.#tenures.set(client, new Tenure(wireOf(client), this.pool, scope))
+          latestTenures.set(client, this.tenureOf(client))
           resolve(client)
         }, refused)
       } catch (error) {
@@ -198,7 +205,13 @@ export class Connections<C extends PgClient> {
     return new Promise((admit, reject) => {
       const refuse = () => {
         clearTimeout(timer)
-        reject(tooBusy(this.pool, `${waitersMax} callers are already waiting for a connection (waitersMax)`))
+        reject(
+          tooBusy(
+            this.pool,
+            `${waitersMax} callers are already waiting for a connection (waitersMax)`,
+            this.shortage(),
+          ),
+        )
       }
       const halfMs = Math.ceil(acquireTimeoutMs / 2)
       let isFirstHalf = true
@@ -213,7 +226,9 @@ export class Connections<C extends PgClient> {
         const time = `${acquireTimeoutMs} ms (acquireTimeoutMs)`
         if (caller.inherited === undefined) {
           this.#waiting.remove(caller)
-          reject(tooBusy(this.pool, `All ${limit} transactions (transactionsMax) were busy for ${time}`))
+          reject(
+            tooBusy(this.pool, `All ${limit} transactions (transactionsMax) were busy for ${time}`, this.shortage()),
+          )
         } else {
           const message = `The connection was still committing the previous transaction after ${time}`
           caller.inherited.heir?.giveUp(tooBusy(this.pool, message))

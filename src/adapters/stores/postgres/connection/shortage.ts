@@ -9,11 +9,14 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { poolMax } from '../options.ts'
 import { SILENT_SERVER } from './diagnosis.ts'
 import { notConnected } from './errors.ts'
+import { holdersOf } from './holders.ts'
 import { serverAt } from './place.ts'
 import { clientsOf } from './wire/stock-pool.ts'
 
 /** The message of pg-pool if a caller has waited in its queue for `connectionTimeoutMillis`. */
 const QUEUE_TIMEOUT = 'timeout exceeded when trying to connect'
+/** Consumers and workers get it too, and they retry by themselves. */
+const RAISE_LIMIT = 'A retry is safe. If this happens often, shorten the transactions or raise that limit.'
 
 /** The pool's `connect` failed. */
 export function poolFailed(pool: object, cause: unknown): OnceError {
@@ -33,15 +36,16 @@ export function poolTimedOut(pool: object, limit: string, cause?: unknown): Once
   }
   return unavailable(
     `${message}: all its connections are in use (max: ${connected})`,
-    'Call `release()` on every client from `pool.connect()`, shorten slow queries, or raise `max` of the pool.',
+    holdersOf(pool, connected) ??
+      'Call `release()` on every client from `pool.connect()`, shorten slow queries, or raise `max` of the pool.',
   )
 }
 
 /** One of the store's own limits was reached. Raising it does not help if the server accepts no connection. */
-export function tooBusy(pool: object, limitReached: string): OnceError {
+export function tooBusy(pool: object, limitReached: string, hint: string = RAISE_LIMIT): OnceError {
   const message = `${limitReached} on ${serverAt({ pool })}`
   const { connecting, connected } = clientsOf(pool)
-  if (connecting <= connected) return new OnceError('TOO_BUSY', message)
+  if (connecting <= connected) return new OnceError('TOO_BUSY', message, { hint })
   return new OnceError('TOO_BUSY', `${message}, which has not answered the attempts to connect`, {
     hint: SILENT_SERVER,
   })

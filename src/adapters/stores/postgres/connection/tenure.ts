@@ -32,10 +32,14 @@ export interface Heir {
   giveUp(error: Error): void
 }
 
+type Holder = 'routes or once.transaction' | 'steps of op.transaction' | { readonly consumer: string }
+
 export class Tenure {
   readonly wire: Wire
   /** The scope of the latest holder. */
   scope: string
+  /** Set while a transaction runs code of the application. */
+  holder: Holder | undefined
   /** Set by a holder that left the client in an uncertain state. The last holder destroys it (B105). */
   broken: Error | undefined
   /** Set while the client has two holders: the heir's `acquireTimeoutMs`, which runs until COMMIT is answered. */

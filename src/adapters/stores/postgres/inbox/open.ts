@@ -70,6 +70,7 @@ export class InboxOpener<C extends PgClient> {
     const guard = new InboxGuard({ runs, distinct, lookup: () => this.#lookup([only.mark]) }, this.#sql, this.#settings)
     const question = { gate, isolation: options.isolation }
     const client = await this.#connections.acquire('', options.idleTimeoutMs)
+    this.#connections.tenureOf(client).holder = only.mark
     const transaction = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
     return Object.assign(transaction, { ifNewer: guard.ifNewer.bind(guard, transaction) })
   }

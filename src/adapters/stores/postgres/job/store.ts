@@ -202,9 +202,10 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       isolation: STEP_ISOLATION,
     }
     const guard = stepGuard(lease, this.#sql, this.#settings)
-    return this.#connections
-      .acquire(lease.scope, idleTimeoutMs)
-      .then((client) => new PostgresTransaction(client, this.#connections, this.#settings, question, guard))
+    return this.#connections.acquire(lease.scope, idleTimeoutMs).then((client) => {
+      this.#connections.tenureOf(client).holder = 'steps of op.transaction'
+      return new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
+    })
   }
 
   readonly ownOpen: unknown = Reflect.get(this, 'openStep')

@@ -80,6 +80,7 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
 
   openGuarded(attempt: Attempt, options: OpenOptions): Promise<OperationTransaction<C>> {
     return this.#connections.acquire(attempt.scope, options.idleTimeoutMs).then((client) => {
+      this.#connections.tenureOf(client).holder = 'routes or once.transaction'
       const question = this.#question(attempt, options)
       return new PostgresTransaction(client, this.#connections, this.#settings, question, this.#guard)
     })
