@@ -1,8 +1,10 @@
 /** `list` and `show` as an operator reads them. */
 import { readFileSync } from 'node:fs'
+import type pg from 'pg'
 import { expect, test, vi } from 'vitest'
+import { memoryBroker } from '../../src/adapters/brokers/memory/index.ts'
 import { GROUP_STEPS } from '../../src/tools/cli/list/next-steps.ts'
-import { onPostgres, type Scene, UNTIL } from './list-scene.ts'
+import { hanging, onPostgres, type Scene, UNTIL } from './list-scene.ts'
 
 const NOW = ['--still-ms', '0']
 
@@ -48,6 +50,48 @@ test.concurrent('list names a copied database, and the transaction that holds ev
   await client.query('commit')
   await blocked
   expect((await cli('list', ...NOW)).out).toMatch(/^other-cluster +1 .* paid .*adoptCluster/ms)
+})
+
+test.concurrent('list names a read-only database', async (context) => {
+  const { cli, pool } = await onPostgres(context)
+  const [{ name }] = (await pool.query('select current_database() as name')).rows
+  await pool.query(`alter database "${name}" set default_transaction_read_only = on`)
+  expect((await cli('list')).out).toContain(
+    `\nread-only  ${name}  default_transaction_read_only is on (source: database)`,
+  )
+})
+
+test.concurrent('list names handlers that hang in their transaction, but not young ones', async (context) => {
+  const { cli, once, add, seen } = await onPostgres(context)
+  const hang = ({ tx }: { tx: unknown }) => (tx as pg.PoolClient).query('select 1').then(() => never)
+  const broker = memoryBroker()
+  broker.queue('billing', { topics: ['#'] })
+  const relay = once.relay({ broker })
+  const consumer = once.consumer({ name: 'billing', source: broker.source('billing'), handlers: { paid: hang } })
+  const order = once.transaction({ scope: 'acme', key: 'o-1', payload: null }, hang)
+  context.onTestFinished(async () => void (await Promise.all([order, relay.stop(), consumer.stop()])))
+  const never: Promise<void> = hanging(context)
+  await Promise.all([add('paid'), relay.start(), consumer.start()])
+  await vi.waitFor(async () => {
+    const { out } = await cli('list', ...NOW)
+    expect(out).toMatch(/^transaction-hangs .* route or once.transaction, /m)
+    expect(out).toMatch(/^transaction-hangs .* consumer or listener, /m)
+  }, UNTIL)
+  expect(await seen(3_600_000)).toEqual([])
+})
+
+test.concurrent('a printed step keeps the schema, and works with only its placeholders filled in', async (context) => {
+  const scene = await onPostgres(context)
+  await unknownCall(scene, 'o-1')
+  const id = (await scene.once.admin.unfinished())[0]?.id ?? ''
+  const values: Record<string, string> = { ID: id, KIND: 'checkout', JSON: '{}' }
+  for (const words of [['show', id], ['list']]) {
+    const { out } = await scene.cli(...words, '--schema', 'effectively_once')
+    const step = /effectively-once (finish .*)/.exec(out)?.[1] ?? ''
+    expect(step).toMatch(/ --schema effectively_once$/)
+    if (words[0] === 'show') continue
+    expect(await scene.cli(...step.split(' ').map((word) => values[word] ?? word))).toMatchObject({ code: 0 })
+  }
 })
 
 test.concurrent('a list that is cut off says how much is left out', async (context) => {

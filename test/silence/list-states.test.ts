@@ -79,7 +79,8 @@ describe.concurrent.for([
     context.onTestFinished(() => listeners.stop())
     const never: Promise<void> = hanging(context)
     await scene.add('paid o-1', 'paid o-1')
-    await shows(scene, 'handler-hangs 1 paid o-1', 'no-consumer 2 paid o-1')
+    const session = open === onPostgres ? [expect.stringMatching(/^transaction-hangs 1 consumer or listener/)] : []
+    await shows(scene, 'handler-hangs 1 paid o-1', 'no-consumer 2 paid o-1', ...session)
     expect(await scene.seen(HOUR_MS)).toEqual([])
   })
 
@@ -113,6 +114,17 @@ describe.concurrent.for([
     await shows(scene)
     await pack.start(job('p-2'))
     await shows(scene, 'job-hangs 1 pack p-1')
+  })
+
+  test('a request whose call gets 401 is listed until a retry succeeds', async (context) => {
+    const { once, seen } = await open(context)
+    const pay = (call: () => Promise<number>) =>
+      once.run(job('o-1'), (op) => op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, call }))
+    await expect(pay(() => Promise.reject(Object.assign(new Error('wrong key'), { status: 401 })))).rejects.toThrow()
+    expect(await seen()).toEqual(['call-fails 1 - o-1'])
+    expect(await seen(HOUR_MS)).toEqual([])
+    await pay(async () => 1)
+    expect(await seen()).toEqual([])
   })
 
   test('a failing job and a half-done request are listed, a request that did nothing is not', async (context) => {

@@ -18,6 +18,7 @@ export type StandstillState =
   | 'job-fails'
   | 'job-hangs'
   | 'call-hangs'
+  | 'call-fails'
   | 'unaccounted'
   | 'no-relay'
   | 'relay-stalled'
@@ -33,12 +34,17 @@ export type StandstillState =
   | 'quarantined'
   | 'blocking'
   | 'left-open'
+  | 'transaction-hangs'
+  | 'read-only'
+
+/** A request stays in `call-fails` this long after its last call. It has changed nothing, so its caller may never return. */
+export const CALL_FAILS_MS = 300_000
 
 /** Operations or messages that stand still for the same reason. Without payloads. */
 export interface Standstill {
   readonly of: StandstillPlace
   readonly state: StandstillState
-  /** The topic, message type, kind of job, effect or database session. Absent for requests and `once.run`. */
+  /** The topic, message type, kind of job, effect, session or cause of `read-only`. Absent for requests and `once.run`. */
   readonly name?: string | undefined
   /** The version of the kind of job. */
   readonly version?: number | undefined
@@ -51,7 +57,7 @@ export interface Standstill {
   readonly groups: number
   /** The oldest one. For `key-stopped`, the message that the others wait for. */
   readonly first: {
-    /** The id of the operation or message, or the process id of the session. */
+    /** The id of the operation or message, the process id of the session, or the name of the database. */
     readonly id: string
     readonly scope?: string | undefined
     /** The key of the operation, or the ordering key of the message. */

@@ -4,12 +4,18 @@
  * @module
  */
 
-import type { Inspector, Standstill, StandstillPlace, StandstillState } from '../../../contracts/store/inspector.ts'
+import {
+  CALL_FAILS_MS,
+  type Inspector,
+  type Standstill,
+  type StandstillPlace,
+  type StandstillState,
+} from '../../../contracts/store/inspector.ts'
 import { type JobSummary, LOOKS_PROVEN } from '../../../contracts/store/job.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobs } from './jobs.ts'
 import type { MemoryOutbox } from './outbox.ts'
-import type { MemoryRecords } from './records.ts'
+import type { EffectRow, MemoryRecords } from './records.ts'
 
 interface Tables {
   readonly records: MemoryRecords
@@ -66,10 +72,10 @@ async function operations({ jobs, records }: Tables, nowMs: number, stillMs: num
     if (job.state !== 'processing') return [{ ...row, state: job.state }]
     if (halfDone.has(job.id)) return [{ ...row, state: 'needs-caller' }]
     for (const { name, state, effect } of steps?.values() ?? []) {
-      if (!isHeld || state !== 'intended' || effect === undefined || effect.looks === LOOKS_PROVEN) continue
-      const oldestMs = nowMs - effect.firstAttemptAtMs
+      if (state !== 'intended' || effect === undefined) continue
+      const trouble = callState(job, effect, nowMs, stillMs)
       const call = { ...first, effect: name, providerKey: effect.providerKey }
-      if (oldestMs >= stillMs) return [{ ...row, state: 'call-hangs', oldestMs, first: call }]
+      if (trouble) return [{ ...row, state: trouble, oldestMs: nowMs - effect.firstAttemptAtMs, first: call }]
     }
     if (dueInMs !== undefined && -dueInMs >= stillMs) return [{ ...row, state: 'no-worker', oldestMs: -dueInMs }]
     if (job.kind === null || job.ageMs < stillMs) return []
@@ -83,6 +89,14 @@ async function operations({ jobs, records }: Tables, nowMs: number, stillMs: num
   // A job may run for hours, so it counts as hanging only while others wait.
   if (!judged.some(({ state }) => state === 'no-worker')) return judged.filter(({ state }) => state !== 'job-hangs')
   return judged.filter(({ state, oldestMs }) => state !== 'no-worker' || oldestMs > backlogMs)
+}
+
+function callState(job: JobSummary, effect: EffectRow, nowMs: number, stillMs: number): StandstillState | undefined {
+  if (job.leaseLeftMs !== null) {
+    return effect.looks < LOOKS_PROVEN && nowMs - effect.firstAttemptAtMs >= stillMs ? 'call-hangs' : undefined
+  }
+  const hasFailed = job.dueInMs === null && job.failures > 0 && job.ageMs >= stillMs
+  return hasFailed && nowMs - effect.lastAttemptAtMs < CALL_FAILS_MS ? 'call-fails' : undefined
 }
 
 function keepsFailing({ leaseLeftMs, failures, claims, reason }: JobSummary): boolean {

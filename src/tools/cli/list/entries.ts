@@ -37,7 +37,7 @@ function operationTable({ operations }: Entries): Table {
       ['See the steps, calls and history of one', command('show ID')],
       ...(operations.some(({ unknownEffects }) => unknownEffects.length > 0) ? [resolveStep()] : []),
       ...(operations.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
-      ...(operations.some(needsCaller) ? [callerStep()] : []),
+      ...(operations.some(needsCaller) ? [callerStep(operations.filter(needsCaller))] : []),
     ],
     columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'REASON', 'CALLS WITHOUT A KNOWN RESULT'],
     rows: operations.map((job) => [

@@ -4,12 +4,13 @@
  * @module
  */
 
-import type { Standstill, StandstillPlace } from '../../../contracts/store/inspector.ts'
+import type { Standstill, StandstillPlace, StandstillState } from '../../../contracts/store/inspector.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 import { GROUP_STEPS } from './next-steps.ts'
 
 type Columns = Record<string, (group: Standstill) => string | number | undefined>
-type Layout = readonly [of: StandstillPlace | 'keys', title: string, columns: Columns]
+/** A state with its own layout is left out of the table of its place. */
+type Layout = readonly [of: StandstillPlace | StandstillState, title: string, columns: Columns]
 
 export const NO_KIND = 'request or once.run'
 /** Processes poll, so an attempt is not overdue before this many milliseconds. */
@@ -28,6 +29,11 @@ const TRIES: Columns = {
 const MESSAGE: Columns = { 'OLDEST ID': ({ first }) => first.id, 'ORDERING KEY': ({ first }) => first.key, ...TRIES }
 
 const LAYOUTS: readonly Layout[] = [
+  [
+    'read-only',
+    'Databases that refuse writes',
+    { STATE: ({ state }) => state, DATABASE: ({ first }) => first.id, CAUSE: ({ name }) => name },
+  ],
   [
     'operations',
     'Jobs and calls that stand still',
@@ -49,7 +55,7 @@ const LAYOUTS: readonly Layout[] = [
     { ...SIZE, CONSUMER: ({ consumer }) => consumer, TYPE: ({ name }) => name, ...MESSAGE },
   ],
   [
-    'keys',
+    'key-stopped',
     'Messages that wait for an earlier one with their ordering key',
     {
       ...SIZE,
@@ -76,7 +82,7 @@ export const isEntryGroup = ({ state }: Standstill): boolean => !(state in GROUP
 export function groupTables(standstills: readonly Standstill[]): Table[] {
   return LAYOUTS.map(([of, title, columns]) => {
     const groups = standstills.filter(
-      (group) => !isEntryGroup(group) && of === (group.state === 'key-stopped' ? 'keys' : group.of),
+      (group) => !isEntryGroup(group) && of === (LAYOUTS.some(([own]) => own === group.state) ? group.state : group.of),
     )
     const next = Object.entries(GROUP_STEPS)
       .filter(([state]) => groups.some((group) => group.state === state))

@@ -12,7 +12,7 @@ type EntryState = 'unknown' | 'parked' | 'needs-caller' | 'unaccounted' | 'quara
 
 export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep> = {
   'no-worker': [
-    'No worker takes these jobs. Start once.worker with this kind and version, or raise concurrency if all workers are busy',
+    'No worker takes these jobs. Start once.worker with this kind and version. If one runs, read its log: it is busy (raise concurrency), or gets no database connection, as when hanging handlers hold the pool',
   ],
   'job-fails': [
     'Workers retry these jobs until they are parked. Fix the cause. To retry one at once',
@@ -26,9 +26,13 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     'The provider gives no result, or the calling process has just died. Check the provider, and do not repeat the call by hand',
     command('show ID'),
   ],
+  'call-fails': [
+    'These calls failed without taking effect, and their callers got an error. Check the provider, and after 401 or 403 the API key',
+    command('show ID'),
+  ],
   'no-relay': [
-    'No relay runs, or it cannot reach the broker and says why in its log. Start once.relay, once.listen or',
-    command('relay'),
+    'No relay takes these events. If one runs, read its log: it cannot reach the broker, or gets no database connection. Otherwise call once.listen in your program, or',
+    'await once.relay({ broker }).start()',
   ],
   'relay-stalled': [
     'A relay holds these events but publishes none: its broker is away, a transaction blocks it, or it has just died. Read its log',
@@ -46,7 +50,9 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     actCommand('redrive ID --outbox'),
   ],
   unconfirmed: ['The broker does not confirm these events. Check the queues of this topic; the relay retries'],
-  'no-consumer': ['No process takes these messages. Start the consumer or listener with this name'],
+  'no-consumer': [
+    'No process takes these messages. Start the consumer or listener with this name. If it runs, read its log: it may get no database connection',
+  ],
   'no-handler': ["The consumer has no handler for this type. Add one to handlers, or set otherTypes: 'ignore'"],
   'handler-fails': ['The handler throws. Fix it; the consumer retries, and quarantines the message after attemptsMax'],
   'handler-hangs': [
@@ -56,6 +62,12 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
   blocking: [
     'Other sessions wait for its locks. End it in its program, or roll it back in psql',
     'select pg_terminate_backend(PID);',
+  ],
+  'transaction-hangs': [
+    'A handler has not ended, and holds a connection of its pool. Check what it waits for, and that a route sends a response. The log of its program names it',
+  ],
+  'read-only': [
+    'Nothing can be stored over this connection. If your program uses the same one, connect to the primary server or turn the setting off. Some providers turn it on when the disk is full',
   ],
   'left-open': [
     'It holds back its events, or keeps deleted rows from being removed. Commit it in its program, or roll it back in psql',
@@ -75,9 +87,10 @@ export function redriveStep(id = 'ID'): NextStep {
   return ['Fix the cause of a parked operation, then let it continue', actCommand(`redrive ${id}`)]
 }
 
-export function callerStep(id = 'ID'): NextStep {
+/** Only an operation that already has a finishing job is sure to have a stored payload. */
+export function callerStep(jobs: readonly { readonly kind: string | null }[], id = 'ID'): NextStep {
   return [
     'A request or once.run continues when its caller repeats it with the same key. If the caller does not, let a job finish it',
-    actCommand(`finish ${id} --job KIND`),
+    actCommand(`finish ${id} --job KIND${jobs.some(({ kind }) => kind === null) ? ' --payload JSON' : ''}`),
   ]
 }

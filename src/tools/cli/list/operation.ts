@@ -85,7 +85,7 @@ function nextSteps({ id, state, steps, unfinished: job }: ShownOperation): NextS
     .filter((step) => step.state === 'unknown' || (step.state === 'intended' && job.dueInMs === null))
     .map(({ name }) => resolveStep(id, nameInCommand(name)))
   if (state === 'parked') next.push(redriveStep(id))
-  if (needsCaller({ ...job, state })) next.push(callerStep(id))
+  if (needsCaller({ ...job, state })) next.push(callerStep([job], id))
   if (job.dueInMs === 0) next.push(['It is due, and waits for a worker with its kind and version'])
   else if (job.dueInMs !== null) next.push([`A worker can continue it in ${age(job.dueInMs)}`])
   return next

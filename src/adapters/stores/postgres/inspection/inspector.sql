@@ -19,6 +19,12 @@ with unfinished as (
       select step.name from :schema.step
       where step.operation_id = job.id and step.state = 'intended' and step.looks < 32767 and step.first_attempt_at <= still
       order by step.position
+      limit 1)
+    when due_at is null and failures > 0 and created_at <= still then (
+      select step.name from :schema.step
+      where step.operation_id = job.id and step.state = 'intended'
+        and step.last_attempt_at > pg_catalog.now() - :callFailsMs::bigint * interval '1 millisecond'
+      order by step.position
       limit 1) end as effect,
     case
       when state <> 'processing' then state::text
@@ -33,11 +39,12 @@ with unfinished as (
     end as state
   from unfinished job
 ), grouped as (
-  select case when effect is null then state else 'call-hangs' end as state, stored_state, kind, kind_version, effect,
+  select case when effect is null then state when held then 'call-hangs' else coalesce(state, 'call-fails') end as state,
+    case when held or state is null then effect end as effect, stored_state, kind, kind_version,
     pg_catalog.count(*) as count, pg_catalog.min(since) as since,
     pg_catalog.bool_or(pg_catalog.bool_or(held)) over (partition by kind, kind_version) as runs
   from judged
-  group by 1, stored_state, kind, kind_version, effect
+  group by 1, 2, stored_state, kind, kind_version
 ), ranked as (
   select *, pg_catalog.row_number() over (partition by state order by since) as place,
     pg_catalog.count(*) over (partition by state) as groups
@@ -200,7 +207,9 @@ union all (
 
 -- name: inspection.transactions
 -- prepared: no
--- Sessions that block a user of our tables, are idle with uncommitted events, or have held back vacuum for an hour.
+-- Sessions that block a user of our tables, hang in a handler, are idle with uncommitted events, or have held back vacuum
+-- for an hour; and a database that refuses writes. A gate leaves an exclusive advisory lock: of one number (objsubid 1) for
+-- an operation, of two for a message. A migration holds such a lock too.
 -- Every role may read pg_locks. The times of another role's session are null without pg_read_all_stats.
 -- The text of a query may contain data, so it is not read.
 with ours as (
@@ -215,19 +224,40 @@ with ours as (
   where waitstart <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond' and waiter.pid in (select pid from ours)
     and pg_catalog.pg_blocking_pids(blocker) = '{}'
   group by blocker
+), guarded as (
+  select pid, pg_catalog.min(case relname when 'inbox' then 'consumer or listener' else 'route or once.transaction' end) as handler
+  from pg_catalog.pg_locks gate
+  join ours using (pid)
+  where locktype = 'advisory' and granted and gate.mode = 'ExclusiveLock' and (objsubid, relname) in ((1, 'operation'), (2, 'inbox'))
+    and pid not in (select pid from ours where relname = 'migration' and pid is not null)
+  group by pid
+), judged as (
+  select pid, pg_catalog.concat_ws(', ', handler, usename, nullif(application_name, ''), session.state) as name,
+    pg_catalog.date_part('epoch', pg_catalog.now() - coalesce(xact_start, since)) * 1000 as oldest_ms,
+    case
+      when since is not null then 'blocking'
+      when handler is not null and wait_event_type is distinct from 'Lock'
+        and xact_start <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond' then 'transaction-hangs'
+      when xact_start < pg_catalog.now() - interval '1 hour' and coalesce(backend_xid, backend_xmin) is not null
+        or session.state = 'idle in transaction' and state_change <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond'
+          and pid in (select pid from ours where relname in ('outbox', 'outbox_lane') and mode <> 'AccessShareLock') then 'left-open'
+    end as state
+  from pg_catalog.pg_stat_activity session
+  left join blockers using (pid)
+  left join guarded using (pid)
+  where since is not null or datname = pg_catalog.current_database() and backend_type = 'client backend'
+), ranked as (
+  select *, pg_catalog.row_number() over (partition by state order by oldest_ms desc) as place,
+    pg_catalog.count(*) over (partition by state) as groups
+  from judged
+  where state is not null
 )
-select case when since is null then 'left-open' else 'blocking' end as state, pid as id, 1 as count,
-  pg_catalog.count(*) over (partition by since is null) as groups,
-  pg_catalog.concat_ws(', ', usename, nullif(application_name, ''), session.state) as name,
-  pg_catalog.date_part('epoch', pg_catalog.now() - coalesce(xact_start, since)) * 1000 as oldest_ms
-from pg_catalog.pg_stat_activity session
-left join blockers using (pid)
-where since is not null or datname = pg_catalog.current_database() and backend_type = 'client backend' and (
-  xact_start < pg_catalog.now() - interval '1 hour' and coalesce(backend_xid, backend_xmin) is not null
-  or session.state = 'idle in transaction' and state_change <= pg_catalog.now() - :stillMs::bigint * interval '1 millisecond'
-    and pid in (select pid from ours where relname in ('outbox', 'outbox_lane') and mode <> 'AccessShareLock'))
-order by since is null, oldest_ms desc
-limit :limit::int;
+select state, pid::text as id, 1 as count, groups, name, oldest_ms from ranked where place <= :limit::int
+union all
+select 'read-only', pg_catalog.current_database()::text, 1, 1,
+  case when pg_catalog.pg_is_in_recovery() then 'the server is a standby' else name || ' is on (source: ' || source || ')' end, 0
+from pg_catalog.pg_settings
+where name = 'default_transaction_read_only' and (setting = 'on' or pg_catalog.pg_is_in_recovery());
 
 -- name: inspection.audit
 -- prepared: no

@@ -4,7 +4,12 @@
  * @module
  */
 
-import type { Inspector, Standstill, StandstillPlace } from '../../../../contracts/store/inspector.ts'
+import {
+  CALL_FAILS_MS,
+  type Inspector,
+  type Standstill,
+  type StandstillPlace,
+} from '../../../../contracts/store/inspector.ts'
 import { keyInPayload } from '../../../../contracts/store/job.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
@@ -21,7 +26,8 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
   const sql = statements(settings.schema)
   return {
     async standstills(of, question) {
-      const { rows } = await runner.ask(sql[of](question), `inspecting the ${of}`)
+      const values = { ...question, callFailsMs: CALL_FAILS_MS }
+      const { rows } = await runner.ask(sql[of](values), `inspecting the ${of}`)
       return rows.map((row) => toStandstill(of, row)).sort((one, other) => other.oldestMs - one.oldestMs)
     },
     async audit(id) {
