@@ -1,4 +1,5 @@
 /** Printed errors keep a provider's answer out of the log. */
+
 import { once as emitted } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
@@ -9,6 +10,7 @@ import { Suspended } from '../../src/domain/effect/failure.ts'
 import { refuseFailed } from '../../src/domain/effect/fetched.ts'
 import { send } from '../http/client.ts'
 import { application } from './events-scene.ts'
+import { hanging } from './list-scene.ts'
 
 const denied = async () => new Response('sk_secret', { status: 401, headers: { 'set-cookie': 'sk_secret' } })
 /** Node.js prints an uncaught error without its custom inspection. */
@@ -49,4 +51,25 @@ test('a failing provider gives one line on Express, and error handlers still get
   expect(warnings.map(({ code }) => code).filter((code) => /busy|error|failed/.test(code))).toEqual(['provider-failed'])
   await post('/bug')
   await expect.poll(() => logged.mock.calls.map(String)).toEqual([expect.stringContaining('a bug')])
+})
+
+test('a silent provider is not blamed on the handler of its route', async (t) => {
+  const { once, warned, warnings } = application(t)
+  let inCall = 0
+  const never = hanging(t)
+  const call = () => {
+    inCall = warnings.length
+    return never
+  }
+  const guard = idempotency(once, { scope: () => 'shop', mode: 'run', warnAfterMs: 250 })
+  const app = express().post('/pay', guard, async (request, response) => {
+    await onceOf(once, request).op?.effect('charge', { request: null, delivery: 'keyed', warnAfterMs: 750, call })
+    response.end()
+  })
+  const server = app.listen(0, '127.0.0.1')
+  t.onTestFinished(() => void server.close())
+  await emitted(server, 'listening')
+  send((server.address() as AddressInfo).port, { path: '/pay', body: '{}', key: 'order-1' }).catch(() => {})
+  await warned('provider-slow', /"charge"/)
+  expect(warnings.slice(inCall)).toHaveLength(1)
 })

@@ -80,7 +80,7 @@ export function reportRefused(reporter: Reporter, job: string, { effect, status,
 }
 
 export function reportLost(reporter: Reporter, subject: Subject, leaseMs: number): void {
-  const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the database did not answer, or a newer job replaced it`
+  const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the pool had no free connection, the database did not answer, or a newer job replaced it`
   const next =
     'Unless it was replaced, it continues after its last stored step. If this repeats, raise leaseMs of once.define'
   reporter.trouble('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '')
