@@ -17,9 +17,10 @@ import { join } from 'node:path'
 export const LOCK = 'effectively-once.lock'
 const OWNER = 'owner.json'
 
-/** A folder whose database cannot be opened. Has an SQLSTATE, as the refusal of a server would. */
+/** A folder whose database cannot be opened. Has an SQLSTATE and a severity, as the refusal of a server would. */
 export class UnusableFolder extends Error {
   readonly code: string
+  readonly severity = 'FATAL'
 
   constructor(code: '55006' | '55000', message: string) {
     super(message)
