@@ -28,7 +28,8 @@ export function open(
   // A connection that is cut fails its statements; it must not end the process as well.
   pool.on('error', () => {})
   pool.on('connect', (client) => client.on('error', () => {}))
-  return { pool, once: createOnce({ store: postgres(pool), ...options }) }
+  // Background checks for warnings would add statements to slow runs.
+  return { pool, once: createOnce({ store: postgres(pool), quiet: true, ...options }) }
 }
 
 const TABLES = `

@@ -1,7 +1,7 @@
 /** Work that no process takes, and a database that never answers a command. */
 import { once as emitted } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import { test } from 'vitest'
+import { afterAll, beforeAll, test, vi } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { REPORT_UNTAKEN } from '../../src/domain/inspection/untaken.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
@@ -9,6 +9,9 @@ import { run } from '../../src/tools/cli/run.ts'
 import { eventually } from '../eventually.ts'
 import { application } from './events-scene.ts'
 import { hanging, onPostgres } from './list-scene.ts'
+
+beforeAll(() => void vi.stubEnv('NODE_ENV', 'development'))
+afterAll(() => void vi.unstubAllEnvs())
 
 test.concurrent('jobs and events are reported if no process takes them, but not if a busy one does', async (t) => {
   const other = await onPostgres(t)

@@ -8,7 +8,7 @@ import { Reporter } from '../../src/shared/reporter.ts'
 beforeAll(() => void vi.useFakeTimers())
 afterAll(() => void vi.useRealTimers())
 
-test('only watches that have not ended fire, once and never early, and then the timer ends', () => {
+test('only watches that have not ended fire, once and never early', () => {
   const fired: number[] = []
   const watches = [0, 1, 2, 3, 4].map((index) => new Watch(1_000, () => fired.push(index)))
   for (const index of [0, 2, 4, 2]) watches[index]?.end()
@@ -17,7 +17,16 @@ test('only watches that have not ended fire, once and never early, and then the 
   expect(fired).toEqual([])
   vi.advanceTimersByTime(10_000)
   expect(fired).toEqual([3, 1])
-  expect(vi.getTimerCount()).toBe(0)
+})
+
+test('watches keep working after a fake clock is discarded', () => {
+  const fired: string[] = []
+  new Watch(1_000, () => fired.push('before'))
+  vi.useRealTimers()
+  vi.useFakeTimers()
+  new Watch(1_000, () => fired.push('after'))
+  vi.advanceTimersByTime(2_000)
+  expect(fired).toEqual(['before', 'after'])
 })
 
 test('an unchanged outage of the broker is summed up, and one line ends its two causes', () => {

@@ -10,6 +10,7 @@ import type { Store } from '../../contracts/store/store.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { WARN_AFTER_MS, Watch } from '../transaction/watch.ts'
+import { mayCheckUnasked } from './unasked.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000
@@ -46,7 +47,7 @@ export class FollowUp {
   }
 
   #isNeeded(): boolean {
-    return this.#reporter.isHeard && !served.has(this.#store[this.#queue])
+    return this.#reporter.isHeard && mayCheckUnasked() && !served.has(this.#store[this.#queue])
   }
 
   async #check(): Promise<void> {

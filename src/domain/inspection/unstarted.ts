@@ -6,27 +6,14 @@
  * @module
  */
 
-import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { WARN_AFTER_MS, Watch } from '../transaction/watch.ts'
 import type { FollowUp } from './follow-up.ts'
+import { mayCheckUnasked } from './unasked.ts'
 
 const USES = ['start', 'drain', 'stop']
 /** Set by hosts of functions, where a part waits for the invocation that drains it. */
 const FUNCTION_HOSTS = ['AWS_LAMBDA_FUNCTION_NAME', 'VERCEL', 'K_SERVICE', 'FUNCTIONS_WORKER_RUNTIME']
-
-const program = /* @__PURE__ */ processWide('program', () => ({ isCommand: false }))
-
-/** A command imports the application for its `once`, and starts none of its parts. */
-export function markAsCommand(): void {
-  program.isCommand = true
-}
-
-/** A unit test or a command that only imports the application must not open a connection, and a drill counts every statement. */
-export function mayCheckUnasked(): boolean {
-  const { NODE_ENV, NODE_TEST_CONTEXT, DRILL } = process.env
-  return !program.isCommand && NODE_ENV !== 'test' && NODE_TEST_CONTEXT === undefined && DRILL !== '1'
-}
 
 export class Unstarted {
   readonly #reporter: Reporter

@@ -15,7 +15,8 @@ export const WARN_AFTER_MS = 3_000
 const TICK_MS = 250
 
 let newest: Watch | undefined
-let timer: NodeJS.Timeout | undefined
+/** Tests of an application swap the timer functions, and a timer of a discarded fake clock never fires. */
+let timer: { readonly madeBy: typeof setInterval; clear(): void } | undefined
 
 export class Watch {
   readonly #afterMs: number
@@ -50,13 +51,19 @@ export class Watch {
     watch.#older = newest
     if (newest !== undefined) newest.#newer = watch
     newest = watch
+    if (timer?.madeBy !== setInterval) Watch.#startTimer()
+  }
+
+  static #startTimer(): void {
+    timer?.clear()
     // The timer outlives this caller, so it must not inherit its transaction or step.
-    timer ??= withoutWork(() => setInterval(() => Watch.#tick(), TICK_MS).unref())
+    const interval = withoutWork(() => setInterval(() => Watch.#tick(), TICK_MS).unref())
+    timer = { madeBy: setInterval, clear: clearInterval.bind(undefined, interval) }
   }
 
   static #tick(): void {
     if (newest === undefined) {
-      clearInterval(timer)
+      timer?.clear()
       timer = undefined
     }
     const due: Watch[] = []

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { mayCheckUnasked } from '../../domain/inspection/unstarted.ts'
+import { mayCheckUnasked } from '../../domain/inspection/unasked.ts'
 import { LIST } from '../../domain/job/trouble.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { withoutWork } from '../../domain/transaction/running.ts'

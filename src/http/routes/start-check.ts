@@ -4,7 +4,7 @@
  * @module
  */
 
-import { mayCheckUnasked } from '../../domain/inspection/unstarted.ts'
+import { mayCheckUnasked } from '../../domain/inspection/unasked.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { withoutWork } from '../../domain/transaction/running.ts'
 import { outageOf } from '../reports/outage.ts'

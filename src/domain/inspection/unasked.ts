@@ -1,0 +1,20 @@
+/**
+ * Unasked: whether this process may check the database in the background, to find something to warn about.
+ *
+ * @module
+ */
+
+import { processWide } from '../../shared/process-wide.ts'
+
+const program = /* @__PURE__ */ processWide('program', () => ({ isCommand: false }))
+
+/** A command imports the application for its `once`, and starts none of its parts. */
+export function markAsCommand(): void {
+  program.isCommand = true
+}
+
+/** A unit test or a command that only imports the application must not open a connection, and a drill counts every statement. */
+export function mayCheckUnasked(): boolean {
+  const { NODE_ENV, NODE_TEST_CONTEXT, DRILL } = process.env
+  return !program.isCommand && NODE_ENV !== 'test' && NODE_TEST_CONTEXT === undefined && DRILL !== '1'
+}
