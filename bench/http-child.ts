@@ -66,7 +66,11 @@ app.post('/select', async (c) => {
 app.post('/hot', honoDoor.idempotency(once, { scope, whenInProgress: 'wait', waitMs: 30_000 }), async (c) =>
   c.json(await hot(honoDoor.onceOf(once, c)), 201),
 )
-app.post('/large', honoDoor.idempotency(once, { scope }), async () => new Response(LARGE, { status: 201 }))
+app.post(
+  '/large',
+  honoDoor.idempotency(once, { scope, writes: 'none' }),
+  async () => new Response(LARGE, { status: 201 }),
+)
 const honoServer = http.createServer(getRequestListener(app.fetch)).listen(0, '127.0.0.1')
 
 const other = fastify()
