@@ -10,6 +10,7 @@ import { run } from '../src/tools/cli/run.ts'
 import { command } from './built.ts'
 import { migratedDatabase } from './database.ts'
 import { eventually } from './eventually.ts'
+import { withoutWaiting } from './watches.ts'
 
 const main = command()
 /** Starting a process takes a second on a busy machine. */
@@ -43,7 +44,7 @@ async function cli(...words: string[]) {
     err += chunk.toString()
   })
   const [code] = await event(child, 'close')
-  return { code, out: out.trim(), err: err.trim() }
+  return { code, out: out.trim(), err: withoutWaiting(err).trim() }
 }
 
 /** Commits messages and lets a relay try them; a payload over the broker's limit is quarantined. */

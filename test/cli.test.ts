@@ -8,6 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { shippedMigrations } from '../src/adapters/stores/postgres/schema/schema.ts'
 import { command, install } from './built.ts'
 import { createDatabase } from './database.ts'
+import { withoutWaiting } from './watches.ts'
 
 const main = command()
 const database = await createDatabase()
@@ -40,7 +41,7 @@ function cli(words: readonly string[], env: Record<string, string> = {}): Promis
     const options = { cwd: folder, env: { ...rest, ...env }, timeout: 60_000 }
     execFile(process.execPath, [main, ...words], options, (error, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === 'number' ? error.code : -1
-      done({ code, stdout, stderr })
+      done({ code, stdout, stderr: withoutWaiting(stderr) })
     })
   })
 }

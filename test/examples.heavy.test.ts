@@ -1,12 +1,15 @@
 /** The programs in examples/, as processes of their own on empty servers. */
 import { readdirSync } from 'node:fs'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { freePort } from '../src/tools/testing/services/postgres.ts'
 import { type RedisService, startRedis } from '../src/tools/testing/services/redis.ts'
 import { createDatabase } from './database.ts'
-import { needsBroker, programs, runExample } from './example.ts'
+import { needsBroker, type Program, programs, runExample } from './example.ts'
 import { amqpUrl } from './rabbitmq.ts'
 import { canStartRedis } from './redis.ts'
+
+// One program uses the processor while the other one waits.
+vi.setConfig({ maxConcurrency: 2 })
 
 const brokers = amqpUrl !== null && canStartRedis
 
@@ -30,18 +33,18 @@ async function run(file: string): Promise<string> {
   }
 }
 
-test.for(programs())(
-  '$file prints the output in its last comment',
-  { timeout: 120_000 },
-  async ({ file, code, output }, { skip }) => {
-    if (needsBroker(code) && !brokers) skip('no broker')
-    expect(await run(file)).toBe(output)
-  },
-)
+async function printsOutput({ file, output }: Program): Promise<void> {
+  expect(await run(file)).toBe(output)
+}
+
+const CLAIM = '$file prints the output in its last comment'
+// These share their brokers, so they run one by one.
+test.skipIf(!brokers).for(programs().filter(({ code }) => needsBroker(code)))(CLAIM, printsOutput)
+test.concurrent.for(programs().filter(({ code }) => !needsBroker(code)))(CLAIM, printsOutput)
 
 /** A test that fails there ends its process with an error. */
 const suites = readdirSync('examples/tests').filter((name) => name.endsWith('.test.ts'))
 
-test.for(suites)('examples/tests/%s passes', { timeout: 120_000 }, async (name) => {
+test.concurrent.for(suites)('examples/tests/%s passes', { timeout: 120_000 }, async (name) => {
   await runExample(`examples/tests/${name}`, {})
 })

@@ -1,4 +1,10 @@
-/** Before each file of a shared process: puts back the globals that `@hono/node-server` replaces in every process it serves in. */
+/** Before each file of a shared process: undoes what earlier files have left. */
+import { expect } from 'vitest'
+import { resetWatches } from './watches.ts'
+
+resetWatches({ mayStart: expect.getState().testPath?.endsWith('watch.test.ts') === true })
+
+/** `@hono/node-server` replaces these globals in every process it serves in. */
 const NAMES = ['Request', 'Response'] as const
 const KEPT = Symbol.for('effectively-once.test.globals')
 

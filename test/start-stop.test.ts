@@ -6,6 +6,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { memoryBroker } from '../src/adapters/brokers/memory/index.ts'
 import { memory } from '../src/adapters/stores/memory/index.ts'
 import { createOnce, OnceError } from '../src/index.ts'
+import { eventually } from './eventually.ts'
 
 function open() {
   const store = memory()
@@ -88,7 +89,7 @@ describe('a consumer that starts while the store is away', () => {
     const { lookup, consumer, states } = make()
     lookup.mockRejectedValue(away)
     const started = consumer.start()
-    await vi.waitFor(() => expect(states).toContain('paused'))
+    await eventually('it pauses', () => states.includes('paused'))
     await Promise.all([consumer.stop(), expect(started).rejects.toThrow()])
     expect(states.at(-1)).toBe('stopped')
   })

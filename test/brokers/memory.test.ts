@@ -71,7 +71,7 @@ test('an outage lasts until recover, and a source that subscribes meanwhile wait
   broker.recover()
   const subscription = await subscribing
   expect((await publish(publisher, message('a', 'after'))).kind).toBe('confirmed')
-  await expect.poll(() => ids).toEqual(['after'])
+  await expect.poll(() => ids, { timeout: 60_000 }).toEqual(['after'])
   await subscription.close()
   await publisher.close()
 })

@@ -5,16 +5,19 @@ import http from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import express, { type NextFunction, type Request, type Response } from 'express'
-import { afterAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/express/index.ts'
 import { memory } from '../../src/adapters/stores/memory/index.ts'
 import type { HandlerContext } from '../../src/http/exchange.ts'
 import type { RouteOptions } from '../../src/http/options.ts'
 import { createOnce } from '../../src/index.ts'
+import { consoleLines } from '../console-lines.ts'
 import { eventually } from '../eventually.ts'
 import { listen } from './adapters/node.ts'
 import { type Answered, type Sent, send, sendRaw } from './client.ts'
 import { express4 } from './vendors.ts'
+
+const printed = consoleLines()
 
 const folder = mkdtempSync(join(tmpdir(), 'express-'))
 const file = join(folder, 'order.csv')
@@ -237,21 +240,15 @@ describe.each([
   })
 
   test('an onError that rejects does not end the process, and its own error is on the console', async () => {
-    const lines: string[] = []
-    const console = vi.spyOn(globalThis.console, 'error').mockImplementation((line: string) => lines.push(line))
     const onError = (): unknown => Promise.reject(new Error('the log is away'))
     const storeIf = () => {
       throw new Error('of the hook')
     }
-    try {
-      await serving(
-        (app) => app.post('/orders', guarded({ onError, storeIf }), (_req, res) => res.sendStatus(400)),
-        async (post) => expect((await post()).status).toBe(500),
-      )
-      expect(lines).toEqual([expect.stringContaining('the onError callback failed too: Error at http/express')])
-    } finally {
-      console.mockRestore()
-    }
+    await serving(
+      (app) => app.post('/orders', guarded({ onError, storeIf }), (_req, res) => res.sendStatus(400)),
+      async (post) => expect((await post()).status).toBe(500),
+    )
+    expect(printed).toEqual([expect.stringContaining('the onError callback failed too: Error at http/express')])
   })
 
   test.each([

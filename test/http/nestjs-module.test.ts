@@ -27,7 +27,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify'
 import { Test } from '@nestjs/testing'
 import pg from 'pg'
 import { finalize, map, Subject, takeUntil, tap } from 'rxjs'
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import {
   type HandlerContext,
   IdempotencyModule,
@@ -40,6 +40,7 @@ import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { freePort } from '../../src/tools/testing/services/postgres.ts'
+import { consoleLines } from '../console-lines.ts'
 import { type Database, migratedDatabase } from '../database.ts'
 import { type Sent, send } from './client.ts'
 import { Latch } from './latch.ts'
@@ -112,7 +113,6 @@ beforeAll(async () => {
   await pool.query('create table orders (customer text, cents int)')
 })
 afterEach(async () => {
-  vi.restoreAllMocks()
   await pool.query('delete from orders')
 })
 afterAll(async () => {
@@ -386,28 +386,27 @@ describe('at the start', () => {
 })
 
 describe('without the module', () => {
+  const printed = consoleLines()
+
   test('a marked route works as before and is reported once', async () => {
-    const printed = vi.spyOn(console, 'error').mockImplementation(() => {})
     const { runsOnce } = await start({ controllers: [controller({ create: [[Post(), Idempotent()]] })] })
     expect(await runsOnce()).toBe(false)
-    expect(printed.mock.calls).toEqual([[expect.stringContaining('@Idempotent() in Orders protects nothing')]])
+    expect(printed).toEqual([expect.stringContaining('@Idempotent() in Orders protects nothing')])
   })
 
   test('an interceptor on the class counts, and only a class without it is reported', async () => {
-    const printed = vi.spyOn(console, 'error').mockImplementation(() => {})
     const own = UseInterceptors(idempotencyForDecorated(createOnce({ store: memory() }), { scope }))
     const covered = controller({ create: [[Post(), Idempotent()]] }, [Controller(), own])
     const { runsOnce } = await start({
       controllers: [covered, controller({ create: [[Post('other'), Idempotent()]] })],
     })
     expect(await runsOnce()).toBe(true)
-    expect(printed).not.toHaveBeenCalled()
+    expect(printed).toEqual([])
     await runsOnce({ path: '/other' })
-    expect(printed).toHaveBeenCalledOnce()
+    expect(printed).toHaveLength(1)
   })
 
   test('a unit test calls a marked handler, with or without useMocker, and nothing is printed', async () => {
-    const printed = vi.spyOn(console, 'error')
     const marked = controller({ create: [[Post(), Idempotent()], () => 'made'] })
     const builder = () => Test.createTestingModule({ controllers: [marked] })
     const mocked = await builder()
@@ -415,7 +414,7 @@ describe('without the module', () => {
       .compile()
     for (const module of [await builder().compile(), await mocked.init()])
       expect(module.get(marked).create()).toBe('made')
-    expect(printed).not.toHaveBeenCalled()
+    expect(printed).toEqual([])
   })
 })
 

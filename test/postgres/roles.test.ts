@@ -70,7 +70,8 @@ test('the role of the application runs operations, messages, jobs, schedules, ac
       op.transaction('write', ({ tx }) => tx.query(`insert into orders values ('job')`).then(() => 'ok')),
   })
   const worker = once.worker({ kinds: [kind] })
-  const schedule = once.schedule('check', { everyMs: 60_000, kind, payload: null })
+  // A tick during the test would add an order.
+  const schedule = once.schedule('check', { cron: '0 0 1 1 *', kind, payload: null })
   await Promise.all([relay.start(), consumer.start(), worker.start(), schedule.start()])
   for (const body of ['good', 'bad']) {
     await once.transaction({ scope: 'shop', key: body, payload: body }, ({ outbox }) =>

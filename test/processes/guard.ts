@@ -63,7 +63,8 @@ function run(): void {
   })
   pool.on('error', () => {})
   const steps = followSteps(process.env)
-  const once = createOnce({ store: postgres(pool, { answerTimeoutMs: 3_000, acquireTimeoutMs: 3_000 }) })
+  // Without quiet, a slow run has a further step: the check for a worker or relay.
+  const once = createOnce({ store: postgres(pool, { answerTimeoutMs: 3_000, acquireTimeoutMs: 3_000 }), quiet: true })
   const answer = (line: GuardAnswer): void => void process.stdout.write(`${JSON.stringify(line)}\n`)
 
   const order = async (tx: pg.PoolClient, ref: string): Promise<number> => {

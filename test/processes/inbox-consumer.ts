@@ -28,7 +28,8 @@ let allSettled = (): void => {}
 const done = new Promise<void>((resolve) => {
   allSettled = resolve
 })
-const consumer = projector(createOnce({ store: postgres(pool) }), env['SHAPE'] as Shape, {
+// Without quiet, a slow run has a further step: the check for a relay.
+const consumer = projector(createOnce({ store: postgres(pool), quiet: true }), env['SHAPE'] as Shape, {
   name: env['CONSUMER'] ?? '',
   source: rabbitmqQueue(() => amqp.connect(env['AMQP_URL'] ?? ''), queue),
   onEvent: (event) => {

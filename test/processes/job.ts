@@ -56,7 +56,8 @@ function run(): void {
   pool.on('error', () => {})
   const at = JSON.parse(process.env['PROVIDER'] ?? '{}') as At
   const steps = followSteps(process.env)
-  const once = createOnce({ store: postgres(pool, { answerTimeoutMs: 3_000, acquireTimeoutMs: 3_000 }) })
+  // Without quiet, a slow run has a further step: the check for a worker or relay.
+  const once = createOnce({ store: postgres(pool, { answerTimeoutMs: 3_000, acquireTimeoutMs: 3_000 }), quiet: true })
   const charges = defineCharge(once, at)
   const failing = (claimsMax: number, fail: () => void) =>
     once.define('charge.book', {

@@ -18,6 +18,8 @@ let admin: pg.Pool
 const ending: (() => Promise<unknown>)[] = []
 
 beforeAll(async () => {
+  // The tests count hourly ticks, so no new hour may begin among them.
+  await eventually('the next hour', () => new Date().getUTCMinutes() < 59, 90_000)
   database = await migratedDatabase()
   admin = new pg.Pool({ connectionString: database.url, max: 3 })
 })

@@ -1,15 +1,11 @@
 /** Warnings: one line on the console for each cause, an event with `onEvent`, nothing with `quiet`. */
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { createOnce, type Warning } from '../../src/index.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import { memory } from '../../src/tools/testing/index.ts'
+import { consoleLines } from '../console-lines.ts'
 
-let lines: string[]
-beforeEach(() => {
-  lines = []
-  vi.spyOn(console, 'error').mockImplementation((line: string) => lines.push(line))
-})
-afterEach(() => vi.restoreAllMocks())
+const lines = consoleLines()
 
 describe('a reporter', () => {
   test('writes one line for each cause, however often it is met', () => {

@@ -8,8 +8,11 @@ import { thrownWords } from '../../src/domain/effect/provider/words.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { reportAbandoned } from '../../src/http/reports/abandoned.ts'
 import { migratedDatabase } from '../database.ts'
+import { withWatches } from '../watches.ts'
 import { application } from './events-scene.ts'
 import { hanging } from './list-scene.ts'
+
+withWatches()
 
 beforeAll(() => void vi.stubEnv('NODE_ENV', 'development'))
 afterAll(() => void vi.unstubAllEnvs())

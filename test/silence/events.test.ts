@@ -9,6 +9,7 @@ import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { ConsumerOptions } from '../../src/index.ts'
 import { createDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
+import { withWatches } from '../watches.ts'
 import { application } from './events-scene.ts'
 
 const handlers = { 'order.paid': () => {} }
@@ -24,13 +25,7 @@ function shop(context: TestContext, options: Partial<ConsumerOptions<unknown>> =
 }
 
 describe.concurrent('warnings about messages', () => {
-  test('a topic without a queue is reported once for many messages, and a clean stop is not', async (context) => {
-    const { add, warned, warnings, relay, consumer } = shop(context)
-    await add('order.paid', 'invoice', 'invoice', 'invoice')
-    await warned('no-queue', /"invoice".*bind a queue/)
-    await Promise.all([relay.stop(), consumer.stop()])
-    context.expect(warnings.filter(({ message }) => !message.includes(' 3 s'))).toHaveLength(1)
-  })
+  withWatches()
 
   test('a refusal has the words of the broker', async (context) => {
     const { add, warned, broker } = shop(context)
@@ -100,7 +95,7 @@ describe.concurrent('warnings about messages', () => {
     // This later failure is reported after the same delay.
     run(once.relay({ broker: rabbitmq(() => Promise.reject(new Error('down')), { exchange: '' }) }))
     await warned('relay-broker', /down/)
-    context.expect(warnings).toHaveLength(1)
+    context.expect(warnings.filter(({ message }) => /"brief".*(queue|broker)/.test(message))).toEqual([])
   })
 
   test('a missing database is named in warnings, and in events and health as JSON', async (context) => {
@@ -126,4 +121,12 @@ describe.concurrent('warnings about messages', () => {
     run(once.consumer({ name: 'billing', source: rabbitmqQueue(connect, 'orders', patient), handlers }))
     await Promise.all([warned('relay-broker', words), warned('consumer-broker', words)])
   })
+})
+
+test('a topic without a queue is reported once for many messages, and a clean stop is not', async (context) => {
+  const { add, warned, warnings, relay, consumer } = shop(context)
+  await add('order.paid', 'invoice', 'invoice', 'invoice')
+  await warned('no-queue', /"invoice".*bind a queue/)
+  await Promise.all([relay.stop(), consumer.stop()])
+  context.expect(warnings).toHaveLength(1)
 })

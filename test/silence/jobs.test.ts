@@ -13,8 +13,10 @@ import {
   type Warning,
   type WorkerEvent,
 } from '../../src/index.ts'
+import { consoleLines } from '../console-lines.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
+import { withWatches } from '../watches.ts'
 
 const JOB = { scope: 'shop', key: 'SECRET-key', payload: { card: 'SECRET-card' } }
 const NEVER_MS = 3_600_000
@@ -58,6 +60,8 @@ function charging(change: Partial<EffectOptions<unknown, unknown>>): Options {
 const answering = (status: number, error: object) => charging({ call: () => Response.json({ error }, { status }) })
 
 describe.concurrent('without a listener of the part', () => {
+  withWatches()
+
   test.each<[string, string, Options, RegExp]>([
     ['a handler throws', 'job-failed', { handler: fail }, /Job "bill" .* RangeError at silence\/jobs.test.ts/],
     ['an effect has a wrong option', 'job-failed', charging({ delivery: 'reconciled' }), /needs reconcile/],
@@ -93,28 +97,6 @@ describe.concurrent('without a listener of the part', () => {
     ['classify throws', 'classify-failed', charging({ classify: fail }), /threw RangeError at/],
   ])('if %s, one warning %s names the cause', async (_situation, code, options, words) => {
     expect(await warningOf(code, options)).toMatch(words)
-  })
-
-  test('a declined payment and a stop during a call are not reported', async () => {
-    const { once, codes } = observed(memory())
-    const call = vi.fn(never)
-    const declined = once.define('declined', answering(402, { code: 'card_declined' }))
-    const stopped = once.define('stopped', charging({ delivery: 'keyed', call, warnAfterMs: NEVER_MS }))
-    const worker = once.worker({ kinds: [declined, stopped], stopTimeoutMs: 0 })
-    await declined.start(JOB)
-    await worker.start()
-    await worker.drain()
-    await stopped.start({ ...JOB, key: 'other' })
-    await eventually('the call', () => call.mock.calls.length > 0)
-    await worker.stop()
-    expect(codes()).toEqual([])
-  })
-
-  test('a provider that answers again is reported as recovered', async () => {
-    const { once, codes } = observed(memory())
-    const flaky = charging({ call: (_request, { attempt }) => (attempt < 3 ? new Response('', { status: 429 }) : 1) })
-    await once.define('bill', flaky).run(JOB)
-    expect(codes()).toEqual(['provider-failed', 'recovered'])
   })
 
   test('a time-out is not taken for a 503 of the provider, which its profile allows to repeat', async () => {
@@ -168,32 +150,6 @@ describe.concurrent('without a listener of the part', () => {
     expect(await line('job-poison')).toContain('IDEMPOTENCY_KEY_MISSING')
   })
 
-  test('tables that vanish during a job are reported by its owner, the worker and a schedule, and so is their return', async () => {
-    const database = await migratedDatabase()
-    const pool = new pg.Pool({ connectionString: database.url }).on('error', () => {})
-    const { once, line } = observed(postgres(pool))
-    const kind = once.define('bill', {
-      handler: () => pool.query('alter schema effectively_once rename to gone').then(fail),
-    })
-    const parts = [
-      once.worker({ kinds: [kind], pollMs: 20 }),
-      once.schedule('yearly', { cron: '0 0 1 1 *', kind, payload: null, pollMs: 20 }),
-    ]
-    try {
-      for (const part of parts) await part.start()
-      await kind.start(JOB)
-      expect(await line('progress-not-stored')).toMatch(/give its lease back.* tables are missing/)
-      expect(await line('jobs-unavailable')).toContain('Jobs wait for the database')
-      expect(await line('schedules-unavailable')).toContain('Schedules wait for the database')
-      await pool.query('alter schema gone rename to effectively_once')
-      expect(await line('recovered')).toContain('available again')
-    } finally {
-      for (const part of parts) await part.stop()
-      await pool.end()
-      await database.drop()
-    }
-  })
-
   test('events and the rows of once.admin survive JSON.stringify and structuredClone, and fence stays a bigint', async () => {
     const { once } = observed(memory())
     const events: WorkerEvent[] = []
@@ -210,15 +166,16 @@ describe.concurrent('without a listener of the part', () => {
   })
 })
 
-test.each<[string, object, (event: object) => unknown, RegExp[]]>([
-  ['takes the place of the console', {}, () => {}, []],
-  ['is reported once if it rejects', {}, async () => fail(), [/onEvent of once.worker threw RangeError/]],
-  ['learns why a copy is not JSON', {}, (event: object) => JSON.stringify({ ...event }), [/Log \{ event \}/]],
-  ['loses no warning if that of createOnce throws', { onEvent: fail }, () => {}, [/of createOnce/, /is parked/]],
-  ['writes nothing with quiet', { onEvent: fail, quiet: true }, fail, []],
-])('the onEvent of a worker %s', async (_claim, options, onEvent, lines) => {
-  const printed = vi.spyOn(console, 'error').mockImplementation(() => {})
-  try {
+describe('the onEvent of a worker', () => {
+  const printed = consoleLines()
+
+  test.each<[string, object, (event: object) => unknown, RegExp[]]>([
+    ['takes the place of the console', {}, () => {}, []],
+    ['is reported once if it rejects', {}, async () => fail(), [/onEvent of once.worker threw RangeError/]],
+    ['learns why a copy is not JSON', {}, (event: object) => JSON.stringify({ ...event }), [/Log \{ event \}/]],
+    ['loses no warning if that of createOnce throws', { onEvent: fail }, () => {}, [/of createOnce/, /is parked/]],
+    ['writes nothing with quiet', { onEvent: fail, quiet: true }, fail, []],
+  ])('%s', async (_claim, options, onEvent, lines) => {
     const once = createOnce({ store: memory(), ...options })
     const kind = once.define('heard', { handler: fail, failuresMax: 1 })
     const worker = once.worker({ kinds: [kind], onEvent })
@@ -226,12 +183,8 @@ test.each<[string, object, (event: object) => unknown, RegExp[]]>([
     await worker.start()
     await worker.drain()
     await worker.stop()
-    // Summaries of earlier test files may arrive at any time.
-    const ours = printed.mock.calls.flat().filter((line) => /"heard"|The callback/.test(String(line)))
-    expect(ours).toEqual(lines.map((line) => expect.stringMatching(line)))
-  } finally {
-    printed.mockRestore()
-  }
+    expect(printed).toEqual(lines.map((line) => expect.stringMatching(line)))
+  })
 })
 
 test('an answer of a provider that the database refuses is reported', async ({ onTestFinished }) => {
@@ -243,4 +196,52 @@ test('an answer of a provider that the database refuses is reported', async ({ o
     pool.query('alter table effectively_once.step add constraint broken check (false) not valid').then(() => 'SECRET')
   await expect(once.run(JOB, (op) => op.effect('charge', { request: null, delivery: 'keyed', call }))).rejects.toThrow()
   expect(await line('answer-not-stored', once)).toMatch(/"broken".*Look the call up/)
+})
+
+test('a declined payment and a stop during a call are not reported', async () => {
+  const { once, codes } = observed(memory())
+  const call = vi.fn(never)
+  const declined = once.define('declined', answering(402, { code: 'card_declined' }))
+  const stopped = once.define('stopped', charging({ delivery: 'keyed', call, warnAfterMs: NEVER_MS }))
+  const worker = once.worker({ kinds: [declined, stopped], stopTimeoutMs: 0 })
+  await declined.start(JOB)
+  await worker.start()
+  await worker.drain()
+  await stopped.start({ ...JOB, key: 'other' })
+  await eventually('the call', () => call.mock.calls.length > 0)
+  await worker.stop()
+  expect(codes()).toEqual([])
+})
+
+test('a provider that answers again is reported as recovered', async () => {
+  const { once, codes } = observed(memory())
+  const flaky = charging({ call: (_request, { attempt }) => (attempt < 3 ? new Response('', { status: 429 }) : 1) })
+  await once.define('bill', flaky).run(JOB)
+  expect(codes()).toEqual(['provider-failed', 'recovered'])
+})
+
+test('tables that vanish during a job are reported by its owner, the worker and a schedule, and so is their return', async () => {
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url }).on('error', () => {})
+  const { once, line } = observed(postgres(pool))
+  const kind = once.define('bill', {
+    handler: () => pool.query('alter schema effectively_once rename to gone').then(fail),
+  })
+  const parts = [
+    once.worker({ kinds: [kind], pollMs: 20 }),
+    once.schedule('yearly', { cron: '0 0 1 1 *', kind, payload: null, pollMs: 20 }),
+  ]
+  try {
+    for (const part of parts) await part.start()
+    await kind.start(JOB)
+    expect(await line('progress-not-stored')).toMatch(/give its lease back.* tables are missing/)
+    expect(await line('jobs-unavailable')).toContain('Jobs wait for the database')
+    expect(await line('schedules-unavailable')).toContain('Schedules wait for the database')
+    await pool.query('alter schema gone rename to effectively_once')
+    expect(await line('recovered')).toContain('available again')
+  } finally {
+    for (const part of parts) await part.stop()
+    await pool.end()
+    await database.drop()
+  }
 })

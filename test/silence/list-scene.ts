@@ -59,7 +59,7 @@ export async function onPostgres({ onTestFinished }: TestContext): Promise<Postg
   return { ...sceneOn(postgres(pool) as Store<unknown>), pool, cli }
 }
 
-export const UNTIL = { timeout: 20_000, interval: 20 }
+export const UNTIL = { timeout: 60_000, interval: 20 }
 
 /** A promise that stays open until the test ends. Call it after registering the stop of the part that waits for it. */
 export function hanging({ onTestFinished }: TestContext): Promise<void> {

@@ -4,13 +4,19 @@ import { once as emitted } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
 import express from 'express'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { idempotency, onceOf } from '../../src/adapters/frameworks/express/index.ts'
 import { Suspended } from '../../src/domain/effect/failure.ts'
 import { refuseFailed } from '../../src/domain/effect/fetched.ts'
+import { consoleLines } from '../console-lines.ts'
+import { eventually } from '../eventually.ts'
 import { send } from '../http/client.ts'
+import { withWatches } from '../watches.ts'
 import { application } from './events-scene.ts'
 import { hanging } from './list-scene.ts'
+
+withWatches()
+const logged = consoleLines()
 
 const denied = async () => new Response('sk_secret', { status: 401, headers: { 'set-cookie': 'sk_secret' } })
 /** Node.js prints an uncaught error without its custom inspection. */
@@ -26,8 +32,6 @@ test('programs can read the answer of a provider, but the console does not print
 })
 
 test('a failing provider gives one line on Express, and error handlers still get the error', async (t) => {
-  const logged = vi.spyOn(console, 'error').mockImplementation(() => {})
-  t.onTestFinished(() => logged.mockRestore())
   const { once, warnings } = application(t)
   const errors: unknown[] = []
   const app = express().set('env', 'production')
@@ -50,7 +54,8 @@ test('a failing provider gives one line on Express, and error handlers still get
   expect(printed(errors)).not.toMatch(/sk_secret|raise the limit/)
   expect(warnings.map(({ code }) => code).filter((code) => /busy|error|failed/.test(code))).toEqual(['provider-failed'])
   await post('/bug')
-  await expect.poll(() => logged.mock.calls.map(String)).toEqual([expect.stringContaining('a bug')])
+  await eventually('the line of Express', () => logged.length > 0)
+  expect(logged).toEqual([expect.stringContaining('a bug')])
 })
 
 test('a silent provider is not blamed on the handler of its route', async (t) => {

@@ -10,6 +10,7 @@ import { idempotency as onNode } from '../../src/adapters/frameworks/node/index.
 import { memory } from '../../src/adapters/stores/memory/index.ts'
 import type { RouteOptions } from '../../src/http/options.ts'
 import { createOnce, type Once } from '../../src/index.ts'
+import { consoleLines } from '../console-lines.ts'
 import { eventually } from '../eventually.ts'
 import { listen } from '../http/adapters/node.ts'
 import { send } from '../http/client.ts'
@@ -17,14 +18,11 @@ import { express4, Hono, Koa } from '../http/vendors.ts'
 
 const OPTIONS = { scope: () => 'acme', writes: 'none' } as const
 const NAMED = { ...OPTIONS, operation: 'POST /orders' }
-let lines: string[]
+const lines = consoleLines()
 let once: Once<unknown>
 
 beforeEach(() => {
-  lines = []
   once = createOnce({ store: memory() })
-  const console = vi.spyOn(globalThis.console, 'error').mockImplementation((line: string) => lines.push(line))
-  return () => console.mockRestore()
 })
 
 async function sendTwo(listener: http.RequestListener, method = 'POST') {

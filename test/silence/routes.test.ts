@@ -13,6 +13,9 @@ import { fastifyAdapter } from '../http/adapters/fastify.ts'
 import { fetchAdapter } from '../http/adapters/fetch.ts'
 import { send } from '../http/client.ts'
 import { ADAPTERS } from '../http/everywhere.ts'
+import { withWatches } from '../watches.ts'
+
+withWatches()
 
 let database: Database
 beforeAll(async () => {

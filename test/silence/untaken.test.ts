@@ -7,8 +7,11 @@ import { REPORT_UNTAKEN } from '../../src/domain/inspection/untaken.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import { run } from '../../src/tools/cli/run.ts'
 import { eventually } from '../eventually.ts'
+import { withWatches } from '../watches.ts'
 import { application } from './events-scene.ts'
 import { hanging, onPostgres } from './list-scene.ts'
+
+withWatches()
 
 beforeAll(() => void vi.stubEnv('NODE_ENV', 'development'))
 afterAll(() => void vi.unstubAllEnvs())

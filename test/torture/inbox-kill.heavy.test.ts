@@ -194,7 +194,7 @@ async function takeOver(queue: string, { shape }: Case): Promise<void> {
 }
 
 /** Steps that a run takes or not, as its answers come in. */
-const TIMED = ['transaction.seal', 'inbox.seal_claim', 'inbox.renew']
+const TIMED = ['transaction.seal', 'inbox.seal_claim', 'inbox.renew', 'inbox.list_waiting']
 
 async function dieAt(at: StepName, one: Case): Promise<void> {
   const queue = await filledQueue(one.redelivered)
