@@ -10,7 +10,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, extname, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { markAsCommand } from '../../domain/inspection/unasked.ts'
 import type { RelayOptions } from '../../domain/outbox/relay-options.ts'
 import type { Once } from '../../once.ts'
 import { type CliIo, UsageError } from './io.ts'
@@ -37,7 +36,6 @@ export interface Config {
 
 /** Reads a configuration file. */
 export async function loadConfig(path: string): Promise<Config> {
-  markAsCommand()
   const { once, relay } = (await load(path)) as { readonly once?: unknown; readonly relay?: unknown }
   if (typeof once !== 'object' || once === null || !('migrate' in once) || !('transaction' in once)) {
     throw new UsageError(`${path} must export the object that createOnce() returns as \`once\``)

@@ -7,11 +7,13 @@
  */
 
 import { constants } from 'node:os'
+import { markAsCommand } from '../../domain/inspection/unasked.ts'
 import { PACKAGE_VERSION as version } from '../../shared/process-wide.ts'
 import { EXIT } from './io.ts'
 import { run } from './run.ts'
 import { statusLine } from './status-line.ts'
 
+markAsCommand()
 const stop = new AbortController()
 let stoppedBy: 'SIGINT' | 'SIGTERM' | undefined
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
