@@ -93,6 +93,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['unaccounted', sql.unaccounted({ limit: 50 })],
   ['effect', sql.effect(step)],
   ['effectResolve', sql.effectResolve({ ...step, ...act, ...verdict, looks: 0, answeredAttempt: 1 })],
+  ['effectKeepProof', sql.effectKeepProof({ ...step, ...act })],
   ['overdue', sql.overdue()],
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],
