@@ -35,6 +35,11 @@ test.each([
   expect(copy[name]).toBe(copy.admin[name])
 })
 
+test('newer functions of once.admin are not members of once', () => {
+  const once = createOnce({ store: memory() })
+  expect(Object.keys(once.admin).filter((name) => name in once)).toHaveLength(10)
+})
+
 test('graceMs sets stopTimeoutMs unless that is given, and errors do not offer it', async () => {
   expect(WORKER_OPTIONS.read('', { kinds: [], graceMs: 7 }).stopTimeoutMs).toBe(7)
   expect(STOP_OPTIONS.read('', { graceMs: 0 }).stopTimeoutMs).toBe(0)
