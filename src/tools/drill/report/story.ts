@@ -7,6 +7,7 @@
 import { type DrillResult, drillToken } from '../drill.ts'
 import type { WindowResult } from '../run/campaign.ts'
 import type { RunResult } from '../run/execute.ts'
+import { type Finding, findings } from './findings.ts'
 
 const WIDTH = 60
 /** The time limits of a drill on two processors, milliseconds. */
@@ -50,26 +51,29 @@ export function inTime(result: DrillResult): boolean {
 const longestMs = ({ run }: DrillResult): number => (TEN_WINDOWS_MS_MAX / 10) * Math.max(10, run)
 
 function failures(result: DrillResult, folder: string): readonly string[] {
-  const { windows } = result
-  const lines: string[] = []
-  const failed = windows.filter(({ passed }) => !passed)
-  const kinds = [...new Set(failed.map((window) => verdictText(window)))]
-  for (const kind of kinds) {
-    const alike = failed.filter((window) => verdictText(window) === kind)
-    const [shortest] = alike
-      .filter(({ run }) => run !== undefined)
-      .sort((a, b) => (a.run?.events.length ?? 0) - (b.run?.events.length ?? 0))
-    if (shortest?.run === undefined) {
-      lines.push('', `${kind}: ${alike.map(({ name }) => name).join(', ')}`)
-      continue
-    }
-    lines.push('', `${kind}: ${shortest.name}`, ...steps(shortest.run))
-    lines.push(`   again: npx --no effectively-once drill replay ${drillToken(result, shortest, folder)}`)
-    const others = alike.filter((window) => window !== shortest)
-    if (others.length > 0) lines.push(`   also: ${others.map(({ name }) => name).join(', ')}`)
-    lines.push('')
+  const lines = findings(result).flatMap((finding) => ['', ...findingLines(finding, result, folder), ''])
+  const unjudged = result.windows.filter(({ reached }) => !reached)
+  for (const kind of new Set(unjudged.map(verdictText))) {
+    const alike = unjudged.filter((window) => verdictText(window) === kind)
+    lines.push('', `${kind}: ${alike.map(({ name }) => name).join(', ')}`)
   }
   return lines
+}
+
+/** One finding: its everyday window step by step, what to fix, and how to run it again. */
+export function findingLines(
+  { verdict, window, also, sentence, docs }: Finding,
+  drill: Pick<DrillResult, 'path'>,
+  folder: string,
+): readonly string[] {
+  return [
+    `${verdict}: ${window.name}`,
+    ...(window.run === undefined ? [] : steps(window.run)),
+    `   fix: ${sentence}`,
+    `   guide: ${docs}`,
+    `   again: npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`,
+    ...(also.length === 0 ? [] : [`   also: ${also.map(({ name }) => name).join(', ')}`]),
+  ]
 }
 
 /** The run as numbered steps. */

@@ -1,0 +1,73 @@
+/**
+ * Findings: the failed windows of a drill, grouped by their cause, with the everyday case first.
+ *
+ * @module
+ */
+
+import { type Advice, advise, type KnownWindows } from '../advice/advise.ts'
+import type { WindowResult } from '../run/campaign.ts'
+import { isGood, type Verdict } from '../run/judge.ts'
+import type { Fault } from '../run/window.ts'
+
+/** One cause, and the windows that fail because of it. */
+export interface Finding extends Advice {
+  /** The verdict of `window`. */
+  readonly verdict: Verdict
+  /** The most everyday window with this cause. It has a `run`. */
+  readonly window: WindowResult
+  /** The other windows with this cause, the everyday ones first. */
+  readonly also: readonly WindowResult[]
+}
+
+/** From the faults that a service meets every day to the rare ones. */
+const EVERYDAY: readonly Fault[] = [
+  'none',
+  'alone',
+  'behind',
+  'again',
+  'at-once',
+  'during',
+  'other-payload',
+  'reorder',
+  'retention',
+  'timeout',
+  'kill',
+  'lost',
+  'reset',
+  'deadlock',
+  'serialization',
+  'pause',
+  'restart',
+  'broker-restart',
+]
+
+/** Windows that were not run or not reached are in no finding. Also works while the drill still runs. */
+export function findings(known: KnownWindows): readonly Finding[] {
+  const groups = new Map<string, Finding & { readonly also: WindowResult[] }>()
+  for (const window of known.windows.toSorted(everydayFirst)) {
+    const advice = adviceFor(window, known)
+    if (advice === undefined || window.verdict === undefined) continue
+    const group = groups.get(advice.id)
+    if (group === undefined) groups.set(advice.id, { ...advice, verdict: window.verdict, window, also: [] })
+    else group.also.push(window)
+  }
+  return [...groups.values()]
+}
+
+/** Undefined unless the window was reached and failed. A window that equals another one gets that one's advice. */
+export function adviceFor(window: WindowResult, known: KnownWindows): Advice | undefined {
+  if (!window.reached || window.verdict === undefined || isGood(window.verdict)) return undefined
+  const executed = window.run === undefined ? known.windows.find(({ name }) => name === window.equalTo) : window
+  return executed?.run === undefined ? undefined : advise(executed.window, executed.run, known)
+}
+
+function everydayFirst(a: WindowResult, b: WindowResult): number {
+  const ranks = ({ window, run }: WindowResult): readonly number[] => [
+    Number(run === undefined),
+    Number(window.second !== undefined),
+    EVERYDAY.indexOf(window.fault),
+    run?.events.length ?? 0,
+  ]
+  const [first, second] = [ranks(a), ranks(b)]
+  return first.map((rank, index) => rank - (second[index] ?? 0)).find((difference) => difference !== 0) ?? 0
+}
