@@ -10,6 +10,7 @@ import { createServer, type RequestListener, Server } from 'node:http'
 import { type AddressInfo, Server as NetServer } from 'node:net'
 import { exported } from '../file/exported.ts'
 import type { DrillFile } from '../file/format.ts'
+import { onExit } from './exit-cause.ts'
 import { useLoadCache } from './load-cache.ts'
 import { redirectOutgoing } from './outgoing.ts'
 import type { FromProcess, ProcessArguments, ToProcess } from './protocol.ts'
@@ -21,6 +22,7 @@ const report = (message: FromProcess): void => {
 // Exit with the drill, which may already have ended while this file was loading.
 process.on('disconnect', () => process.exit(0))
 if (!process.connected) process.exit(0)
+onExit((cause) => report({ kind: 'exiting', cause }))
 redirectOutgoing(given, report)
 listenAnywhere()
 

@@ -23,6 +23,8 @@ export interface HandlerProcess {
   readonly port: number
   /** Resolves when it is dead. */
   readonly ended: Promise<void>
+  /** Resolves with the cause if it ends by itself, and never if the drill kills it. */
+  readonly died: Promise<string>
   /** The end of its output. */
   readonly output: string
   /** Routes its connections and starts the handler. @throws {Error} That fails or takes too long. */
@@ -103,6 +105,7 @@ class ForkedHandler implements HandlerProcess {
   readonly gateway: Gateway
   readonly pid: number
   readonly ended: Promise<void>
+  readonly died: Promise<string>
   readonly #child: ChildProcess
   readonly #databaseUrl: string
   readonly #amqpUrl: string
@@ -113,6 +116,7 @@ class ForkedHandler implements HandlerProcess {
   #calls = 0
   #output = ''
   #alive = true
+  #killed = false
   #unwatch: (() => void) | undefined
   port = 0
 
@@ -136,6 +140,10 @@ class ForkedHandler implements HandlerProcess {
       failed = reject
     })
     this.#loaded.catch(() => {})
+    let died: (cause: string) => void = () => {}
+    this.died = new Promise((resolve) => {
+      died = resolve
+    })
     child.on('message', (raw) => {
       const message = raw as FromProcess
       switch (message.kind) {
@@ -145,6 +153,8 @@ class ForkedHandler implements HandlerProcess {
           return gateway.expect(message.localPort, message)
         case 'pong':
           return this.#answered()
+        case 'exiting':
+          return died(message.cause)
         case 'done':
           return this.#jobs.get(message.call)?.(message.error)
         case 'failed':
@@ -159,6 +169,10 @@ class ForkedHandler implements HandlerProcess {
       child.once('exit', (code, signal) => {
         this.#alive = false
         this.#release()
+        // The message with the cause may still be in the channel, which closes after it.
+        if (signal === null && child.connected) child.once('disconnect', () => setImmediate(died, `exit code ${code}`))
+        else if (signal === null) setImmediate(died, `exit code ${code}`)
+        else if (signal !== 'SIGKILL' || !this.#killed) died(`signal ${signal}`)
         const message = `the process ended (${signal ?? code})`
         failed(new Error(message))
         this.#started?.({ kind: 'failed', message })
@@ -220,6 +234,7 @@ class ForkedHandler implements HandlerProcess {
     if (!this.#alive) return
     // A stopped process cannot notice that the drill has exited.
     if (name === 'SIGSTOP') this.#unwatch ??= watchStopped(this.pid)
+    this.#killed ||= name === 'SIGKILL'
     this.#child.kill(name)
     if (name === 'SIGCONT') this.#release()
   }

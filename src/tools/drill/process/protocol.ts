@@ -20,6 +20,8 @@ export type FromProcess =
   | { readonly kind: 'started'; readonly port?: number }
   | { readonly kind: 'failed'; readonly message: string }
   | { readonly kind: 'pong' }
+  /** The process is ending by itself. */
+  | { readonly kind: 'exiting'; readonly cause: string }
   | { readonly kind: 'done'; readonly call: number; readonly error?: string }
   | {
       readonly kind: 'outgoing'

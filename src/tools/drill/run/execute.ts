@@ -13,10 +13,11 @@ import type { Sandbox } from '../resources/sandbox.ts'
 import { baselineOf, NO_BASELINE } from './baseline.ts'
 import { type Boundary, stepName, type Trace } from './boundary.ts'
 import { countEffects, type Expected } from './count.ts'
+import type { Death, RunEvent } from './event.ts'
 import { arm, type FaultContext } from './faults.ts'
 import { hasKey, otherPayloadOf } from './find-windows.ts'
 import { type Ended, judge, type Verdict } from './judge.ts'
-import { type Actor, Run, type RunEvent } from './run.ts'
+import { type Actor, Run } from './run.ts'
 import { deliver } from './settle.ts'
 import { type BoundaryFault, type Window, windowName } from './window.ts'
 
@@ -26,7 +27,11 @@ export interface RunResult {
   /** Whether the run reached the window. If not, it proves nothing. */
   readonly reached: boolean
   readonly counts: Readonly<Record<string, number>>
+  /** The promised value of each count. */
+  readonly expected: Readonly<Record<string, number>>
   readonly ended: readonly Ended[]
+  /** The processes that ended by themselves. They do not change the verdict. */
+  readonly deaths: readonly Death[]
   readonly events: readonly RunEvent[]
   /** Boundaries of each process. */
   readonly traces: readonly Trace[]
@@ -87,7 +92,9 @@ async function runPair(resources: Resources, window: Window): Promise<RunResult>
   ])
   const both = await runWindow(resources, window, Object.fromEntries(expected))
   const difference = differenceOf(both.traces[0]?.boundaries ?? [], alone.at(-1)?.traces[0]?.boundaries ?? [])
-  return difference === undefined ? both : { ...both, events: [...both.events, { actor: 0, text: difference }] }
+  return difference === undefined
+    ? both
+    : { ...both, events: [...both.events, { actor: 0, text: difference, kind: 'note' }] }
 }
 
 /** The first step at which the last delivery of `both` gets another answer than it gets `alone`. */
@@ -140,11 +147,11 @@ async function runWindow(
     if (resources.baseline === NO_BASELINE) run.stall.setSettleMs(drill.settleMs + settledMs)
     const counts = await countEffects(run, promised)
     const expected = promised ?? someOf(counts, drill.expected)
-    const { ended, events, actors } = run
+    const { ended, deaths, events, actors } = run
     if (actors.some(({ process }) => process.gateway.sentLiveKey)) {
       throw new DrillRefused('the handler was about to send a live key of a provider; a drill repeats calls on purpose')
     }
-    run.note(0, sentence(counts, expected))
+    run.note(0, sentence(counts, expected), { kind: 'count' })
     const met = (number: number): boolean => actors[number - 1]?.tracer.met === true
     return {
       verdict: judge({
@@ -157,7 +164,9 @@ async function runWindow(
       }),
       reached: (at === undefined || met(1)) && (second === undefined || met(second.actor)),
       counts,
+      expected,
       ended,
+      deaths,
       events,
       traces: actors.map(({ number, tracer: { boundaries, struckAt } }) => ({ actor: number, boundaries, struckAt })),
       output: actors.map(({ process }) => process.output).join(''),
@@ -196,13 +205,13 @@ async function play(
     for (const delivery of deliveries) await deliver(run, delivery)
   }
   if (fault === 'retention') {
-    run.note(0, 'time passes (`expire`)')
+    run.note(0, 'time passes (`expire`)', { kind: 'fault', fault })
     await expire(drill.expire, sandbox)
     for (const delivery of deliveries) await deliver(run, delivery)
   }
   const other = fault === 'other-payload' ? otherPayloadOf(drill) : undefined
   if (other === undefined) return false
-  run.note(0, 'another payload comes under the same key')
+  run.note(0, 'another payload comes under the same key', { kind: 'fault', fault })
   if (!isRequest(other)) {
     await deliver(run, other)
     return false

@@ -31,53 +31,63 @@ export function arm({ fault, at }: Injection, actor: Actor, context: FaultContex
 /** Injects the fault now, while the gateway holds a step of the actor. */
 export function inject(fault: BoundaryFault, side: Side, actor: Actor, context: FaultContext): Promise<Decision> {
   const { run } = context
-  return run.awaits(run.stall.hold(Promise.resolve(ACTS[fault](actor, context, side))))
+  // The tracer has just noted the step or the answer that it holds.
+  const boundary = run.events.findLast(
+    (event) => event.actor === actor.number && event.boundary !== undefined,
+  )?.boundary
+  const mark: Strike['mark'] = (text, at = actor.number) => run.note(at, text, { kind: 'fault', fault, side, boundary })
+  return run.awaits(run.stall.hold(Promise.resolve(ACTS[fault](actor, { ...context, mark }, side))))
 }
 
-type Act = (actor: Actor, context: FaultContext, side: Side) => Decision | Promise<Decision>
+interface Strike extends FaultContext {
+  /** Notes the fault. @param actor - Default: the process that is struck. */
+  readonly mark: (text: string, actor?: number) => void
+}
+
+type Act = (actor: Actor, context: Strike, side: Side) => Decision | Promise<Decision>
 
 const ACTS: Readonly<Record<Injection['fault'], Act>> = {
-  async kill(actor, { run }, side): Promise<Decision> {
-    run.note(actor.number, side === 'before' ? 'is killed before this leaves it' : 'is killed right after this')
+  async kill(actor, { mark }, side): Promise<Decision> {
+    mark(side === 'before' ? 'is killed before this leaves it' : 'is killed right after this')
     await actor.process.kill()
     return 'reset'
   },
 
-  reset(actor, { run }) {
-    run.note(actor.number, 'loses the connection; the server has not heard of this')
+  reset(_actor, { mark }) {
+    mark('loses the connection; the server has not heard of this')
     return 'reset'
   },
 
-  lost(actor, { run }) {
-    run.note(actor.number, 'loses the connection instead of this answer; the server has done it')
+  lost(_actor, { mark }) {
+    mark('loses the connection instead of this answer; the server has done it')
     return 'reset'
   },
 
-  async timeout(actor, { run, drill: { timeoutMs } }): Promise<Decision> {
-    run.note(actor.number, `hears nothing for ${timeoutMs / 1_000} s, then loses the connection; it has been done`)
+  async timeout(_actor, { mark, drill: { timeoutMs } }): Promise<Decision> {
+    mark(`hears nothing for ${timeoutMs / 1_000} s, then loses the connection; it has been done`)
     await pause(timeoutMs)
     return 'reset'
   },
 
-  serialization(actor, { run }) {
-    run.note(actor.number, 'is refused: could not serialize access (40001)')
+  serialization(_actor, { mark }) {
+    mark('is refused: could not serialize access (40001)')
     return { refuse: '40001' }
   },
 
-  deadlock(actor, { run }) {
-    run.note(actor.number, 'is refused: deadlock detected (40P01)')
+  deadlock(_actor, { mark }) {
+    mark('is refused: deadlock detected (40P01)')
     return { refuse: '40P01' }
   },
 
-  async during(actor, { run }): Promise<Decision> {
-    run.note(actor.number, 'is slow here, and the same is delivered to another process')
+  async during(actor, { run, mark }): Promise<Decision> {
+    mark('is slow here, and the same is delivered to another process')
     await deliverDuplicate(run, actor, await run.start())
     run.note(actor.number, 'goes on')
     return 'pass'
   },
 
-  async pause(actor, { run, drill }): Promise<Decision> {
-    run.note(actor.number, `stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
+  async pause(actor, { run, mark, drill }): Promise<Decision> {
+    mark(`stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
     actor.process.signal('SIGSTOP')
     const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs)])
     await deliverDuplicate(run, actor, second)
@@ -86,14 +96,14 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
     return 'pass'
   },
 
-  async restart(actor, { run, restarts }): Promise<Decision> {
-    run.note(0, 'PostgreSQL is restarted')
+  async restart(actor, { mark, restarts }): Promise<Decision> {
+    mark('PostgreSQL is restarted', 0)
     await restarts.restart?.()
     return actor.process.alive ? 'reset' : 'pass'
   },
 
-  async 'broker-restart'(_actor, { run, restarts }, side): Promise<Decision> {
-    run.note(0, 'RabbitMQ is restarted')
+  async 'broker-restart'(_actor, { mark, restarts }, side): Promise<Decision> {
+    mark('RabbitMQ is restarted', 0)
     await restarts['broker-restart']?.()
     // A publisher relies on its confirm, even if the broker goes down a moment later.
     return side === 'after' ? 'pass' : 'reset'

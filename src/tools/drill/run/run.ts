@@ -13,6 +13,7 @@ import type { Sandbox } from '../resources/sandbox.ts'
 import { type Attempt, attempt } from './attempt.ts'
 import type { Baseline } from './baseline.ts'
 import { type Boundary, boundaryText, stepName } from './boundary.ts'
+import type { Death, RunEvent } from './event.ts'
 import type { Ended } from './judge.ts'
 import { StallDetector } from './stall-detector.ts'
 import { createTracer, type Tracer } from './tracer.ts'
@@ -23,15 +24,6 @@ export interface Actor {
   readonly number: number
   readonly process: HandlerProcess
   readonly tracer: Tracer
-}
-
-/** One thing that happened, for the story of the run. */
-export interface RunEvent {
-  /** Process, or 0 for the outside. */
-  readonly actor: number
-  readonly text: string
-  /** The event that this one answers. */
-  readonly answers?: RunEvent | undefined
 }
 
 export interface RunSetup {
@@ -62,6 +54,7 @@ export class Run {
   readonly events: RunEvent[] = []
   readonly actors: Actor[] = []
   readonly ended: Ended[] = []
+  readonly deaths: Death[] = []
   readonly stall: StallDetector
   /** The latest delivery. */
   delivering: Delivery | undefined
@@ -106,8 +99,8 @@ export class Run {
   }
 
   /** Adds an event to the report. */
-  note(actor: number, text: string, answers?: RunEvent): RunEvent {
-    const event: RunEvent = { actor, text, answers }
+  note(actor: number, text: string, details: Partial<Omit<RunEvent, 'actor' | 'text'>> = {}): RunEvent {
+    const event: RunEvent = { actor, text, kind: 'note', ...details }
     this.events.push(event)
     return event
   }
@@ -130,6 +123,7 @@ export class Run {
   async #start(): Promise<Actor> {
     const { spawn, sandbox, drill, onActor } = this.#options
     const process = await spawn()
+    void process.died.then((cause) => this.#noteDeath(process, cause))
     try {
       await process.start(sandbox.route, sandbox.world, drill.deliveries.some(isRequest))
     } catch (error) {
@@ -144,9 +138,9 @@ export class Run {
       onStep: (boundary, side) => {
         if (boundary.nth === 1 && number <= NEW_PROCESSES) this.stall.progress()
         else if (side === 'before') this.stall.stepRepeated(number, stepName(boundary))
-        if (side === 'before') asked.set(boundary, this.note(number, boundaryText(boundary)))
-        const event = asked.get(boundary)
-        if (event !== undefined && side === 'after') this.note(number, boundary.answer?.text ?? '', event)
+        if (side === 'before')
+          asked.set(boundary, this.note(number, boundaryText(boundary), { kind: 'step', boundary }))
+        else this.note(number, boundary.answer?.text ?? '', { kind: 'answer', answers: asked.get(boundary), boundary })
       },
     })
     const actor: Actor = { number, process, tracer }
@@ -157,12 +151,23 @@ export class Run {
     return actor
   }
 
+  #noteDeath(process: HandlerProcess, cause: string): void {
+    if (this.#closed) return
+    const actor = this.actors.find((one) => one.process === process)?.number ?? 0
+    this.deaths.push({ actor, cause })
+    this.note(actor, `${actor === 0 ? 'a starting process ' : ''}ends by itself: ${cause}`, { kind: 'death' })
+  }
+
   /** One attempt at one process. */
   async attempt(actor: Actor, delivery: Delivery): Promise<Attempt> {
-    const event = this.note(actor.number, isRequest(delivery) ? requestText(delivery) : 'the job')
+    const event = this.note(actor.number, isRequest(delivery) ? requestText(delivery) : 'the job', { kind: 'delivery' })
     const result = await attempt(actor.process, delivery, this.givenUp)
     if (result.kind !== 'again') this.countAnswer()
-    this.note(actor.number, result.kind === 'again' ? result.reason : result.answer, event)
+    this.note(actor.number, result.kind === 'again' ? result.reason : result.answer, {
+      kind: 'answer',
+      answers: event,
+      outcome: result.kind,
+    })
     return result
   }
 
