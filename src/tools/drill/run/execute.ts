@@ -200,7 +200,7 @@ async function play(
   }
   if (fault === 'again') {
     for (const delivery of deliveries) await deliver(run, delivery)
-    run.note(0, 'the process is replaced by a new one')
+    run.note(0, 'the process is replaced by a new one', { fault })
     await Promise.all(run.actors.map(({ process }) => process.kill()))
     for (const delivery of deliveries) await deliver(run, delivery)
   }

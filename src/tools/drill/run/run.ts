@@ -10,6 +10,7 @@ import { type Drill, isRequest } from '../file/checked.ts'
 import type { Delivery, RequestDelivery } from '../file/format.ts'
 import type { HandlerProcess } from '../process/handler-process.ts'
 import type { Sandbox } from '../resources/sandbox.ts'
+import type { Step } from '../wire/codec.ts'
 import { type Attempt, attempt } from './attempt.ts'
 import type { Baseline } from './baseline.ts'
 import { type Boundary, boundaryText, stepName } from './boundary.ts'
@@ -60,6 +61,7 @@ export class Run {
   delivering: Delivery | undefined
   readonly #options: RunSetup
   readonly #givenUp = new AbortController()
+  readonly #connections = new Map<symbol, number>()
   #closed = false
   #answered = 0
   #starting: Promise<Actor> | undefined
@@ -135,11 +137,14 @@ export class Run {
     const asked = new Map<Boundary, RunEvent>()
     const tracer = createTracer({
       answered: () => this.#answered,
-      onStep: (boundary, side) => {
+      onStep: (boundary, side, step) => {
         if (boundary.nth === 1 && number <= NEW_PROCESSES) this.stall.progress()
         else if (side === 'before') this.stall.stepRepeated(number, stepName(boundary))
         if (side === 'before')
-          asked.set(boundary, this.note(number, boundaryText(boundary), { kind: 'step', boundary }))
+          asked.set(
+            boundary,
+            this.note(number, boundaryText(boundary), { kind: 'step', boundary, ...this.#peerOf(step) }),
+          )
         else this.note(number, boundary.answer?.text ?? '', { kind: 'answer', answers: asked.get(boundary), boundary })
       },
     })
@@ -151,6 +156,15 @@ export class Run {
     return actor
   }
 
+  #peerOf({ connection, host }: Step): Pick<RunEvent, 'connection' | 'service'> {
+    if (host !== undefined) {
+      return { service: URL.parse(this.sandbox.world.providerUrl)?.host === host ? 'provider' : host }
+    }
+    if (connection === undefined) return {}
+    if (!this.#connections.has(connection)) this.#connections.set(connection, this.#connections.size + 1)
+    return { connection: this.#connections.get(connection) }
+  }
+
   #noteDeath(process: HandlerProcess, cause: string): void {
     if (this.#closed) return
     const actor = this.actors.find((one) => one.process === process)?.number ?? 0
@@ -160,7 +174,10 @@ export class Run {
 
   /** One attempt at one process. */
   async attempt(actor: Actor, delivery: Delivery): Promise<Attempt> {
-    const event = this.note(actor.number, isRequest(delivery) ? requestText(delivery) : 'the job', { kind: 'delivery' })
+    const event = this.note(actor.number, isRequest(delivery) ? requestText(delivery) : 'the job', {
+      kind: 'delivery',
+      delivery: this.drill.deliveries.indexOf(delivery),
+    })
     const result = await attempt(actor.process, delivery, this.givenUp)
     if (result.kind !== 'again') this.countAnswer()
     this.note(actor.number, result.kind === 'again' ? result.reason : result.answer, {

@@ -88,7 +88,7 @@ async function untilAcknowledged(run: Run, delivery: MessageDelivery): Promise<E
   let reason = 'it is not acknowledged'
   let emptySince: number | undefined
   let consumer: { readonly actor: Actor; readonly sinceAt: number } | undefined
-  run.note(0, `a message is published to ${delivery.queue}`, { kind: 'delivery' })
+  run.note(0, `a message is published to ${delivery.queue}`, { kind: 'delivery', delivery: number })
   await vhost.publish(delivery)
   while (!stall.isStalled) {
     const beganAt = stall.now

@@ -28,7 +28,7 @@ export interface Tracer {
 export interface TracerOptions {
   /** How many deliveries have their final answer by now. */
   readonly answered: () => number
-  readonly onStep: (boundary: Boundary, side: Side) => void
+  readonly onStep: (boundary: Boundary, side: Side, step: Step) => void
 }
 
 export function createTracer({ answered, onStep }: TracerOptions): Tracer {
@@ -78,7 +78,7 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
         boundary.answer = step.answer
         boundary.toldAfter = answered()
       }
-      onStep(boundary, side)
+      onStep(boundary, side, step)
       for (const arm of armed) {
         if (arm.side !== side || stepAt(arm.at) !== step) continue
         armed.delete(arm)

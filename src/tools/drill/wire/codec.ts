@@ -18,6 +18,8 @@ export interface Step {
   readonly ownName?: string | undefined
   /** The same for all statements of one connection. */
   readonly connection?: symbol | undefined
+  /** The Host header of an HTTP request. */
+  readonly host?: string | undefined
   /** Known once it was answered. */
   answer?: Answer | undefined
 }

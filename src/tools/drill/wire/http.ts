@@ -28,7 +28,8 @@ export function httpCodec(): Codec {
           yield { bytes: part }
           continue
         }
-        const step: Step = { kind: 'http', label: `${method} ${withoutValues(target)}` }
+        const host = /\r\nhost: *(\S+)/i.exec(head ?? '')?.[1]
+        const step: Step = { kind: 'http', label: `${method} ${withoutValues(target)}`, host }
         asked.push({ step, method })
         yield { bytes: part, asks: step }
       }
