@@ -15,6 +15,7 @@ export interface Drill {
   readonly path: string
   readonly setUp: DrillFile['setUp']
   readonly queues: readonly string[]
+  readonly redis: boolean
   readonly provider: DrillFile['provider']
   readonly deliveries: readonly Delivery[]
   readonly counts: readonly (readonly [name: string, count: Count])[]
@@ -36,6 +37,7 @@ const KNOWN: readonly (keyof DrillFile)[] = [
   'name',
   'setUp',
   'queues',
+  'redis',
   'provider',
   'start',
   'deliver',
@@ -89,6 +91,7 @@ export function checkedDrill(module: unknown, path: string): Drill {
     path,
     setUp,
     queues: [...new Set([...queues, ...named])],
+    redis: booleanOption(`${path}: \`redis\``, file.redis, false),
     provider,
     deliveries,
     counts,

@@ -10,14 +10,16 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 
 /**
- * The addresses that the handler must use. They are also in the environment: DATABASE_URL and AMQP_URL from the start
- * of the process, PROVIDER_URL when `start` is called.
+ * The addresses that the handler must use. They are also in the environment: DATABASE_URL, AMQP_URL and REDIS_URL
+ * from the start of the process, PROVIDER_URL when `start` is called.
  */
 export interface DrillWorld {
   /** A temporary database for this run, behind the proxy of the drill. */
   readonly databaseUrl: string
   /** The broker, behind the proxy. Empty if the drill names no `queues`. */
   readonly amqpUrl: string
+  /** The Redis of this run, behind the proxy. Empty unless the drill has `redis: true`. */
+  readonly redisUrl: string
   /** Address of the external service. Empty if the drill names no `provider`. */
   readonly providerUrl: string
 }
@@ -26,6 +28,8 @@ export interface DrillWorld {
 export interface DrillPlace<P extends DrillProvider = DrillProvider> {
   readonly databaseUrl: string
   readonly amqpUrl: string
+  /** The Redis of the run. Throws a TypeError unless the drill has `redis: true`. */
+  readonly redisUrl: string
   /** Runs one statement and returns its rows. */
   query(text: string, values?: readonly unknown[]): Promise<readonly Record<string, unknown>[]>
   /** The external service of the run. Throws a TypeError if the drill names none. */
@@ -37,7 +41,7 @@ export interface DrillPlace<P extends DrillProvider = DrillProvider> {
  * process is killed, so it knows which calls really took effect.
  */
 export interface DrillProvider {
-  /** `http://127.0.0.1:PORT`. */
+  /** Its address in any form that the handler understands: `http://127.0.0.1:PORT`, `smtp://…`, `mysql://…`. */
   readonly url: string
   stop(): Promise<void>
 }
@@ -98,6 +102,11 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
   readonly setUp?: string | ((place: Omit<DrillPlace, 'provider'>) => unknown) | undefined
   /** Durable queues that exist, and are empty, when a run starts. */
   readonly queues?: readonly string[] | undefined
+  /**
+   * Gives each run a Redis of its own, as `redisUrl` and REDIS_URL. It holds only the keys that `setUp` wrote. Needs
+   * `redis-server` or `valkey-server`. Default: a handler that connects to Redis gets an empty one in its place.
+   */
+  readonly redis?: boolean | undefined
   /** Starts the external service for one run. */
   readonly provider?: (() => P | Promise<P>) | undefined
   /** Starts the handler, in a process of its own. */

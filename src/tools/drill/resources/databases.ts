@@ -101,7 +101,7 @@ export async function openDatabases(
       try {
         await callHook('`setUp`', async () => {
           if (typeof setUp === 'string') await client.query(setUp)
-          else await setUp?.({ databaseUrl: urlOf(template), amqpUrl, query: rowsOf(client) })
+          else await setUp?.({ databaseUrl: urlOf(template), amqpUrl, redisUrl: '', query: rowsOf(client) })
         })
       } finally {
         await client.end()

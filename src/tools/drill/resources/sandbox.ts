@@ -35,6 +35,7 @@ export async function openSandbox({ drill, databases, broker }: Servers, databas
   const place: DrillPlace = {
     databaseUrl: databases.urlOf(database),
     amqpUrl: vhost?.url ?? '',
+    redisUrl: '',
     query: session.query,
     get provider(): DrillProvider {
       if (provider === undefined) throw new TypeError('the drill names no `provider`')
@@ -48,7 +49,7 @@ export async function openSandbox({ drill, databases, broker }: Servers, databas
       amqp: broker?.address,
       vhost: vhost?.name ?? '/',
     },
-    world: { databaseUrl: '', amqpUrl: '', providerUrl: provider?.url ?? '' },
+    world: { databaseUrl: '', amqpUrl: '', redisUrl: '', providerUrl: provider?.url ?? '' },
     vhost,
     place,
     async counts() {

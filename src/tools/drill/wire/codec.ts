@@ -7,10 +7,14 @@
  * @module
  */
 
-/** A statement, a broker command or an HTTP request that a process sends. */
+/** A statement, a command or a request that a process sends. */
 export interface Step {
-  readonly kind: 'sql' | 'amqp' | 'http'
-  /** Its name, without values: `insert into orders`, `publish`, `POST /v1/charges`. */
+  /** `sql` is PostgreSQL. `socket` is any other protocol, such as mail or MySQL. */
+  readonly kind: 'sql' | 'amqp' | 'http' | 'redis' | 'socket'
+  /**
+   * Its name, without keys or values: `insert into orders`, `publish`, `POST /v1/charges`; for Redis `SET NX`, `DEL`,
+   * `EVAL`, `EXEC (SET, INCR)`; for sockets `send mail`, `MySQL insert into orders`, `exchange`.
+   */
   readonly label: string
   /** Labels under which tokens of earlier releases name this step. */
   readonly formerLabels?: readonly string[] | undefined
