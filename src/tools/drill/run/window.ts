@@ -91,6 +91,21 @@ const WORDS: Readonly<Record<Fault, string>> = {
   behind: 'behind',
 }
 
+const isFault = (text: string): text is Fault => Object.hasOwn(WORDS, text)
+
+const DELIVERY_FAULTS: readonly Fault[] = [
+  'none',
+  'at-once',
+  'again',
+  'retention',
+  'other-payload',
+  'reorder',
+  'alone',
+  'behind',
+] satisfies DeliveryFault[]
+
+const needsBoundary = (fault: Fault): boolean => !DELIVERY_FAULTS.includes(fault)
+
 /** The fault in words: `answer lost`. */
 export const faultText = (fault: Fault): string => WORDS[fault]
 
@@ -109,21 +124,81 @@ export function windowName({ fault, at, second, deliveries = [] }: Window): stri
 const injectionName = (words: string, at: At | undefined): string =>
   at === undefined ? words : `${words} ${at.side} ${boundaryText(at)}`
 
-const TOKEN = /^d1\.([\w-]+)$/
+/** Tokens of earlier releases: the path and the window as JSON. */
+const FORMER = /^d1\.([\w-]+)$/
+const AT = String.raw`(before|after):(\w+):(\d+)(?:\.(\d+))?:([^:]*)`
+const TOKEN = new RegExp(
+  String.raw`^d2:([^:]+):([a-z-]+)(?::(\d+(?:\.\d+)*))?(?::(${AT})(?::(\d+):([a-z-]+):(${AT}))?)?$`,
+)
 
-/** Names a window and its file for `drill replay`. @param path - As the user would write it. */
-export function tokenOf(path: string, window: Window): string {
-  return `d1.${Buffer.from(JSON.stringify([path, window])).toString('base64url')}`
+interface Named {
+  readonly path: string
+  readonly window: Window
+}
+
+/**
+ * Names a window and its file for `drill replay`, in characters that a shell leaves alone:
+ * `d2:orders.drill.ts:kill:after:sql:2:insert+into+orders`.
+ *
+ * @param path - As the user would write it.
+ */
+export function tokenOf(path: string, { fault, at, deliveries = [], second }: Window): string {
+  return [
+    'd2',
+    encoded(path),
+    fault,
+    ...(deliveries.length === 0 ? [] : [deliveries.map((delivery) => delivery + 1).join('.')]),
+    ...(at === undefined ? [] : [atText(at)]),
+    ...(second === undefined ? [] : [second.actor, second.fault, atText(second.at)]),
+  ].join(':')
 }
 
 /** @throws {TypeError} The token is invalid. */
-export function readToken(token: string): { readonly path: string; readonly window: Window } {
+export function readToken(token: string): Named {
   try {
-    const [, text = ''] = TOKEN.exec(token) ?? []
-    const [path, window] = JSON.parse(Buffer.from(text, 'base64url').toString()) as [string, Window]
-    if (typeof path === 'string' && window.fault in WORDS) return { path, window }
+    const { path, window } = FORMER.test(token) ? readFormer(token) : read(token)
+    if (typeof path === 'string' && isFault(window.fault) && isFault(window.second?.fault ?? 'none')) {
+      return { path, window }
+    }
   } catch {
     // Reported below.
   }
   throw new TypeError('this is not a token of a drill; the report of a failed window shows it after `drill replay`')
 }
+
+function readFormer(token: string): Named {
+  const [path, window] = JSON.parse(Buffer.from(token.slice(3), 'base64url').toString()) as [string, Window]
+  return { path, window }
+}
+
+function read(token: string): Named {
+  const [, path = '', fault = '', deliveries, at, ...rest] = TOKEN.exec(token) ?? []
+  const [actor, secondFault, secondAt] = rest.slice(5)
+  const window: Window = {
+    fault: fault as Window['fault'],
+    ...(deliveries === undefined ? {} : { deliveries: deliveries.split('.').map((number) => Number(number) - 1) }),
+    ...(at === undefined ? {} : { at: readAt(at) }),
+    ...(secondAt === undefined
+      ? {}
+      : { second: { fault: secondFault as BoundaryFault, at: readAt(secondAt), actor: Number(actor) } }),
+  }
+  // Without this check, a token that was cut off would run without its fault, and pass.
+  if (needsBoundary(window.fault) !== (at !== undefined)) throw new TypeError('incomplete token')
+  return { path: decoded(path), window }
+}
+
+function atText({ side, kind, position, nth, label }: At): string {
+  return [side, kind, nth === 1 ? position : `${position}.${nth}`, encoded(label)].join(':')
+}
+
+function readAt(text: string): At {
+  const [, side, kind, position, nth = '1', label = ''] = new RegExp(AT).exec(text) ?? []
+  return { kind, label: decoded(label), nth: Number(nth), position: Number(position), side } as At
+}
+
+function encoded(text: string): string {
+  const escape = (character: string): string => Buffer.from(character).toString('hex').replaceAll(/../g, '%$&')
+  return text.replaceAll(/[^\w./ -]/gu, escape).replaceAll(' ', '+')
+}
+
+const decoded = (text: string): string => decodeURIComponent(text.replaceAll('+', ' '))
