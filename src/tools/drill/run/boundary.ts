@@ -5,6 +5,7 @@
  */
 
 import type { Answer, Step } from '../wire/codec.ts'
+import type { Facts } from '../wire/facts.ts'
 
 /** The n-th step of this kind and label that one process takes. */
 export interface BoundaryName {
@@ -18,6 +19,9 @@ export interface BoundaryName {
 export interface Boundary extends BoundaryName {
   /** Its position among the steps of its kind in the trace, from 1. */
   readonly position: number
+  /** Which connection of its process carried a statement, from 1. */
+  readonly connection?: number | undefined
+  readonly facts?: Facts | undefined
   /** Undefined until the step is answered. */
   answer?: Answer | undefined
   /** How many deliveries had their final answer when the step was sent. */

@@ -13,6 +13,7 @@ import type { Sandbox } from '../resources/sandbox.ts'
 import { baselineOf, NO_BASELINE } from './baseline.ts'
 import { type Boundary, stepName, type Trace } from './boundary.ts'
 import { countEffects, type Expected } from './count.ts'
+import { type Counted, countedOf } from './counted.ts'
 import type { Death, RunEvent } from './event.ts'
 import { arm, type FaultContext } from './faults.ts'
 import { hasKey, otherPayloadOf } from './find-windows.ts'
@@ -29,6 +30,8 @@ export interface RunResult {
   readonly counts: Readonly<Record<string, number>>
   /** The promised value of each count. */
   readonly expected: Readonly<Record<string, number>>
+  /** Where each count looks. */
+  readonly counted: Readonly<Record<string, Counted>>
   readonly ended: readonly Ended[]
   /** The processes that ended by themselves. They do not change the verdict. */
   readonly deaths: readonly Death[]
@@ -165,6 +168,7 @@ async function runWindow(
       reached: (at === undefined || met(1)) && (second === undefined || met(second.actor)),
       counts,
       expected,
+      counted: countedOf(drill),
       ended,
       deaths,
       events,

@@ -35,17 +35,22 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
   const boundaries: Boundary[] = []
   const ofStep = new Map<Step, Boundary>()
   const armed = new Set<{ readonly at: BoundaryName; readonly side: Side; readonly act: Act }>()
+  const connections: symbol[] = []
   let observer: Observer | undefined
   let struckAt: Boundary | undefined
 
   const begin = (step: Step): Boundary => {
     const alike = boundaries.filter(({ kind, label }) => kind === step.kind && label === step.label)
     const position = boundaries.filter(({ kind }) => kind === step.kind).length + 1
+    const { connection, facts } = step
+    if (connection !== undefined && !connections.includes(connection)) connections.push(connection)
     const boundary: Boundary = {
       kind: step.kind,
       label: step.label,
       nth: alike.length + 1,
       position,
+      connection: connection === undefined ? undefined : connections.indexOf(connection) + 1,
+      facts,
       toldBefore: answered(),
     }
     boundaries.push(boundary)

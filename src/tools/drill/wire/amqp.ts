@@ -8,6 +8,7 @@
  */
 
 import type { Codec, Piece, Step } from './codec.ts'
+import { messageFacts } from './facts.ts'
 
 const METHOD = 1
 const HEADER = 2
@@ -55,6 +56,7 @@ export function amqpCodec(vhost: string): Codec {
     const channel = channelOf(number)
     if (publishing !== undefined && publishing.channel === number && frame[0] !== METHOD) {
       publishing.parts.push(frame)
+      if (frame[0] === HEADER) publishing.step.facts = messageFacts(frame)
       const payload = frame.length - 8
       publishing.left = frame[0] === HEADER ? Number(frame.readBigUInt64BE(11)) : (publishing.left ?? 0) - payload
       if (publishing.left > 0) return
@@ -99,7 +101,8 @@ export function amqpCodec(vhost: string): Codec {
         for (const delivered of channel.delivered) {
           if (delivered === tag || (multiple && (tag === 0 || delivered < tag))) channel.delivered.delete(delivered)
         }
-        yield { bytes: frame, asks: { kind: 'amqp', label: method === ACK ? 'ack' : 'nack' }, oneWay: true }
+        const facts = method === ACK ? undefined : { requeue: ((frame[19] ?? 0) & (method === NACK ? 2 : 1)) !== 0 }
+        yield { bytes: frame, asks: { kind: 'amqp', label: method === ACK ? 'ack' : 'nack', facts }, oneWay: true }
         return
       }
       case TX_COMMIT:

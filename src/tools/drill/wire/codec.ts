@@ -7,6 +7,8 @@
  * @module
  */
 
+import type { Facts } from './facts.ts'
+
 /** A statement, a command or a request that a process sends. */
 export interface Step {
   /** `sql` is PostgreSQL. `socket` is any other protocol, such as mail or MySQL. */
@@ -24,6 +26,7 @@ export interface Step {
   readonly connection?: symbol | undefined
   /** The Host header of an HTTP request. */
   readonly host?: string | undefined
+  facts?: Facts | undefined
   /** Known once it was answered. */
   answer?: Answer | undefined
 }

@@ -6,6 +6,7 @@
  */
 
 import type { Codec, Piece, Step } from './codec.ts'
+import { requestFacts } from './facts.ts'
 
 const METHODS = /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (\S+) HTTP\/1\.[01]\r\n/
 const HEAD_BYTES_MAX = 65_536
@@ -29,7 +30,12 @@ export function httpCodec(): Codec {
           continue
         }
         const host = /\r\nhost: *(\S+)/i.exec(head ?? '')?.[1]
-        const step: Step = { kind: 'http', label: `${method} ${withoutValues(target)}`, host }
+        const step: Step = {
+          kind: 'http',
+          label: `${method} ${withoutValues(target)}`,
+          host,
+          facts: requestFacts(head ?? ''),
+        }
         asked.push({ step, method })
         yield { bytes: part, asks: step }
       }

@@ -11,6 +11,7 @@
 import type { Codec, Piece, Step } from './codec.ts'
 import { formerLabels } from './former-labels.ts'
 import { lasts, ownName, statementLabel } from './statement.ts'
+import { boundValues, statementFacts } from './statement-facts.ts'
 
 const SSL_REQUEST = 80_877_103
 const GSS_REQUEST = 80_877_104
@@ -40,6 +41,7 @@ export function postgresCodec(database: string): Codec {
   let held: Buffer[] = []
   const texts = new Map<string, string>()
   const portals = new Map<string, string>()
+  const bound = new Map<string, readonly string[]>()
   const owed: Owed[] = []
   const connection = Symbol('connection')
 
@@ -51,12 +53,13 @@ export function postgresCodec(database: string): Codec {
   const owe = (kind: Owed['kind'], text = '', step?: Step, hide?: string): void => {
     owed.push({ kind, text, step, tags: [], hide })
   }
-  const stepOf = (text: string): Step => ({
+  const stepOf = (text: string, parameters?: readonly string[]): Step => ({
     kind: 'sql',
     label: statementLabel(text),
     formerLabels: formerLabels(text),
     ownName: ownName(text),
     connection,
+    facts: statementFacts(text, parameters),
   })
 
   function* clientMessage(type: string, message: Buffer, body: Buffer): Generator<Piece> {
@@ -74,6 +77,7 @@ export function postgresCodec(database: string): Codec {
         return
       case 'B':
         portals.set(first, texts.get(second) ?? '')
+        bound.set(first, boundValues(body))
         group.push(message)
         return
       case 'D':
@@ -89,7 +93,7 @@ export function postgresCodec(database: string): Codec {
       }
       case 'E': {
         const text = portals.get(first) ?? ''
-        const step = stepOf(text)
+        const step = stepOf(text, bound.get(first))
         const bytes = send(message)
         owe('execute', text, step)
         yield { bytes, asks: step }
