@@ -4,7 +4,7 @@
  *
  * `--only NAME,NAME` these pairs · `--third N` every third pair, N = 0, 1 or 2 (without a number: by the day) ·
  * `--workers N` the workers of a twin's drill, default 3 · `--untimed` prints the times without judging them, for busy
- * machines. The last line is `zoo: 24/24 caught, 24/24 twins clean, slowest 14 s`. The exit code is 1 if a mistake was
+ * machines. The last line is `zoo: 36/36 caught, 36/36 twins clean, slowest 14 s`. The exit code is 1 if a mistake was
  * missed, a twin failed, or a pair or the whole zoo took too long.
  */
 import { parseArgs } from 'node:util'
