@@ -6,21 +6,19 @@
 
 import { availableParallelism } from 'node:os'
 import { relative, resolve } from 'node:path'
-import { checkedDrill } from './file/checked.ts'
+import { bounded } from '../../shared/waiting.ts'
+import { checkedDrill, nameOfFile } from './file/checked.ts'
 import { compile, load } from './file/compile.ts'
 import { refuseLiveKeys, refuseProduction } from './resources/refuse.ts'
 import { openResources, type Resources } from './resources/resources.ts'
-import type { Boundary } from './run/boundary.ts'
-import {
-  type CampaignOptions,
-  campaign,
-  isolateDeliveries,
-  isPossible,
-  resultOf,
-  type WindowResult,
-} from './run/campaign.ts'
-import { execute, PLAIN, plainRun, type RunResult } from './run/execute.ts'
+import { type DrillResult, resultOf, type WindowResult } from './result.ts'
+import { type CampaignOptions, campaign, isolateDeliveries, isPossible, NO_FAULT } from './run/campaign.ts'
+import { execute, plainRun, type RunResult } from './run/execute.ts'
+import type { FoundWindow } from './run/find-windows.ts'
+import { Tally } from './run/tally.ts'
 import { readToken, tokenOf, windowName } from './run/window.ts'
+
+export type { DrillResult }
 
 export interface DrillOptions {
   /** Server for the temporary databases; empty: start a private one. Default: DATABASE_URL, otherwise a private one. */
@@ -34,9 +32,15 @@ export interface DrillOptions {
   readonly workers?: number | undefined
   /** Also test a second fault during the recovery from the first. Default false. */
   readonly pairs?: boolean | undefined
-  /** Name of the window to start with, for example one that failed before. Default: the most important ones first. */
+  /** Name of the window to start with, for example one that failed before. Default: the everyday ones first. */
   readonly first?: string | undefined
-  /** Start no new window after this time, milliseconds. The remaining ones count as not passed. Default: no limit. */
+  /** Run only these windows: names as in the report, or parts of names. Default: all. */
+  readonly only?: string | readonly string[] | undefined
+  /** Run only the ten everyday windows, and end within 30 seconds unless `budgetMs` is given. Default false. */
+  readonly quick?: boolean | undefined
+  /** End at the first window that fails. Default false. */
+  readonly bail?: boolean | undefined
+  /** Start no new window after this time, milliseconds. A drill with windows left does not pass. Default: no limit. */
   readonly budgetMs?: number | undefined
   /** Other hosts that the drill and the handler may connect to. Default: none. */
   readonly allowHosts?: readonly string[] | undefined
@@ -46,78 +50,78 @@ export interface DrillOptions {
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
   /** Called after each window. */
   readonly onProgress?: ((progress: DrillProgress) => void) | undefined
-  /** Ends the drill after the windows that are running. */
+  /** Ends the drill, which then does not pass. The windows that are running count as not run. */
   readonly signal?: AbortSignal | undefined
 }
 
 export interface DrillProgress {
   /** Finished windows, including equal ones that need no run. */
   readonly done: number
+  /** The chosen windows that are known so far. */
   readonly of: number
   readonly latest: WindowResult
 }
 
-export interface DrillResult {
-  readonly name: string
-  readonly path: string
-  /** SHA-256 of the handler's code in hexadecimal. */
-  readonly codeHash: string
-  /** True if every window was reached and passed. */
-  readonly passed: boolean
-  readonly windows: readonly WindowResult[]
-  /** The steps of the handler in a run without faults. */
-  readonly trace: readonly Boundary[]
-  /** Windows that were run. The others are equal to one of these. */
-  readonly run: number
-  readonly firstVerdictMs: number
-  readonly tookMs: number
-  readonly versions: Readonly<Record<string, string>>
+/** For a caller that reports while the drill runs. */
+export interface DrillWatcher {
+  /** The instant of performance.now() from which times and limits are counted. Default: now. */
+  readonly beganAt?: number | undefined
+  /** Called at the start, after each change, and synchronously when the drill ends, before anything is removed. */
+  readonly onChange?: ((result: DrillResult, latest?: WindowResult) => void) | undefined
 }
+
+/** `quick` promises 30 seconds. Its runs are cancelled earlier, because servers take time to stop. */
+const QUICK_MS = { runs: 26_000, all: 28_500 }
 
 /**
  * Runs the handler of a file once without faults, and then again with a fault in each window that it found.
  *
- * @throws {TypeError} The file is not a drill, or something is missing.
+ * The member `result` of an error is the {@link DrillResult} with everything that was found before.
+ *
+ * @throws {TypeError} The file is not a drill, something is missing, or `only` matches no window.
  * @throws {DrillRefused} Data could be lost.
- * @throws {Error} The handler cannot be started.
+ * @throws {Error} The handler cannot be started, or a function of the drill file fails.
  * @example
  * const result = await drill('./orders.drill.ts')
  * assert.ok(result.passed)
  */
 export function drill(file: string, options: DrillOptions = {}): Promise<DrillResult> {
-  return withResources(file, options, async (resources, plain, began) => {
-    const { onProgress } = options
-    const first = resultOf({ window: PLAIN, name: windowName(PLAIN) }, plain)
-    onProgress?.({ done: 1, of: 1, latest: first })
-    const settings: CampaignOptions = {
-      pairs: options.pairs ?? false,
-      first: options.first,
-      endsAt: options.budgetMs === undefined ? Number.POSITIVE_INFINITY : began + options.budgetMs,
-      signal: options.signal,
-      onResult: (latest, done, of) => onProgress?.({ done: done + 1, of: of + 1, latest }),
-    }
-    return [
-      first,
-      ...(await (first.passed ? campaign(resources, plain, settings) : isolateDeliveries(resources, settings))),
-    ]
+  return watchedDrill(file, options, {})
+}
+
+/** {@link drill} with a watcher. */
+export async function watchedDrill(file: string, options: DrillOptions, watcher: DrillWatcher): Promise<DrillResult> {
+  const { pairs = false, quick = false, bail = false, first, budgetMs = Number.POSITIVE_INFINITY } = options
+  const only = [options.only ?? []].flat()
+  if (only.some((name) => typeof name !== 'string' || name.trim() === '')) {
+    throw new TypeError('`only` must be the name of a window, a part of a name, or a list of these')
+  }
+  if (quick && (pairs || only.length > 0)) throw new TypeError('`quick` cannot be combined with `only` or `pairs`')
+  const settings: CampaignOptions = { pairs, first, only, quick, bail, budgetMs }
+  const chosenBy = quick ? 'quick' : only.length > 0 ? 'only' : undefined
+  return conduct({ file, start: NO_FAULT, chosenBy, ...watcher }, options, async (resources, plain, tally) => {
+    const result = resultOf(NO_FAULT, plain)
+    tally.add([result])
+    await (result.passed ? campaign(resources, plain, tally, settings) : isolateDeliveries(resources, tally, settings))
   })
 }
 
 /**
  * Runs one window again.
  *
- * @param token - The token that the report shows for a failed window. Its path is relative to `folder`.
+ * @param token - The token that the report shows for a window. Its path is relative to `folder`.
  */
 export async function replayDrill(token: string, folder: string, options: DrillOptions = {}): Promise<DrillResult> {
   const { path, window } = readToken(token)
-  return withResources(resolve(folder, path), options, async (resources, plain) => {
-    const name = windowName(window)
+  const start = { window, name: windowName(window) }
+  return conduct({ file: resolve(folder, path), start, chosenBy: 'only' }, options, async (resources, plain, tally) => {
     if (!isPossible(resources, window)) {
       throw new TypeError(
-        `${name}: the drill only restarts servers that it started itself; unset DATABASE_URL or AMQP_URL`,
+        `${start.name}: the drill only restarts servers that it started itself; unset DATABASE_URL or AMQP_URL`,
       )
     }
-    return [resultOf({ window, name }, window.fault === 'none' ? plain : await execute(resources, window))]
+    tally.learn({ notTried: ['all other windows: this is a replay'] })
+    tally.add([resultOf(start, window.fault === 'none' ? plain : await execute(resources, window))])
   })
 }
 
@@ -126,44 +130,80 @@ export function drillToken(result: Pick<DrillResult, 'path'>, { window }: Window
   return tokenOf(relative(folder, result.path), window)
 }
 
-type Use = (resources: Resources, plain: RunResult, began: number) => Promise<readonly WindowResult[]>
+interface Task extends DrillWatcher {
+  readonly file: string
+  /** The window that is known before the run without faults. */
+  readonly start: FoundWindow
+  readonly chosenBy: DrillResult['chosenBy']
+}
 
-/** Opens everything, runs once without faults, and puts the result together. */
-async function withResources(file: string, options: DrillOptions, use: Use): Promise<DrillResult> {
-  const began = performance.now()
+type Use = (resources: Resources, plain: RunResult, tally: Tally) => Promise<void>
+
+/** Ends the drill on its signal and at its time limit, and returns or throws what was found. */
+async function conduct(task: Task, options: DrillOptions, use: Use): Promise<DrillResult> {
+  const { start, chosenBy, beganAt = performance.now(), onChange } = task
+  const { signal, onProgress } = options
+  const path = resolve(task.file)
+  let done = 0
+  const tally: Tally = new Tally({ name: nameOfFile(path), path, chosenBy }, beganAt, (latest) => {
+    const result = tally.result()
+    onChange?.(result, latest)
+    if (latest === undefined) return
+    done += 1
+    onProgress?.({ done, of: result.windows.filter(({ leftOut }) => !leftOut).length, latest })
+  })
+  tally.plan([start])
+  const interrupt = (): void => tally.end('interrupted')
+  signal?.addEventListener('abort', interrupt)
+  if (signal?.aborted === true) interrupt()
+  const isLimited = chosenBy === 'quick' && options.budgetMs === undefined
+  const limit = isLimited ? setTimeout(() => tally.end('time limit'), QUICK_MS.runs - tally.elapsedMs) : undefined
+  const work = withResources(path, options, tally, use).catch((error: unknown) => tally.fail(error))
+  // A `setUp` that hangs cannot be cancelled. Its servers are then stopped in the background.
+  await (isLimited ? bounded(work, QUICK_MS.all - tally.elapsedMs) : work)
+  clearTimeout(limit)
+  signal?.removeEventListener('abort', interrupt)
+  const result = tally.result()
+  if (tally.failure === undefined) return result
+  const { error } = tally.failure
+  const thrown = error instanceof Error ? error : new Error(String(error), { cause: error })
+  // Not enumerable, because test runners print every member of an error.
+  Reflect.defineProperty(thrown, 'result', { value: result, configurable: true })
+  throw thrown
+}
+
+/** Opens everything, runs once without faults, and removes everything after the drill has ended. */
+async function withResources(path: string, options: DrillOptions, tally: Tally, use: Use): Promise<void> {
   const { env = process.env } = options
-  const path = resolve(file)
   const compiled = await compile(path)
   let resources: Resources | undefined
   try {
     refuseProduction(env)
     refuseLiveKeys(env, compiled.code)
     const loaded = checkedDrill(await load(compiled, path), path)
+    tally.learn({ name: loaded.name, codeHash: compiled.codeHash })
+    tally.ended.throwIfAborted()
     resources = await openResources(loaded, compiled, {
       databaseUrl: named(options.databaseUrl ?? env['DATABASE_URL']),
       amqpUrls: [options.amqpUrl ?? env['AMQP_URL'] ?? []].flat().filter((url) => url !== ''),
       workers: options.workers ?? Math.min(4, Math.max(2, availableParallelism())),
       permissions: { allowHosts: options.allowHosts ?? [], throwAway: options.throwAway },
       env,
+      signal: tally.ended,
     })
+    tally.learn({ versions: resources.versions })
     const plain = await plainRun(resources)
-    const firstVerdictMs = performance.now() - began
-    const windows = await use(resources, plain, began)
-    return {
-      name: loaded.name,
-      path,
-      codeHash: compiled.codeHash,
-      passed: windows.every(({ passed }) => passed),
-      windows,
-      trace: plain.traces[0]?.boundaries ?? [],
-      run: windows.filter(({ run }) => run !== undefined).length,
-      firstVerdictMs,
-      tookMs: performance.now() - began,
-      versions: resources.versions,
-    }
+    tally.learn({ trace: plain.traces[0]?.boundaries ?? [], firstVerdictMs: tally.elapsedMs })
+    await use(resources, plain, tally)
+    tally.end()
+  } catch (error) {
+    tally.fail(error)
   } finally {
-    await resources?.close()
-    await compiled.remove()
+    try {
+      await resources?.close()
+    } finally {
+      await compiled.remove()
+    }
   }
 }
 

@@ -46,7 +46,7 @@ export {
   type Started,
 } from '../drill/file/format.ts'
 export { DrillRefused } from '../drill/resources/refuse.ts'
-export type { WindowResult } from '../drill/run/campaign.ts'
+export type { EndedEarly, WindowResult, WindowStatus } from '../drill/result.ts'
 export type { Verdict } from '../drill/run/judge.ts'
 export {
   type FakeProvider,

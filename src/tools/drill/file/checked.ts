@@ -87,7 +87,7 @@ export function checkedDrill(module: unknown, path: string): Drill {
     ...counts.flatMap(([, count]) => queueOf(count)),
   ]
   return {
-    name: name ?? basename(path).replace(/(\.drill)?\.[cm]?[jt]sx?$/, ''),
+    name: name ?? nameOfFile(path),
     path,
     setUp,
     queues: [...new Set([...queues, ...named])],
@@ -153,3 +153,6 @@ function milliseconds(
   if (Number.isFinite(value) && value >= 0 && value <= LONGEST_MS) return value
   return wrong(`${name} must be 0 to ${LONGEST_MS} milliseconds`)
 }
+
+/** The name of a drill whose file gives none. */
+export const nameOfFile = (path: string): string => basename(path).replace(/(\.drill)?\.[cm]?[jt]sx?$/, '')

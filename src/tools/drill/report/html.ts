@@ -9,7 +9,8 @@ import { type DrillResult, drillToken } from '../drill.ts'
 import { boundaryText, sameBoundary } from '../run/boundary.ts'
 import type { WindowResult } from '../run/campaign.ts'
 import { type Fault, faultText } from '../run/window.ts'
-import { lastLine, steps, verdictText } from './story.ts'
+import { steps, verdictText } from './story.ts'
+import { lastLine } from './summary.ts'
 
 /** @param folder - Where the page's reader runs `drill replay`. */
 export function html(result: DrillResult, folder: string): string {

@@ -4,31 +4,70 @@
  * @module
  */
 
-import type { DrillResult } from '../drill.ts'
-import type { WindowResult } from '../run/campaign.ts'
+import { drillToken } from '../drill.ts'
+import { type DrillResult, isFailure, type WindowResult } from '../result.ts'
+import { adviceFor } from './findings.ts'
 import { steps, verdictText } from './story.ts'
+import { whyEnded, whyNotRun } from './summary.ts'
 
-export function junit({ name, windows, tookMs }: DrillResult): string {
-  const failures = windows.filter(({ passed }) => !passed).length
-  const suite = `name="${escaped(name)}" tests="${windows.length}" failures="${failures}" time="${seconds(tookMs)}"`
+/** @param folder - Where the reader runs `drill replay`. */
+export function junit(result: DrillResult, folder: string = process.cwd()): string {
+  const { name, windows, tookMs, startedAt } = result
+  const cases = windows.map((window) => testCase(name, window.name, window.run?.tookMs, inner(window, result, folder)))
+  const errors = windows.filter(({ error }) => error !== undefined).length
+  const skipped = windows.filter(({ status }) => status === 'not run').length - errors
+  const end = endOf(result)
+  if (end !== undefined) cases.push(testCase(name, 'the drill runs to its end', 0, end))
+  const suite =
+    `name="${attribute(name)}" tests="${cases.length}" failures="${windows.filter(isFailure).length}" ` +
+    `errors="${errors + (end === undefined ? 0 : 1)}" skipped="${skipped}" time="${seconds(tookMs)}" ` +
+    `timestamp="${startedAt.slice(0, 19)}"`
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `<testsuites><testsuite ${suite}>`,
-    ...windows.map((window) => testCase(name, window)),
+    ...cases,
     '</testsuite></testsuites>',
     '',
   ].join('\n')
 }
 
-function testCase(drill: string, window: WindowResult): string {
-  const { run, passed } = window
-  const head = `classname="drill.${escaped(drill)}" name="${escaped(window.name)}" time="${seconds(run?.tookMs ?? 0)}"`
-  if (passed) return `  <testcase ${head}/>`
-  const text = run === undefined ? (window.equalTo ?? '') : steps(run).join('\n')
-  return `  <testcase ${head}>\n    <failure message="${verdictText(window)}">${escaped(text)}</failure>\n  </testcase>`
+/** Skipped cases alone look green, so a drill that was cut short gets one more case, with an error. */
+function endOf(result: DrillResult): string | undefined {
+  const why = whyEnded(result)
+  if (why === undefined || result.endedEarly === 'bail') return undefined
+  return element('error', why, result.error ?? '')
 }
 
+function inner(window: WindowResult, result: DrillResult, folder: string): string {
+  const { status, run, equalTo, error } = window
+  if (error !== undefined) return element('error', whyNotRun(result, window), error)
+  if (status === 'not run') return `<skipped message="${attribute(whyNotRun(result, window))}"/>`
+  const again = `again: npx --no effectively-once drill replay ${drillToken(result, window, folder)}`
+  if (status === 'passed') {
+    const deaths = (run?.deaths ?? []).map(({ cause }) => `a process ended by itself: ${cause}`)
+    return deaths.length === 0 ? '' : `<system-out>${escaped([...deaths, again].join('\n'))}</system-out>`
+  }
+  const advice = adviceFor(window, result)
+  const lines = [
+    ...(advice === undefined ? [] : [`fix: ${advice.sentence}`, `guide: ${advice.docs}`]),
+    ...(run === undefined ? [`equal to: ${equalTo ?? ''}`] : steps(run)),
+    again,
+  ]
+  return element('failure', verdictText(window), lines.join('\n'))
+}
+
+function testCase(drill: string, name: string, tookMs: number | undefined, content: string): string {
+  const head = `classname="drill.${attribute(drill)}" name="${attribute(name)}" time="${seconds(tookMs ?? 0)}"`
+  return content === '' ? `  <testcase ${head}/>` : `  <testcase ${head}>\n    ${content}\n  </testcase>`
+}
+
+const element = (name: string, message: string, text: string): string =>
+  `<${name} message="${attribute(message)}">${escaped(text)}</${name}>`
+
 const seconds = (ms: number): string => (ms / 1_000).toFixed(3)
+
+/** A parser turns a line break in an attribute into a space. */
+const attribute = (text: string): string => escaped(text).replaceAll('\n', '&#10;')
 
 function escaped(text: string): string {
   return (
@@ -38,6 +77,6 @@ function escaped(text: string): string {
       .replaceAll('>', '&gt;')
       .replaceAll('"', '&quot;')
       // XML 1.0 has no way to write these.
-      .replaceAll(/[^\t\n\r -\uD7FF\uE000-\uFFFD]/g, '\uFFFD')
+      .replaceAll(/[^\t\n\r -\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu, '\uFFFD')
   )
 }

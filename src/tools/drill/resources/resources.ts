@@ -22,9 +22,13 @@ export interface ResourceOptions {
   readonly permissions: Permissions
   /** Environment of the handler's processes. */
   readonly env: Readonly<Record<string, string | undefined>>
+  /** Cancels all runs. */
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface Resources {
+  /** After it has aborted, runs end early, and their verdicts mean nothing. */
+  readonly signal: AbortSignal | undefined
   readonly drill: Drill
   /** Set after the run without faults. */
   baseline: Baseline
@@ -73,6 +77,7 @@ export async function openResources(drill: Drill, compiled: Compiled, options: R
     return {
       drill,
       runs,
+      signal: options.signal,
       baseline: NO_BASELINE,
       restarts: { restart: databases.restart, 'broker-restart': broker?.restart },
       versions: { node: process.version, postgres: databases.version },

@@ -125,6 +125,7 @@ async function runWindow(
 ): Promise<RunResult> {
   const began = performance.now()
   const { drill, restarts } = resources
+  resources.signal?.throwIfAborted()
   const sandbox = await resources.openSandbox()
   const { fault, at, second } = window
   const run: Run = new Run({
@@ -132,6 +133,7 @@ async function runWindow(
     sandbox,
     settleMs: drill.settleMs + resources.baseline.settledMs,
     baseline: resources.baseline,
+    signal: resources.signal,
     spawn: () => resources.processes.take(),
     onActor(actor) {
       const context = { run, drill, restarts }

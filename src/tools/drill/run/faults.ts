@@ -63,9 +63,9 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
     return 'reset'
   },
 
-  async timeout(_actor, { mark, drill: { timeoutMs } }): Promise<Decision> {
+  async timeout(_actor, { run, mark, drill: { timeoutMs } }): Promise<Decision> {
     mark(`hears nothing for ${timeoutMs / 1_000} s, then loses the connection; it has been done`)
-    await pause(timeoutMs)
+    await pause(timeoutMs, run.givenUp)
     return 'reset'
   },
 
@@ -89,7 +89,7 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
   async pause(actor, { run, mark, drill }): Promise<Decision> {
     mark(`stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
     actor.process.signal('SIGSTOP')
-    const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs)])
+    const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs, run.givenUp)])
     await deliverDuplicate(run, actor, second)
     run.note(actor.number, 'goes on (SIGCONT)')
     actor.process.signal('SIGCONT')

@@ -33,6 +33,8 @@ export interface RunSetup {
   /** See ./stall-detector.ts. */
   readonly settleMs: number
   readonly baseline: Baseline
+  /** Cancels the run: its processes are killed, and no other one starts. */
+  readonly signal?: AbortSignal | undefined
   readonly spawn: () => Promise<HandlerProcess>
   /** Called for each process before anything is delivered to it. */
   readonly onActor: (actor: Actor) => void
@@ -62,6 +64,8 @@ export class Run {
   readonly #options: RunSetup
   readonly #givenUp = new AbortController()
   readonly #connections = new Map<symbol, number>()
+  /** Also those that are still starting. */
+  readonly #spawned: HandlerProcess[] = []
   #closed = false
   #answered = 0
   #starting: Promise<Actor> | undefined
@@ -124,7 +128,9 @@ export class Run {
 
   async #start(): Promise<Actor> {
     const { spawn, sandbox, drill, onActor } = this.#options
+    this.#options.signal?.throwIfAborted()
     const process = await spawn()
+    this.#spawned.push(process)
     void process.died.then((cause) => this.#noteDeath(process, cause))
     try {
       await process.start(sandbox.route, sandbox.world, drill.deliveries.some(isRequest))
@@ -218,9 +224,15 @@ export class Run {
   async #watchForStall(): Promise<void> {
     while (!this.#closed) {
       await pause(WATCH_MS)
-      if (this.#starting === undefined) await this.#checkSilence()
-      if (this.stall.isStalled) return this.#givenUp.abort()
+      if (this.#options.signal?.aborted === true) this.#cancel()
+      else if (this.#starting === undefined && !this.givenUp.aborted) await this.#checkSilence()
+      if (this.stall.isStalled) this.#givenUp.abort()
     }
+  }
+
+  #cancel(): void {
+    this.stall.giveUp()
+    for (const process of this.#spawned) void process.kill()
   }
 
   /** Only a ping distinguishes a process that gets no CPU time from one that waits forever. */

@@ -116,6 +116,10 @@ export class StallDetector {
     return this.now - Math.max(quietSince, this.#progressAt)
   }
 
+  giveUp(): void {
+    this.#isStalled = true
+  }
+
   /** Once true, it stays true. */
   get isStalled(): boolean {
     if (this.now - this.#beganAt >= LAST_RESORT * this.#settleMs) this.#isStalled = true

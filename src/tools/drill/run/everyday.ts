@@ -1,0 +1,77 @@
+/**
+ * Everyday windows: the few that find most mistakes. They run first, and they are all that `quick` runs.
+ *
+ * A handler with forty statements has hundreds of windows, and the first ten of them are ten kills. So each kind of
+ * fault gets a turn, at the step that has the effect and at its neighbours.
+ *
+ * @module
+ */
+
+import type { Drill } from '../file/checked.ts'
+import { type Boundary, sameBoundary } from './boundary.ts'
+import type { FoundWindow } from './find-windows.ts'
+import type { Fault } from './window.ts'
+
+/** With the run without faults they are ten. */
+const EVERYDAY_WINDOWS = 9
+const WRITE = /^(?:insert into|update|delete from|merge into) (\S+)/
+
+/** Returns windows that need a run of their own, the most common fault first. */
+export function everydayWindows(
+  { counts }: Pick<Drill, 'counts'>,
+  trace: readonly Boundary[],
+  found: readonly FoundWindow[],
+): readonly FoundWindow[] {
+  const of = (fault: Fault, boundary?: Boundary, side = 'before'): FoundWindow | undefined => {
+    const one = found.find(
+      ({ window: { fault: its, at } }) =>
+        its === fault &&
+        (at === undefined || (boundary !== undefined && at.side === side && sameBoundary(at, boundary))),
+    )
+    return one?.equalTo === undefined ? one : found.find(({ name }) => name === one.equalTo)
+  }
+  const lasting = trace.filter(({ answer }) => answer?.durable === true)
+  const writes = trace.filter((step) => WRITE.test(step.label) || (lasting.includes(step) && step.label !== 'COMMIT'))
+  const outside = lasting.find(({ kind, label }) => kind === 'http' || (kind === 'amqp' && label.startsWith('publish')))
+  const effect =
+    writes.find((step) => isCounted(step, counts)) ?? outside ?? writes.findLast(({ kind }) => kind === 'sql')
+  const lastingAt = (step: Boundary | undefined): Boundary | undefined =>
+    step === undefined ? undefined : lasting.find((one) => trace.indexOf(one) >= trace.indexOf(step))
+  const refused = (step: Boundary | undefined): FoundWindow | undefined =>
+    of('serialization', step) ?? of('deadlock', step) ?? of('reset', step)
+  const wishes = [
+    of('again'),
+    of('at-once'),
+    // Both deliveries have looked, and neither has written.
+    of('during', writes[0]),
+    of('other-payload'),
+    of('retention'),
+    // The effect is there, and the sender does not know it.
+    of('kill', lastingAt(effect), 'after'),
+    // The delivery is noted, acknowledged or answered, and the effect is not there.
+    of('kill', lastingAt(effect)),
+    outside === undefined ? undefined : of('kill', outside, 'after'),
+    refused(effect),
+    of('pause', effect),
+    of('reorder'),
+    of('kill', lasting.at(-1)),
+    of('timeout', outside, 'after') ?? of('lost', lastingAt(effect), 'after'),
+    of('kill', lasting[0], 'after'),
+    of('kill', lasting.at(-1), 'after'),
+    refused(writes.findLast(({ kind }) => kind === 'sql')),
+    of('during', effect),
+    // A restart takes seconds, and other runs have to wait for it.
+    ...found.filter(({ window, equalTo }) => equalTo === undefined && !window.fault.endsWith('restart')),
+  ]
+  return [...new Set(wishes)].filter((one) => one !== undefined).slice(0, EVERYDAY_WINDOWS)
+}
+
+/** Whether the step writes to a table, or publishes to a queue, that `effects` names. */
+function isCounted({ label }: Boundary, counts: Drill['counts']): boolean {
+  const table = WRITE.exec(label)?.[1]?.replaceAll('"', '').split('.').at(-1)?.toLowerCase()
+  return counts.some(([, count]) => {
+    if (typeof count === 'object') return label === `publish ${count.queue}`
+    // The source of a function usually has its query.
+    return table !== undefined && String(count).toLowerCase().split(/\W+/).includes(table)
+  })
+}
