@@ -212,7 +212,11 @@ export class Sending {
         if (accepted.recorded && seen.problem?.code === 'NOT_APPLIED') return this.#follow(decide(seen), answer, seen)
       }
     }
-    if (accepted.recorded) return this.#completed(accepted.answer)
+    if (accepted.recorded) {
+      if (status?.state === 'completed') return this.#completed(accepted.answer)
+      // The job may still fail, and sending the operation again would only return the same 202.
+      return this.#gaveUp(answer.status === 403 || seen.page ? 'login' : 'fault')
+    }
     // Completed without its result, or not found: sending the operation again returns its answer.
     this.#accepted = undefined
     return this.#again(0, 'paced')

@@ -179,6 +179,18 @@ test('R56: a job that was resolved as not applied is refused, although its 202 i
   expect(await send()).toMatchObject({ state: 'refused', problem: { code: 'NOT_APPLIED' }, safeNewKey: true })
 })
 
+test.each([
+  ['is forbidden', answer(403), 'login'],
+  ['is a login page', answer(200, 'Sign in', { 'content-type': 'text/html' }), 'login'],
+  ['has no route', answer(404), 'fault'],
+  ['does not know the job', answer(404, { operation_ref: ref, state: 'not-found' }), 'fault'],
+])('R56: if the status %s, the job is not called completed, and a later call gets its end', async (_, step, reason) => {
+  const declined = state('completed', { result: { status: 402, headers: {} } })
+  const { send } = await scene([accepted(RECORDED), step, accepted(RECORDED), declined])
+  expect(await send()).toMatchObject({ state: 'gaveUp', reason })
+  expect(await send()).toMatchObject({ state: 'refused', status: 402 })
+})
+
 test('R55: an operation is not sent again after the retention that the service has stated', async () => {
   const headers = { 'idempotency-retention': '5', 'retry-after': '1' }
   const later = answer(503, {}, { 'retry-after': '10' })
