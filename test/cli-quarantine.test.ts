@@ -148,7 +148,7 @@ test('R45, I16: a quarantined delivery is listed, and comes back to its consumer
   expect(applied).toHaveLength(2)
 })
 
-test('I16: a person removes quarantined messages for good; a dry run lists them and changes nothing', {
+test('I16: a person removes quarantined messages permanently; a dry run lists them and changes nothing', {
   timeout: PROCESSES_MS,
 }, async () => {
   const broker = memoryBroker({ messageBytesMax: 40 })

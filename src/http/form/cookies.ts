@@ -3,7 +3,7 @@
  * session or message that this response has set.
  *
  * A cookie may be a credential. So they are encrypted with a secret made of the form's key, which a finished record holds
- * only as a hash, and are given out for a minute: a page that is restored later must not sign anybody in. People can share a
+ * only as a hash, and are given out for a minute: a page that is restored later must not start a session. People can share a
  * key, for example from a cached page, so the repeat must also look like the same browser.
  *
  * @module

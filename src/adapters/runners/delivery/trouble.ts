@@ -92,7 +92,7 @@ class RunnerTrouble<Job> {
   }
 
   lastStall(job: Job): void {
-    const cause = `${this.#nameOf(job)} has stalled, and fails for good if it stalls again, whatever its attempts are`
+    const cause = `${this.#nameOf(job)} has stalled, and fails permanently if it stalls again, whatever its attempts are`
     const next = "Raise maxStalledCount of every worker, and pass the worker's event failed to the processor's onFailed"
     this.#reporter.trouble('job-stalled', `${cause}. ${next}`, this.#nameOf(job))
   }
