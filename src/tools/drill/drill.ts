@@ -16,6 +16,7 @@ import { type CampaignOptions, campaign, isolateDeliveries, isPossible, NO_FAULT
 import { execute, plainRun, type RunResult } from './run/execute.ts'
 import type { FoundWindow } from './run/find-windows.ts'
 import { Tally } from './run/tally.ts'
+import { stepsAtWork } from './run/polls.ts'
 import { readToken, tokenOf, windowName } from './run/window.ts'
 
 export type { DrillResult }
@@ -193,7 +194,7 @@ async function withResources(path: string, options: DrillOptions, tally: Tally, 
     })
     tally.learn({ versions: resources.versions })
     const plain = await plainRun(resources)
-    tally.learn({ trace: plain.traces[0]?.boundaries ?? [], firstVerdictMs: tally.elapsedMs })
+    tally.learn({ trace: stepsAtWork(plain.traces[0]?.boundaries ?? [], loaded.deliveries.length), firstVerdictMs: tally.elapsedMs })
     await use(resources, plain, tally)
     tally.end()
   } catch (error) {

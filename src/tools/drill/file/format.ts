@@ -86,8 +86,8 @@ export type Started =
   | void
 
 /**
- * How to count the effects: SQL whose first value is the number; a function; or a queue, whose different messages are
- * counted (by message id, otherwise by body).
+ * How to count the effects: SQL whose first value is the number; a function; or a queue, whose messages are counted.
+ * Copies with the same `messageId` count as one; equal messages without an id count as several.
  */
 export type Count<P extends DrillProvider = DrillProvider> =
   | string

@@ -14,6 +14,7 @@ import { openBroker } from './broker.ts'
 import { openDatabases } from './databases.ts'
 import type { Permissions } from './refuse.ts'
 import { openSandbox, type Sandbox } from './sandbox.ts'
+import { createUptime } from './uptime.ts'
 
 export interface ResourceOptions {
   readonly databaseUrl: string | undefined
@@ -74,14 +75,16 @@ export async function openResources(drill: Drill, compiled: Compiled, options: R
     closing.push(() => processes.close())
     // The first processes load meanwhile.
     await databases.prepare(drill.setUp, broker?.url ?? '')
+    const uptime = createUptime()
+    const apart = (restart: (() => Promise<void>) | undefined) => restart && (() => uptime.down(restart))
     return {
       drill,
       runs,
       signal: options.signal,
       baseline: NO_BASELINE,
-      restarts: { restart: databases.restart, 'broker-restart': broker?.restart },
+      restarts: { restart: apart(databases.restart), 'broker-restart': apart(broker?.restart) },
       versions: { node: process.version, postgres: databases.version },
-      openSandbox: async () => openSandbox({ drill, databases, broker }, await databases.create()),
+      openSandbox: async () => openSandbox({ drill, uptime, databases, broker }, await databases.create()),
       processes,
       close,
     }

@@ -10,6 +10,7 @@ import { callHook } from '../file/hook.ts'
 import type { Route } from '../process/gateway.ts'
 import type { Broker } from './broker.ts'
 import { type Databases, rowsOf } from './databases.ts'
+import type { Uptime } from './uptime.ts'
 import type { PgClient } from './vendors.ts'
 import type { Vhost } from './vhost.ts'
 
@@ -25,11 +26,12 @@ export interface Sandbox {
 
 export interface Servers {
   readonly drill: Drill
+  readonly uptime: Uptime
   readonly databases: Databases
   readonly broker: Broker | undefined
 }
 
-export async function openSandbox({ drill, databases, broker }: Servers, database: string): Promise<Sandbox> {
+export async function openSandbox({ drill, uptime, databases, broker }: Servers, database: string): Promise<Sandbox> {
   const [provider, vhost] = await Promise.all([providerOf(drill), broker?.take()])
   const session = reopening(() => databases.client(database))
   const place: DrillPlace = {
@@ -52,11 +54,12 @@ export async function openSandbox({ drill, databases, broker }: Servers, databas
     world: { databaseUrl: '', amqpUrl: '', redisUrl: '', providerUrl: provider?.url ?? '' },
     vhost,
     place,
-    async counts() {
-      const counted: [string, number][] = []
-      for (const [name, count] of drill.counts) counted.push([name, await numberOf(name, count, place, vhost)])
-      return Object.fromEntries(counted)
-    },
+    counts: () =>
+      uptime.whileUp(async () => {
+        const counted: [string, number][] = []
+        for (const [name, count] of drill.counts) counted.push([name, await numberOf(name, count, place, vhost)])
+        return Object.fromEntries(counted)
+      }),
     async close() {
       await vhost?.release()
       await session.end()

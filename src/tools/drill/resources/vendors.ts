@@ -20,7 +20,7 @@ export interface Pg {
 
 export interface AmqpMessage {
   readonly content: Buffer
-  readonly properties: { readonly messageId?: string }
+  readonly properties: { readonly messageId?: string; readonly headers?: Readonly<Record<string, unknown>> }
 }
 
 export interface AmqpChannel {

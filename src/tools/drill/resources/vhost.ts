@@ -8,7 +8,7 @@
 
 import { pause } from '../../../shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
-import { type Amqp, type AmqpChannel, type AmqpConnection, reach } from './vendors.ts'
+import { type Amqp, type AmqpChannel, type AmqpConnection, type AmqpMessage, reach } from './vendors.ts'
 
 /** The virtual host of one run. */
 export interface Vhost {
@@ -19,7 +19,7 @@ export interface Vhost {
   readonly published: number
   /** Messages that wait to be delivered. */
   ready(queue: string): Promise<number>
-  /** Empties a queue, and returns how many different messages it has held in this run. */
+  /** Empties a queue, and returns how many messages it has held in this run. Copies with the same id count as one. */
   drain(queue: string): Promise<number>
   /** Gives it back. */
   release(): Promise<void>
@@ -77,7 +77,7 @@ export class OpenVhost {
       }
     })
     let published = 0
-    const drained = new Map<string, Set<string>>()
+    const drained = new Map<string, Set<Identity>>()
     return {
       name,
       url,
@@ -172,10 +172,22 @@ function publish(channel: AmqpChannel, { queue, body, messageId, headers }: Mess
   })
 }
 
-async function drain(channel: AmqpChannel, queue: string, into: Set<string>): Promise<void> {
+async function drain(channel: AmqpChannel, queue: string, into: Set<Identity>): Promise<void> {
   for (;;) {
     const message = await channel.get(queue, { noAck: true })
     if (message === false) return
-    into.add(message.properties.messageId ?? message.content.toString('base64'))
+    into.add(identityOf(message))
   }
+}
+
+/** The id of a message. One without an id equals no other, because its consumer cannot recognise a copy either. */
+type Identity = string | symbol
+
+/** Headers in which publishers commonly put the id of a message. */
+const ID_HEADER = /^((x-)?((message|event)[-_]?id|idempotency[-_]?key)|(ce[-_]|cloudevents[:_])id)$/i
+
+function identityOf({ properties: { messageId, headers = {} } }: AmqpMessage): Identity {
+  const ids = [messageId, ...Object.entries(headers).flatMap(([name, value]) => (ID_HEADER.test(name) ? [value] : []))]
+  const id = ids.find((one) => typeof one === 'number' || (typeof one === 'string' && one !== ''))
+  return id === undefined ? Symbol('no id') : JSON.stringify(id)
 }

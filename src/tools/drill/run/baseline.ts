@@ -6,6 +6,7 @@
 
 import { stepName, type Trace } from './boundary.ts'
 import type { Ended } from './judge.ts'
+import { backgroundOf } from './polls.ts'
 
 export interface Baseline {
   /** How long all deliveries took, milliseconds. */
@@ -14,10 +15,17 @@ export interface Baseline {
   readonly times: (step: string) => number
   /** How a delivery ends. */
   readonly end: (delivery: number) => Ended | undefined
+  /** The names of the steps that a poller takes. */
+  readonly background: ReadonlySet<string>
 }
 
 /** Used until the first run has ended. No step counts as repeated too often. */
-export const NO_BASELINE: Baseline = { settledMs: 5_000, times: () => Number.POSITIVE_INFINITY, end: () => undefined }
+export const NO_BASELINE: Baseline = {
+  settledMs: 5_000,
+  times: () => Number.POSITIVE_INFINITY,
+  end: () => undefined,
+  background: new Set(),
+}
 
 export function baselineOf({
   settledMs,
@@ -36,5 +44,6 @@ export function baselineOf({
     settledMs,
     times: (step) => times.get(step) ?? 0,
     end: (delivery) => ended.findLast((one) => one.delivery === delivery),
+    background: backgroundOf(traces[0]?.boundaries ?? [], ended.length),
   }
 }

@@ -28,6 +28,8 @@ export interface Boundary extends BoundaryName {
   readonly toldBefore: number
   /** How many deliveries had their final answer when the step was answered. */
   toldAfter?: number | undefined
+  /** From when on its transaction was known to have found or changed a row. Undefined for an empty poll. */
+  busyFrom?: 'before' | 'after' | 'later' | undefined
 }
 
 /** The steps of one process. */

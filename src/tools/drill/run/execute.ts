@@ -17,10 +17,11 @@ import { type Counted, countedOf } from './counted.ts'
 import type { Death, RunEvent } from './event.ts'
 import { arm, type FaultContext } from './faults.ts'
 import { hasKey, otherPayloadOf } from './find-windows.ts'
-import { type Ended, judge, type Verdict } from './judge.ts'
+import { type Ended, isGood, judge, type Verdict } from './judge.ts'
+import { earlierPlace } from './polls.ts'
 import { type Actor, Run } from './run.ts'
 import { deliver } from './settle.ts'
-import { type BoundaryFault, type Window, windowName } from './window.ts'
+import { type At, type BoundaryFault, type Window, windowName } from './window.ts'
 
 /** The result of a run. */
 export interface RunResult {
@@ -66,7 +67,22 @@ export type OnActor = (actor: Actor, context: FaultContext) => void
 export async function execute(resources: Resources, window: Window, onActor?: OnActor): Promise<RunResult> {
   if (window.fault === 'behind') return runPair(resources, window)
   if (window.fault === 'alone' && onActor === undefined) return runAlone(resources, window)
-  return runWindow(resources, window, expectedOf(resources.drill, window), onActor)
+  const run = await runWindow(resources, window, expectedOf(resources.drill, window), onActor)
+  const earlier = run.reached || !isGood(run.verdict) ? undefined : earlierWindow(resources.drill, window, run.traces)
+  return earlier === undefined ? run : execute(resources, earlier, onActor)
+}
+
+/** The same fault at an earlier step of the same name, if a poller took fewer of them this time. */
+function earlierWindow({ deliveries }: Drill, window: Window, traces: readonly Trace[]): Window | undefined {
+  const earlier = (at: At, actor: number): At | undefined =>
+    earlierPlace(at, traces[actor - 1]?.boundaries ?? [], deliveries.length)
+  const { at, second } = window
+  if (at !== undefined && traces[0]?.struckAt === undefined) {
+    const first = earlier(at, 1)
+    return first && { ...window, at: first }
+  }
+  const next = second && earlier(second.at, second.actor)
+  return second && next && { ...window, second: { ...second, at: next } }
 }
 
 const aloneOf = new WeakMap<Resources, Map<string, Promise<RunResult>>>()

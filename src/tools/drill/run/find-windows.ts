@@ -13,6 +13,7 @@ import { type Drill, isRequest } from '../file/checked.ts'
 import type { RequestDelivery } from '../file/format.ts'
 import type { Side } from '../process/link.ts'
 import type { Boundary, Trace } from './boundary.ts'
+import { type Placed, withoutEmptyPolls } from './polls.ts'
 import { type BoundaryFault, type Fault, type Injection, type Window, windowName } from './window.ts'
 
 export interface FoundWindow {
@@ -47,7 +48,7 @@ const ORDER: readonly Fault[] = [
 ]
 
 export function windowsOf(drill: Drill, trace: readonly Boundary[]): readonly FoundWindow[] {
-  const injections = injectionsOf(trace)
+  const injections = injectionsOf(withoutEmptyPolls(trace, drill.deliveries.length))
   const found = injections.map(({ injection, state }) => ({ window: injection as Window, state }))
   for (const fault of deliveryFaults(drill)) found.push({ window: { fault }, state: undefined })
   found.sort((a, b) => ORDER.indexOf(a.window.fault) - ORDER.indexOf(b.window.fault))
@@ -71,10 +72,13 @@ export function deliveryWindows({ deliveries }: Drill): readonly FoundWindow[] {
 }
 
 /** Second faults for the process that recovered from the first: a new process, or the same one after the fault. */
-export function pairsOf(first: Window, traces: readonly Trace[]): readonly FoundWindow[] {
+export function pairsOf(drill: Drill, first: Window, traces: readonly Trace[]): readonly FoundWindow[] {
   return withEquals(
     traces.flatMap(({ actor, boundaries, struckAt }) => {
-      const later = struckAt === undefined ? boundaries : boundaries.slice(boundaries.indexOf(struckAt) + 1)
+      const struck = struckAt === undefined ? -1 : boundaries.indexOf(struckAt)
+      const later = withoutEmptyPolls(boundaries, drill.deliveries.length).filter(
+        ({ boundary }) => boundaries.indexOf(boundary) > struck,
+      )
       return injectionsOf(later)
         .filter(({ injection: { fault } }) => fault === 'kill' || fault === 'lost')
         .map(({ injection, state }) => ({
@@ -101,13 +105,16 @@ interface FoundInjection {
   readonly state?: string | undefined
 }
 
-function injectionsOf(trace: readonly Boundary[]): readonly FoundInjection[] {
+function injectionsOf(trace: readonly Placed[]): readonly FoundInjection[] {
   const found: FoundInjection[] = []
   let lasting = 0
-  for (const boundary of trace) {
+  for (const { boundary, busy } of trace) {
     const { kind, label, nth, position, answer, toldBefore, toldAfter = toldBefore } = boundary
     const add = (fault: BoundaryFault, side: Side, state?: string): void => {
-      found.push({ injection: { fault, at: { kind, label, nth, position, side } }, state })
+      found.push({
+        injection: { fault, at: { kind, label, nth, position, side, ...(busy && { busy: busy(side) }) } },
+        state,
+      })
     }
     const nothing = kind === 'sql' && NOTHING.test(label)
     add('kill', 'before', `dead ${lasting} ${toldBefore}`)

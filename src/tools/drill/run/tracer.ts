@@ -6,7 +6,11 @@
 
 import type { Decide, Decision, Side } from '../process/link.ts'
 import type { Step } from '../wire/codec.ts'
-import type { Boundary, BoundaryName } from './boundary.ts'
+import { type Boundary, type BoundaryName, stepName } from './boundary.ts'
+import { isAtWork, noticingWork } from './polls.ts'
+import type { At } from './window.ts'
+
+type Place = BoundaryName & Pick<At, 'busy'>
 
 /** The action at an armed boundary. */
 export type Act = () => Decision | Promise<Decision>
@@ -20,7 +24,9 @@ export interface Tracer {
   readonly met: boolean
   /** The boundary of the first fault. */
   readonly struckAt: Boundary | undefined
-  arm(at: BoundaryName, side: Side, act: Act): void
+  /** How many of its faults have struck. */
+  readonly struck: number
+  arm(at: Place, side: Side, act: Act): void
   /** Lets `observer` decide on every step at which no fault is armed. */
   observe(observer: Observer): void
 }
@@ -34,10 +40,12 @@ export interface TracerOptions {
 export function createTracer({ answered, onStep }: TracerOptions): Tracer {
   const boundaries: Boundary[] = []
   const ofStep = new Map<Step, Boundary>()
-  const armed = new Set<{ readonly at: BoundaryName; readonly side: Side; readonly act: Act }>()
   const connections: symbol[] = []
+  const armed = new Set<{ readonly at: Place; readonly side: Side; readonly act: Act }>()
   let observer: Observer | undefined
   let struckAt: Boundary | undefined
+  let struck = 0
+  const noticeWork = noticingWork()
 
   const begin = (step: Step): Boundary => {
     const alike = boundaries.filter(({ kind, label }) => kind === step.kind && label === step.label)
@@ -61,6 +69,10 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
     [...ofStep.keys()].filter(
       (step) => step.kind === kind && (step.label === label || step.formerLabels?.includes(label) === true),
     )[nth - 1]
+  const isAt = (at: Place, step: Step, boundary: Boundary): boolean =>
+    at.busy === undefined
+      ? stepAt(at) === step
+      : stepName(at) === stepName(step) && isAtWork(at.busy, boundary, boundaries)
   return {
     boundaries,
     get met() {
@@ -68,6 +80,9 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
     },
     get struckAt() {
       return struckAt
+    },
+    get struck() {
+      return struck
     },
     arm(at, side, act) {
       armed.add({ at, side, act })
@@ -83,11 +98,13 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
         boundary.answer = step.answer
         boundary.toldAfter = answered()
       }
+      noticeWork(step, boundary, side)
       onStep(boundary, side, step)
       for (const arm of armed) {
-        if (arm.side !== side || stepAt(arm.at) !== step) continue
+        if (arm.side !== side || !isAt(arm.at, step, boundary)) continue
         armed.delete(arm)
         struckAt ??= boundary
+        struck += 1
         return arm.act()
       }
       return observer?.(step, boundary, side) ?? 'pass'

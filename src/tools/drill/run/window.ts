@@ -54,6 +54,16 @@ export type Fault = BoundaryFault | DeliveryFault
 export interface At extends BoundaryName {
   readonly position: number
   readonly side: Side
+  /** For a statement of a background poller. It places the fault instead of `nth`. */
+  readonly busy?: Busy | undefined
+}
+
+/** A place that does not depend on the number of empty polls. */
+export interface Busy {
+  /** Among the steps of this name that found work, from 1. */
+  readonly nth: number
+  /** If it is not yet known there whether the poll finds work: how many deliveries must have their answer. */
+  readonly told?: number | undefined
 }
 
 export interface Injection {
