@@ -36,9 +36,9 @@ function traced(emptyPolls: number, at?: At): Tracer {
 const placesOf = (emptyPolls: number): readonly At[] =>
   windowsOf(drill, traced(emptyPolls).boundaries).flatMap(({ window: { at } }) => at ?? [])
 
-test('R48: empty polls add no windows', () => {
+test('R48: empty polls add no windows, and change no names', () => {
   const short = (emptyPolls: number): readonly string[] =>
-    placesOf(emptyPolls).map(({ side, label }) => `${side} ${label}`)
+    placesOf(emptyPolls).map(({ side, position, label }) => `${side} ${position} ${label}`)
   expect(short(5)).toEqual(short(0))
 })
 

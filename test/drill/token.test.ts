@@ -10,6 +10,8 @@ const windows: readonly Window[] = [
   { fault: 'alone', deliveries: [0] },
   { fault: 'behind', deliveries: [0, 11] },
   { fault: 'kill', at },
+  { fault: 'kill', at: { ...at, busy: { nth: 2 } } },
+  { fault: 'kill', at: { ...at, nth: 9, busy: { nth: 1, told: 0 } } },
   { fault: 'broker-restart', at: odd },
   { fault: 'lost', at, second: { fault: 'kill', at: odd, actor: 2 } },
 ]

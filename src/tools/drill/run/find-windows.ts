@@ -108,8 +108,8 @@ interface FoundInjection {
 function injectionsOf(trace: readonly Placed[]): readonly FoundInjection[] {
   const found: FoundInjection[] = []
   let lasting = 0
-  for (const { boundary, busy } of trace) {
-    const { kind, label, nth, position, answer, toldBefore, toldAfter = toldBefore } = boundary
+  for (const { boundary, position, busy } of trace) {
+    const { kind, label, nth, answer, toldBefore, toldAfter = toldBefore } = boundary
     const add = (fault: BoundaryFault, side: Side, state?: string): void => {
       found.push({
         injection: { fault, at: { kind, label, nth, position, side, ...(busy && { busy: busy(side) }) } },

@@ -57,13 +57,15 @@ export function backgroundOf(trace: readonly Boundary[], deliveries: number): Re
 /** A boundary, and for a background statement its place among those that found work. */
 export interface Placed {
   readonly boundary: Boundary
+  /** As `Boundary.position`, but without empty polls, so that a window has the same name in every drill. */
+  readonly position: number
   readonly busy?: ((side: Side) => Busy) | undefined
 }
 
 /** The boundaries of a trace that are worth a window. Of a background step that never found work, the first one stays. */
 export function withoutEmptyPolls(trace: readonly Boundary[], deliveries: number): readonly Placed[] {
   const background = backgroundOf(trace, deliveries)
-  return trace.flatMap((boundary): Placed[] => {
+  const kept = trace.flatMap((boundary): Omit<Placed, 'position'>[] => {
     // A LISTEN that `start` does not await is traced in some runs only.
     if (boundary.kind === 'sql' && boundary.label.startsWith('listen ')) return []
     if (boundary.kind !== 'sql' || !background.has(stepName(boundary))) return [{ boundary }]
@@ -73,6 +75,10 @@ export function withoutEmptyPolls(trace: readonly Boundary[], deliveries: number
     const shows = (side: Side): boolean => boundary.busyFrom === 'before' || boundary.busyFrom === side
     return [{ boundary, busy: (side) => (shows(side) ? { nth } : { nth, told: boundary.toldBefore }) }]
   })
+  return kept.map((one, index) => ({
+    ...one,
+    position: kept.slice(0, index + 1).filter(({ boundary }) => boundary.kind === one.boundary.kind).length,
+  }))
 }
 
 /** The same for reports, numbered as the names of the windows are. */

@@ -136,7 +136,7 @@ const injectionName = (words: string, at: At | undefined): string =>
 
 /** Tokens of earlier releases: the path and the window as JSON. */
 const FORMER = /^d1\.([\w-]+)$/
-const AT = String.raw`(before|after):(\w+):(\d+)(?:\.(\d+))?:([^:]*)`
+const AT = String.raw`(before|after):(\w+):(\d+)(?:\.(\d+(?:\.\d+){0,2}))?:([^:]*)`
 const TOKEN = new RegExp(
   String.raw`^d2:([^:]+):([a-z-]+)(?::(\d+(?:\.\d+)*))?(?::(${AT})(?::(\d+):([a-z-]+):(${AT}))?)?$`,
 )
@@ -197,13 +197,17 @@ function read(token: string): Named {
   return { path: decoded(path), window }
 }
 
-function atText({ side, kind, position, nth, label }: At): string {
-  return [side, kind, nth === 1 ? position : `${position}.${nth}`, encoded(label)].join(':')
+function atText({ side, kind, position, nth, busy, label }: At): string {
+  const numbers =
+    nth === 1 && busy === undefined ? [position] : [position, nth, busy?.nth ?? [], busy?.told ?? []].flat()
+  return [side, kind, numbers.join('.'), encoded(label)].join(':')
 }
 
 function readAt(text: string): At {
-  const [, side, kind, position, nth = '1', label = ''] = new RegExp(AT).exec(text) ?? []
-  return { kind, label: decoded(label), nth: Number(nth), position: Number(position), side } as At
+  const [, side, kind, position, numbers = '1', label = ''] = new RegExp(AT).exec(text) ?? []
+  const [nth, busyNth, told] = numbers.split('.').map(Number)
+  const busy = busyNth === undefined ? {} : { busy: { nth: busyNth, told } }
+  return { kind, label: decoded(label), nth, position: Number(position), side, ...busy } as At
 }
 
 function encoded(text: string): string {
