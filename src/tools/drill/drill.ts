@@ -15,8 +15,8 @@ import { type DrillResult, resultOf, type WindowResult } from './result.ts'
 import { type CampaignOptions, campaign, isolateDeliveries, isPossible, NO_FAULT } from './run/campaign.ts'
 import { execute, plainRun, type RunResult } from './run/execute.ts'
 import type { FoundWindow } from './run/find-windows.ts'
-import { Tally } from './run/tally.ts'
 import { stepsAtWork } from './run/polls.ts'
+import { Tally } from './run/tally.ts'
 import { readToken, tokenOf, windowName } from './run/window.ts'
 
 export type { DrillResult }
@@ -194,7 +194,10 @@ async function withResources(path: string, options: DrillOptions, tally: Tally, 
     })
     tally.learn({ versions: resources.versions })
     const plain = await plainRun(resources)
-    tally.learn({ trace: stepsAtWork(plain.traces[0]?.boundaries ?? [], loaded.deliveries.length), firstVerdictMs: tally.elapsedMs })
+    tally.learn({
+      trace: stepsAtWork(plain.traces[0]?.boundaries ?? [], loaded.deliveries.length),
+      firstVerdictMs: tally.elapsedMs,
+    })
     await use(resources, plain, tally)
     tally.end()
   } catch (error) {

@@ -49,7 +49,7 @@ export interface DrillResult {
   readonly windows: readonly WindowResult[]
   /** Kinds of faults for which `windows` has no entry, each with the reason. */
   readonly notTried: readonly string[]
-  /** The steps of the handler in a run without faults. */
+  /** The steps of the handler in a run without faults, without empty polls. */
   readonly trace: readonly Boundary[]
   /** Windows that were run. The others are equal to one of these, or have the status 'not run'. */
   readonly run: number

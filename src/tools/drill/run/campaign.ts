@@ -62,7 +62,9 @@ export async function campaign(
 async function runPairs(resources: Resources, tally: Tally, options: CampaignOptions): Promise<void> {
   const { windows } = tally.result()
   const found = windows.flatMap(({ window, run, passed }) =>
-    run !== undefined && passed && ['kill', 'lost', 'reset'].includes(window.fault) ? pairsOf(resources.drill, window, run.traces) : [],
+    run !== undefined && passed && ['kill', 'lost', 'reset'].includes(window.fault)
+      ? pairsOf(resources.drill, window, run.traces)
+      : [],
   )
   const names = options.only.filter(namesPair)
   // If the first fault did not pass, its pairs are unknown, and the name may be right.
