@@ -6,6 +6,7 @@
 
 import { Command, CommanderError } from 'commander'
 import { isOnceError } from '../../shared/errors.ts'
+import { printable } from '../drill/report/printable.ts'
 import * as commands from './commands.ts'
 import { type CliIo, EXIT, ToldError, UsageError } from './io.ts'
 
@@ -50,5 +51,6 @@ function printError(error: unknown, json: boolean, io: CliIo): void {
     return
   }
   if (json) io.out(JSON.stringify({ error: { message } }))
-  else io.err(`error: ${message}`)
+  // The message can hold the output of a drilled handler.
+  else io.err(`error: ${printable(message)}`)
 }

@@ -8,19 +8,19 @@ import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { type DrillOptions, type DrillResult, replayDrill, watchedDrill } from '../../drill/drill.ts'
 import { REPORTS_FOLDER } from '../../drill/report/files.ts'
-import { progressLine, steps } from '../../drill/report/story.ts'
+import { replayLines } from '../../drill/report/story.ts'
 import { lastLine, outcomeOf, whyEnded } from '../../drill/report/summary.ts'
 import { DrillRefused } from '../../drill/resources/refuse.ts'
-import { DrillOutput } from '../drill/output.ts'
+import { DrillOutput, type OutputFlags } from '../drill/output.ts'
 import { type ReportFlags, SavedReports } from '../drill/saved-reports.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 
-interface DrillFlags extends ReportFlags {
+interface DrillFlags extends ReportFlags, OutputFlags {
   readonly quick?: boolean
   readonly only?: readonly string[]
   readonly bail?: boolean
   readonly pairs?: boolean
-  readonly json?: boolean
+
   readonly budget?: number
   readonly workers?: number
   readonly allowHost?: readonly string[]
@@ -39,6 +39,7 @@ export function drill(program: Command, io: CliIo): void {
     .option('--bail', 'end at the first window that fails')
     .option('--pairs', 'also test a second fault during the recovery from the first')
     .option('--budget <seconds>', 'start no new window after this time; with windows left the exit code is 1', seconds)
+    .option('--tokens', 'list the token for `drill replay` of every window, also of those that passed')
     .option('--json', 'print the certificate as one JSON value; failures go to standard error')
     .option('--reports <folder>', `where the page, the certificate and JUnit are written (default: ${REPORTS_FOLDER})`)
     .option('--html <file>', 'also write the web page to this file')
@@ -59,10 +60,7 @@ export function drill(program: Command, io: CliIo): void {
       // Options that both commands know are read by the outer one.
       const flags = itself.optsWithGlobals<DrillFlags>()
       const result = await interruptible(io, () => replayDrill(token, io.cwd, common(flags, io)))
-      for (const window of result.windows) {
-        io.out(progressLine(window))
-        if (window.run !== undefined) io.out(steps(window.run).join('\n'))
-      }
+      for (const window of result.windows) io.out(replayLines(window, result).join('\n'))
       io.out(lastLine(result))
       if (io.signal.aborted) throw new ToldError('interrupted')
       if (!result.passed) throw new Error('the window failed; see above')
@@ -79,9 +77,9 @@ export function drill(program: Command, io: CliIo): void {
 }
 
 async function drillFile(path: string, flags: DrillFlags, io: CliIo): Promise<void> {
-  const { quick, only, bail, pairs, budget, json = false } = flags
+  const { quick, only, bail, pairs, budget } = flags
   const reports = new SavedReports(flags, io)
-  const output = new DrillOutput(io, json, reports)
+  const output = new DrillOutput(io, flags, reports)
   const budgetMs = budget === undefined ? undefined : budget * 1_000
   const options = { ...common(flags, io), quick, only, bail, pairs, budgetMs }
   let known: DrillResult | undefined

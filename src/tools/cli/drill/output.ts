@@ -5,8 +5,9 @@
  */
 
 import { certificate } from '../../drill/report/certificate.ts'
-import { findings } from '../../drill/report/findings.ts'
-import { findingLines, verdictText } from '../../drill/report/story.ts'
+import { exits, findings } from '../../drill/report/findings.ts'
+import { oneLine, printable } from '../../drill/report/printable.ts'
+import { exitLines, findingLines, tokenLines, verdictText } from '../../drill/report/story.ts'
 import { incompleteText, lastLine, wasSlow } from '../../drill/report/summary.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../../drill/result.ts'
 import type { CliIo } from '../io.ts'
@@ -16,17 +17,24 @@ const BAR_WIDTH = 24
 /** Most names of windows in one line of the summary. The reports have all. */
 const NAMES_MAX = 3
 
+export interface OutputFlags {
+  readonly json?: boolean
+  readonly tokens?: boolean
+}
+
 export class DrillOutput {
   readonly #io: CliIo
   readonly #json: boolean
+  readonly #tokens: boolean
   readonly #reports: SavedReports
   /** Ids of the findings whose story is printed. */
   readonly #told = new Set<string>()
   #hasEnded = false
 
-  constructor(io: CliIo, json: boolean, reports: SavedReports) {
+  constructor(io: CliIo, { json = false, tokens = false }: OutputFlags, reports: SavedReports) {
     this.#io = io
     this.#json = json
+    this.#tokens = tokens
     this.#reports = reports
   }
 
@@ -52,6 +60,8 @@ export class DrillOutput {
     if (this.#json && !isError) this.#io.out(JSON.stringify(certificate(result, this.#io.cwd)))
     if ((isError && result.run === 0) || (this.#json && result.passed)) return
     for (const story of this.#newStories(result)) this.#print(story)
+    for (const exit of exits(result)) this.#print(`${exitLines(exit, result, this.#io.cwd).join('\n')}\n`)
+    if (this.#tokens) this.#print(`${tokenLines(result, this.#io.cwd).join('\n')}\n`)
     this.#print(summaryLines(result, this.#reports.paths).join('\n'))
   }
 
@@ -63,8 +73,8 @@ export class DrillOutput {
   }
 
   #print(text: string): void {
-    if (this.#json) this.#io.err(text)
-    else this.#io.out(text)
+    if (this.#json) this.#io.err(printable(text))
+    else this.#io.out(printable(text))
   }
 }
 
@@ -73,14 +83,17 @@ function progressText({ windows }: DrillResult, latest: WindowResult): string {
   const of = windows.filter(({ leftOut }) => !leftOut).length
   const done = windows.filter(({ status }) => status !== 'not run').length
   const bar = '#'.repeat(Math.round((done / of) * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')
-  return `[${bar}] ${done}/${of}, ${windows.filter(isFailure).length} failed; ${latest.name}: ${verdictText(latest)}`
+  return `[${bar}] ${done}/${of}, ${windows.filter(isFailure).length} failed; ${oneLine(latest.name)}: ${verdictText(latest)}`
 }
 
 function summaryLines(result: DrillResult, paths: readonly string[]): readonly string[] {
   const { windows } = result
   const incomplete = incompleteText(result)
   return [
-    ...findings(result).flatMap(({ verdict, window, also }) => listed(verdict, [window, ...also])),
+    ...findings(result).flatMap(({ verdict, window, also, sentence }) => [
+      ...listed(verdict, [window, ...also]),
+      `   fix: ${sentence}`,
+    ]),
     ...listed(
       'NOT REACHED',
       windows.filter(({ status }) => status === 'not reached'),

@@ -4,10 +4,13 @@
  * @module
  */
 
-import type { Boundary } from '../run/boundary.ts'
+import { oneLine } from '../report/printable.ts'
+import { type Boundary, stepName } from '../run/boundary.ts'
 import type { WindowResult } from '../run/campaign.ts'
 import type { RunResult } from '../run/execute.ts'
-import type { Window } from '../run/window.ts'
+import type { Fault, Window } from '../run/window.ts'
+import { countsOff, type Diagnosis, failureOf } from './failure.ts'
+import { diagnose } from './rules.ts'
 
 /** What to fix. */
 export interface Advice {
@@ -30,8 +33,23 @@ export interface KnownWindows {
 
 const GUIDE = 'effectively-once/docs/guides/drill-findings.md'
 
-export function advise(_window: Window, { verdict }: RunResult, _known: KnownWindows): Advice {
-  const cause = verdict.toLowerCase().replaceAll(' ', '-')
-  const sentence = 'Each delivery must have its effect once, however often it is repeated.'
-  return { id: cause, cause, sentence, docs: `${GUIDE}#${cause}` }
+export function advise({ fault }: Window, run: RunResult, known: KnownWindows): Advice {
+  const ofFault = (wanted: Fault): RunResult | undefined =>
+    known.windows.find(({ window }) => window.fault === wanted)?.run
+  const again = fault === 'again' ? run : ofFault('again')
+  // If a plain repeat doubles the effects, so does every fault that leads to a repeat.
+  if (again !== undefined && again !== run && doublesAll(again, run)) return advise({ fault: 'again' }, again, known)
+  const trace = known.trace ?? ofFault('none')?.traces[0]?.boundaries ?? []
+  return adviceOf(diagnose(failureOf(fault, run, trace, again)))
+}
+
+export function adviceOf({ cause, about = [], sentence }: Diagnosis): Advice {
+  const id = [cause, ...about.map((one) => (typeof one === 'string' ? one : stepName(one)))].join(' ')
+  return { id, cause, sentence: oneLine(sentence), docs: `${GUIDE}#${cause}` }
+}
+
+/** Whether `run` has too many effects, and `again` has too many of each of them. */
+function doublesAll(again: RunResult, run: RunResult): boolean {
+  const names = countsOff(run, 1)
+  return names.length > 0 && names.every((name) => countsOff(again, 1).includes(name))
 }

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type Advice, advise, type KnownWindows } from '../advice/advise.ts'
+import { type Advice, adviceOf, advise, type KnownWindows } from '../advice/advise.ts'
+import { diagnoseDeath } from '../advice/deaths.ts'
 import type { WindowResult } from '../run/campaign.ts'
 import { isGood, type Verdict } from '../run/judge.ts'
 import type { Fault } from '../run/window.ts'
@@ -16,6 +17,12 @@ export interface Finding extends Advice {
   /** The most everyday window with this cause. It has a `run`. */
   readonly window: WindowResult
   /** The other windows with this cause, the everyday ones first. */
+  readonly also: readonly WindowResult[]
+}
+
+/** One way in which processes ended by themselves, and the windows in which they did. It fails no window. */
+export interface Exit extends Advice {
+  readonly window: WindowResult
   readonly also: readonly WindowResult[]
 }
 
@@ -50,6 +57,20 @@ export function findings(known: KnownWindows): readonly Finding[] {
     const group = groups.get(advice.id)
     if (group === undefined) groups.set(advice.id, { ...advice, verdict: window.verdict, window, also: [] })
     else group.also.push(window)
+  }
+  return [...groups.values()]
+}
+
+/** The processes that ended by themselves, once for each cure, also in windows that passed. */
+export function exits({ windows }: KnownWindows): readonly Exit[] {
+  const groups = new Map<string, Exit & { readonly also: WindowResult[] }>()
+  for (const window of windows.toSorted(everydayFirst)) {
+    for (const { cause } of window.run?.deaths ?? []) {
+      const advice = adviceOf(diagnoseDeath(cause))
+      const group = groups.get(advice.id)
+      if (group === undefined) groups.set(advice.id, { ...advice, window, also: [] })
+      else if ((group.also.at(-1) ?? group.window) !== window) group.also.push(window)
+    }
   }
   return [...groups.values()]
 }

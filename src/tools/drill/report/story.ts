@@ -1,62 +1,80 @@
 /**
- * Story: a drill's result for the terminal. It shows the steps of the shortest run for each kind of failure.
+ * Story: findings and runs as text for the terminal.
  *
  * @module
  */
 
+import type { Advice, KnownWindows } from '../advice/advise.ts'
 import { type DrillResult, drillToken } from '../drill.ts'
 import type { WindowResult } from '../run/campaign.ts'
 import type { RunResult } from '../run/execute.ts'
-import type { Finding } from './findings.ts'
+import { eventLines } from './event-text.ts'
+import { adviceFor, type Exit, exits, type Finding } from './findings.ts'
+import { oneLine, printable } from './printable.ts'
 
 const WIDTH = 60
+const VERDICT_WIDTH = 'RESPONSE DIFFERS'.length
+const PRINTED_LINES = 8
+const LINE_CHARS = 200
 
-/** One line for each window that was run. */
-export function progressLine(window: WindowResult): string {
+/** A window that was run again: its verdict, its steps, and what to fix. */
+export function replayLines(window: WindowResult, known: KnownWindows): readonly string[] {
+  const advice = [adviceFor(window, known) ?? [], exits({ windows: [window] })].flat()
+  return [headline(window), ...(window.run === undefined ? [] : steps(window.run)), ...advice.flatMap(adviceLines)]
+}
+
+function headline(window: WindowResult): string {
   const seconds = ((window.run?.tookMs ?? 0) / 1_000).toFixed(1)
-  return `${window.passed ? 'ok  ' : 'FAIL'} ${window.name.padEnd(WIDTH)} ${verdictText(window)}  ${seconds} s`
+  return `${window.passed ? 'ok  ' : 'FAIL'} ${oneLine(window.name).padEnd(WIDTH)} ${verdictText(window)}  ${seconds} s`
 }
 
 /** One finding: its everyday window step by step, what to fix, and how to run it again. */
-export function findingLines(
-  { verdict, window, also, sentence, docs }: Finding,
-  drill: Pick<DrillResult, 'path'>,
-  folder: string,
-): readonly string[] {
+export function findingLines(finding: Finding, drill: Pick<DrillResult, 'path'>, folder: string): readonly string[] {
+  const { verdict, window } = finding
   return [
-    `${verdict}: ${window.name}`,
+    `${verdict}: ${oneLine(window.name)}`,
     ...(window.run === undefined ? [] : steps(window.run)),
-    `   fix: ${sentence}`,
-    `   guide: ${docs}`,
-    `   again: npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`,
-    ...(also.length === 0 ? [] : [`   also: ${also.map(({ name }) => name).join(', ')}`]),
+    ...adviceLines(finding),
+    againLine(drill, window, folder),
   ]
+}
+
+/** One way in which a process ended by itself, with its cure. */
+export function exitLines(exit: Exit, drill: Pick<DrillResult, 'path'>, folder: string): readonly string[] {
+  const count = exit.also.length + 1
+  return [
+    `NOTE: the process ended by itself in ${count} ${count === 1 ? 'window' : 'windows'}, such as: ${oneLine(exit.window.name)}`,
+    ...adviceLines(exit),
+    againLine(drill, exit.window, folder),
+  ]
+}
+
+const adviceLines = ({ sentence, docs }: Advice): readonly string[] => [`   fix: ${sentence}`, `   guide: ${docs}`]
+
+const againLine = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
+  `   again: npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`
+
+/** Every window with its verdict and its token, one on each line. */
+export function tokenLines(result: Pick<DrillResult, 'path' | 'windows'>, folder: string): readonly string[] {
+  return result.windows.map(
+    (window) => `${verdictText(window).padEnd(VERDICT_WIDTH)} ${drillToken(result, window, folder)}`,
+  )
 }
 
 /** The run as numbered steps. */
 export function steps({ events, ended, output }: RunResult): readonly string[] {
-  const lines: string[] = []
-  for (const [index, { actor, text, answers }] of events.entries()) {
-    const who = actor === 0 ? '' : `process ${actor}: `
-    if (answers === undefined) lines.push(`${who}${text}`)
-    // An immediate answer goes on the line of its step.
-    else if (answers === events[index - 1]) lines[lines.length - 1] += ` -> ${text}`
-    else lines.push(`${who}${answers.text} is answered: ${text}`)
-  }
-  const numbered = shortened(lines).map((line, index) => `  ${String(index + 1).padStart(2)}. ${line}`)
-  const reasons = ended.filter(({ reason }) => reason !== '').map(({ reason }) => `      not finished: ${reason}`)
-  const printed =
-    output.trim() === ''
-      ? []
-      : [
-          '      printed:',
-          ...output
-            .trim()
-            .split('\n')
-            .slice(-8)
-            .map((line) => `        ${line}`),
-        ]
-  return [...numbered, ...reasons, ...printed]
+  const numbered = shortened(eventLines(events)).map((line, index) => `  ${String(index + 1).padStart(2)}. ${line}`)
+  const reasons = new Set(
+    ended
+      .filter(({ reason }) => reason !== '')
+      .map(({ reason }) => `      not finished: ${oneLine(reason, LINE_CHARS)}`),
+  )
+  const printed = printable(output).trim()
+  const last = printed
+    .split('\n')
+    .slice(-PRINTED_LINES)
+    .map((line) => `        ${line.slice(0, LINE_CHARS).trimEnd()}`)
+  return [...numbered, ...reasons, ...(printed === '' ? [] : ['      printed:', ...last])]
 }
 
 /** The verdict, or the reason why it is missing. */
@@ -71,7 +89,7 @@ const GROUP_MAX = 16
 /** Prints consecutive repetitions only once. */
 function shortened(lines: readonly string[]): readonly string[] {
   // Repetitions differ only in their position numbers.
-  const alike = lines.map((line) => line.replaceAll(/\b(sql|amqp):\d+:/g, '$1:'))
+  const alike = lines.map((line) => line.replaceAll(/\b(sql|amqp|redis|socket):\d+:/g, '$1:'))
   const out: string[] = []
   for (let at = 0; at < lines.length; ) {
     let [size, times] = [1, 1]
@@ -83,7 +101,9 @@ function shortened(lines: readonly string[]): readonly string[] {
     }
     out.push(...lines.slice(at, at + size))
     if (times > 1)
-      out.push(size === 1 ? `(the same ${times - 1} times more)` : `(the last ${size} steps ${times - 1} times more)`)
+      out.push(
+        `(${size === 1 ? 'the same' : `the last ${size} steps`} ${times === 2 ? 'once' : `${times - 1} times`} more)`,
+      )
     at += size * times
   }
   return out

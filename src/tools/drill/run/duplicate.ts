@@ -41,7 +41,10 @@ export async function deliverDuplicate(run: Run, first: Actor, second: Actor): P
     void run.awaits(settling)
   } else {
     first.process.gateway.abandonBroker()
-    run.note(0, `the broker gives the message to process ${second.number}`)
+    run.note(
+      0,
+      `the broker cuts off process ${first.number}, which does not know yet, and gives the message to process ${second.number}`,
+    )
   }
   const { gateway } = second.process
   const began = performance.now()

@@ -48,23 +48,23 @@ type Act = (actor: Actor, context: Strike, side: Side) => Decision | Promise<Dec
 
 const ACTS: Readonly<Record<Injection['fault'], Act>> = {
   async kill(actor, { mark }, side): Promise<Decision> {
-    mark(side === 'before' ? 'is killed before this leaves it' : 'is killed right after this')
+    mark(side === 'before' ? 'is killed before it can send this' : 'is killed right after this')
     await actor.process.kill()
     return 'reset'
   },
 
   reset(_actor, { mark }) {
-    mark('loses the connection; the server has not heard of this')
+    mark('loses the connection before this reaches the server')
     return 'reset'
   },
 
   lost(_actor, { mark }) {
-    mark('loses the connection instead of this answer; the server has done it')
+    mark('loses the connection before this answer reaches it; the server has done the step')
     return 'reset'
   },
 
   async timeout(_actor, { run, mark, drill: { timeoutMs } }): Promise<Decision> {
-    mark(`hears nothing for ${timeoutMs / 1_000} s, then loses the connection; it has been done`)
+    mark(`hears nothing for ${timeoutMs / 1_000} s, then loses the connection; the server has done the step`)
     await pause(timeoutMs, run.givenUp)
     return 'reset'
   },
@@ -80,7 +80,7 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
   },
 
   async during(actor, { run, mark }): Promise<Decision> {
-    mark('is slow here, and the same is delivered to another process')
+    mark('is slow here, and another process gets the same delivery')
     await deliverDuplicate(run, actor, await run.start())
     run.note(actor.number, 'goes on')
     return 'pass'

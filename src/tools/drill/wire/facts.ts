@@ -10,6 +10,8 @@
 import { createHmac, randomBytes } from 'node:crypto'
 
 export interface Facts {
+  /** SQL: digest of the text without its values. It tells statements with one label apart. */
+  readonly shape?: string | undefined
   /** SQL: the columns by which the WHERE clause looks a row up, with digests of their values. */
   readonly where?: Readonly<Record<string, string>> | undefined
   /** SQL: the columns of an insert, with digests of their values. */
@@ -18,6 +20,8 @@ export interface Facts {
   readonly conflict?: readonly string[] | undefined
   /** SQL: a condition compares with a time, as the claim of a lease does. Redis: the key is set to expire. */
   readonly timed?: boolean | undefined
+  /** SQL: a select of `count` or `exists`, which returns a row even if it finds none. */
+  readonly counts?: boolean | undefined
   /** SQL: a statement of this package. */
   readonly own?: boolean | undefined
   /** Digest of a request's idempotency key, or of a message's id. */

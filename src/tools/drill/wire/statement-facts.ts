@@ -19,7 +19,7 @@ const TIME_COLUMN = /(until|expir\w*|deadline|_at|[a-z]At) ?<=? ?[$#]/
 
 /** @param parameters - Digests of the bound values. */
 export function statementFacts(text: string, parameters: readonly string[] = []): Facts {
-  if (ownName(text)?.startsWith('effectively-once:') === true) return { own: true }
+  if (ownName(text)?.startsWith('effectively-once:') === true) return { own: true, shape: digest(ownName(text) ?? '') }
   if (text.length > CHARS_MAX) return {}
   const literals: string[] = []
   const sql = text
@@ -36,9 +36,11 @@ export function statementFacts(text: string, parameters: readonly string[] = [])
   const conditions = sql.split(/\bwhere\b/i).slice(1)
   const conflict = /\bon conflict\b ?(?:\(([\w, ]+)\))?/i.exec(sql)
   return {
+    shape: digest(sql.replaceAll(/-?\b\d[\d.]*/g, '')),
     where: digests(/\bjoin\b/i.test(sql) ? [] : lookedUp(conditions)),
     values: digests(inserted(sql)),
     conflict: conflict === null ? undefined : listOf(conflict[1] ?? ''),
+    counts: /^ ?select (count|exists) ?\(/i.test(sql),
     timed: conditions.some(comparesTime),
   }
 }

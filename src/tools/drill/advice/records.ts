@@ -1,0 +1,143 @@
+/**
+ * Rules for a record of the work (a key, a mark, a lock) that does not commit together with the work.
+ *
+ * @module
+ */
+
+import { type Diagnosis, type Failure, named, type Rule } from './failure.ts'
+import {
+  alike,
+  isInsert,
+  isLookUp,
+  isRecord,
+  isRedisLock,
+  isRelease,
+  isWrite,
+  lasted,
+  lastedAt,
+  mayFindNothing,
+  samePlace,
+  type TakenStep,
+  timesLasted,
+  violatesUnique,
+  wasRefused,
+} from './steps.ts'
+
+export const outsideOurTransaction: Rule = ({ usual, doubled, skipsRepeats }) => {
+  if (doubled === undefined || !isWrite(doubled) || skipsRepeats === false) return undefined
+  const isOurs = ({ facts }: TakenStep): boolean => facts.own === true
+  const isGuarded = usual.some((step) => isOurs(step) && lasted(step) && !step.label.includes('outbox'))
+  if (!isGuarded || doubled.transaction.steps.some(isOurs)) return undefined
+  return {
+    cause: 'another-connection',
+    about: [doubled],
+    sentence: `${named(doubled)} was committed outside of the transaction of effectively-once: send it through \`tx\`, not through the pool.`,
+  }
+}
+
+export const anotherConnection: Rule = ({ usual, steps, doubled, missing, skipsRepeats }) => {
+  if (skipsRepeats === false) return undefined
+  for (const inner of usual.filter((step) => isWrite(step) && lasted(step))) {
+    const outer = usual.find((step) => isWrite(step) && lasted(step) && encloses(step, inner))
+    if (outer === undefined) continue
+
+    const outlived = inner === doubled || (outer.transaction === missing?.transaction && timesLasted(steps, inner) > 0)
+    if (!outlived || timesLasted(steps, inner) <= timesLasted(steps, outer)) continue
+    return {
+      cause: 'another-connection',
+      about: [inner],
+      sentence: `${named(inner)} was committed on another connection while the transaction of ${named(outer)} was still open: run both on the connection of that transaction.`,
+    }
+  }
+  return undefined
+}
+
+function encloses(outer: TakenStep, inner: TakenStep): boolean {
+  const beganAt = outer.transaction.steps[0]?.sentAt ?? 0
+  return outer.transaction !== inner.transaction && beganAt < inner.sentAt && lastedAt(inner) < lastedAt(outer)
+}
+
+/** The work was done twice, because its record was not there yet or was removed. */
+export const workWithoutRecord: Rule = (failure) => {
+  const { usual, steps, doubled, skipsRepeats } = failure
+  if (doubled === undefined || !isRecord(doubled) || skipsRepeats === false) return undefined
+  const apart = usual.filter((step) => isRecord(step) && lasted(step) && step.transaction !== doubled.transaction)
+  const isReleased = (record: TakenStep): boolean =>
+    steps.some((step) => samePlace(step, record) && isRelease(step) && lasted(step) && alike(usual, step).length === 0)
+  const released = apart.find((step) => step.sentAt < doubled.sentAt && isReleased(step))
+  if (released !== undefined) return notTogether(released, doubled)
+  const isBehind = (step: TakenStep): boolean =>
+    step.kind === 'redis' || timesLasted(steps, step) < timesLasted(steps, doubled)
+  const isRead = (step: TakenStep): boolean =>
+    usual.some(
+      (read) =>
+        read.sentAt < doubled.sentAt &&
+        samePlace(read, step) &&
+        (skipsRepeats === true || mayFindNothing(read) || !isLookUp(read)),
+    )
+  const later = apart.find((step) => step.sentAt > doubled.sentAt && !isRelease(step) && isBehind(step) && isRead(step))
+  return later === undefined ? undefined : notTogether(doubled, later)
+}
+
+/** The work is missing, because its record was committed first and the retry believed it. */
+export const recordWithoutWork: Rule = (failure) => {
+  const { missing } = failure
+  const record = believedRecord(failure)
+  if (record === undefined || missing === undefined) return undefined
+
+  const callsOut = failure.usual.some(
+    (step) =>
+      (step.kind === 'http' || step.kind === 'socket') &&
+      lasted(step) &&
+      step.sentAt > record.sentAt &&
+      step.sentAt <= missing.sentAt,
+  )
+  const isStored = isRecord(missing) && !callsOut
+  if (isStored && !isRedisLock(record) && record.facts.timed !== true) return notTogether(record, missing)
+  return {
+    cause: 'lock-taken-for-done',
+    about: [record],
+    sentence: `The retry took ${named(record)} of an unfinished try for "done" and skipped ${named(missing)}: record "done" only together with the result, and let a retry fail while the work is only claimed.`,
+  }
+}
+
+/** The step of `usual` that lasted in the first try before the missing effect, and at which a later try stopped. */
+function believedRecord({ usual, steps, missing }: Failure): TakenStep | undefined {
+  if (missing === undefined) return undefined
+  const earlier = usual.filter((step) => isRecord(step) && lasted(step) && lastedAt(step) < missing.sentAt)
+  const last = steps.findLast((step) => (step.table !== undefined || step.kind === 'redis') && !step.changes)
+  const isBelieved = (record: TakenStep): boolean => {
+    const first = alike(steps, record).find(lasted)
+    const stops = (step: TakenStep): boolean => wasRefused(step) || (!isWrite(step) && !step.changes && step === last)
+    return (
+      first !== undefined &&
+      steps.some((step) => step.answeredAt > lastedAt(first) && samePlace(step, record) && stops(step))
+    )
+  }
+  // A lock that was released is not the record that the retry believed.
+  return earlier.find((step) => isWrite(step) && isBelieved(step)) ?? earlier.find(isBelieved)
+}
+
+function notTogether(first: TakenStep, second: TakenStep): Diagnosis {
+  if (isWrite(first) && isWrite(second)) {
+    return {
+      cause: 'separate-commits',
+      about: [first, second],
+      sentence: `${named(first)} was committed before ${first.label === second.label ? 'the next ' : ''}${named(second)}: put both in one transaction.`,
+    }
+  }
+  const cure =
+    isWrite(first) || isWrite(second)
+      ? 'keep the record of the delivery in PostgreSQL, in the transaction of the work'
+      : 'write the record of the delivery and its effect in one atomic step'
+  return { cause: 'record-in-redis', sentence: `${named(first)} and ${named(second)} do not commit together: ${cure}.` }
+}
+
+/** The record was committed without the work, and its unique index fails every retry. */
+export const recordBlocksRetries: Rule = (failure) => {
+  const { missing, steps } = failure
+  const record = believedRecord(failure)
+  if (record === undefined || missing === undefined || !alike(steps, record).some(violatesUnique)) return undefined
+
+  return isWrite(missing) ? notTogether(record, missing) : undefined
+}

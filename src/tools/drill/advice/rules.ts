@@ -1,0 +1,106 @@
+/**
+ * Rules: the mistakes that the drill can name, for each verdict. The first rule that applies gives the sentence, so a
+ * rule may rely on those above it not having applied.
+ *
+ * A wrong sentence costs its reader more than a general one. A rule applies only if the run shows its mistake.
+ *
+ * @module
+ */
+
+import type { Verdict } from '../run/judge.ts'
+import * as duplicates from './duplicates.ts'
+import { type Diagnosis, type Failure, named, type Rule } from './failure.ts'
+import * as losses from './losses.ts'
+import * as outside from './outside.ts'
+import * as records from './records.ts'
+import * as retries from './retries.ts'
+
+const RULES: Readonly<Partial<Record<Verdict, readonly Rule[]>>> = {
+  DUPLICATE: [
+    duplicates.shortRetention,
+    duplicates.keyIgnored,
+    outside.callWithoutKey,
+    outside.callWithNewKey,
+    outside.callThatCannotBeRepeated,
+    outside.publishBeforeCommit,
+    outside.messageWithoutStableId,
+    duplicates.newKeyInLookUp,
+    records.outsideOurTransaction,
+    records.anotherConnection,
+    duplicates.expiredLock,
+    duplicates.lookThenInsert,
+    duplicates.newKeyInInsert,
+    duplicates.conflictWithoutIndex,
+    duplicates.ignoredConflict,
+    records.workWithoutRecord,
+    duplicates.readThenWrite,
+    duplicates.repeatNotRecognized,
+  ],
+  LOST: [
+    losses.payloadNotCompared,
+    losses.orderMatters,
+    losses.nackWithoutRequeue,
+    outside.messageNotPersistent,
+    outside.publishWithoutConfirm,
+    outside.publishAfterCommit,
+    losses.ackBeforeCommit,
+    losses.answerBeforeCommit,
+    losses.partialRetry,
+    losses.swallowedError,
+    records.anotherConnection,
+    records.recordWithoutWork,
+  ],
+  STUCK: [
+    retries.transactionLeftAborted,
+    retries.silentAfterError,
+    retries.storedError,
+    retries.claimNeverEnds,
+    retries.ourLeaseTooLong,
+    retries.conflictFailsRepeats,
+    records.anotherConnection,
+    outside.publishAfterCommit,
+    records.recordBlocksRetries,
+  ],
+  'RESPONSE DIFFERS': [retries.claimNeverEnds, retries.conflictFailsRepeats, retries.answerNotReplayed],
+}
+
+/** The rules above compare a run with the one without faults. If that one fails too, only these apply. */
+const WITHOUT_FAULT: readonly Rule[] = [losses.keyWithoutScope, outside.messageWithoutStableId, failsWithoutFault]
+
+export function diagnose(failure: Failure): Diagnosis {
+  const { fault, run } = failure
+  const rules = fault === 'none' || fault === 'alone' || fault === 'behind' ? WITHOUT_FAULT : RULES[run.verdict]
+  for (const rule of rules ?? []) {
+    const diagnosis = rule(failure)
+    if (diagnosis !== undefined) return diagnosis
+  }
+  return { cause: 'no-known-cause', about: [run.verdict], sentence: observation(failure) }
+}
+
+function failsWithoutFault({ run, steps }: Failure): Diagnosis {
+  const failed = steps.find(({ boundary }) => boundary.answer?.failed === true)
+  const error = failed === undefined ? '' : `, after ${named(failed)} failed with ${failed.boundary.answer?.text}`
+  const seen = run.verdict === 'STUCK' ? 'the delivery never succeeds' : wrongCounts(run) || 'the answers differ'
+  return {
+    cause: 'fails-without-a-fault',
+    sentence: `Without any fault, ${seen}${error}: make the plain run work first, and check \`setUp\`, \`deliver\`, \`effects\` and \`expect\` in the drill file.`,
+  }
+}
+
+/** States what was observed, and what must hold. */
+function observation({ run, doubled, missing }: Failure): string {
+  if (run.verdict === 'STUCK') {
+    return 'The delivery never succeeded, although it was repeated: after a failed try, a later one must be able to finish the work and report success.'
+  }
+  if (run.verdict === 'DUPLICATE') {
+    return `${doubled === undefined ? 'The effect' : named(doubled)} happened more than once (${wrongCounts(run)}): a repeat must find a record that was committed together with the effect, and skip the work.`
+  }
+  return `The delivery was reported as done without ${missing === undefined ? 'its effect' : named(missing)} (${wrongCounts(run)}): success may be reported only after every effect is permanent.`
+}
+
+function wrongCounts({ counts, expected }: Failure['run']): string {
+  return Object.entries(counts)
+    .filter(([name, count]) => count !== expected[name])
+    .map(([name, count]) => `\`${name}\` is ${count} instead of ${expected[name] ?? 0}`)
+    .join(' and ')
+}
