@@ -16,6 +16,7 @@ import { createRequire } from 'node:module'
 import { dirname, extname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { openFolder } from './folder.ts'
+import { watchOwnConnections } from './own-connections.ts'
 
 /** A module that any process can import. */
 export interface Compiled {
@@ -44,6 +45,7 @@ export async function compile(path: string): Promise<Compiled> {
 
 /** Imports the module compiled from `path`. @throws {TypeError} It cannot be loaded; the message is one line. */
 export async function load({ url }: Compiled, path: string): Promise<unknown> {
+  watchOwnConnections()
   try {
     return await import(url)
   } catch (error) {

@@ -1,7 +1,7 @@
 /**
  * Gateway: the proxy for all connections of one process of the handler.
  *
- * It has two ports. The process gets the first as the address of database and broker, before its run is known; the
+ * It has two ports. The process gets the first as the address of database, broker and Redis, before its run is known; the
  * destination is set when a run takes the process. The process redirects every other connection to the second port
  * (./outgoing.ts), and reports its source port and original destination.
  *
@@ -12,11 +12,14 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { bounded } from '../../../shared/waiting.ts'
-import { hasLiveKey } from '../resources/refuse.ts'
+import { DrillRefused, hasLiveKey } from '../resources/refuse.ts'
 import { amqpCodec } from '../wire/amqp.ts'
 import type { Codec } from '../wire/codec.ts'
-import { httpCodec } from '../wire/http.ts'
+import { exchangesCodec } from '../wire/exchanges.ts'
 import { postgresCodec } from '../wire/postgres.ts'
+import { codecOf, type Protocol, protocolOf } from '../wire/protocols.ts'
+import { redisCodec } from '../wire/redis.ts'
+import { type FirstPacket, firstPacket } from './first-packet.ts'
 import { type Decide, type Link, link } from './link.ts'
 import { type TlsOptions, unpacked } from './outgoing-tls.ts'
 
@@ -27,6 +30,8 @@ export interface Address {
 
 /** The original destination of a connection, and its TLS options. */
 export interface Target extends Address {
+  /** A Unix socket, in place of host and port. */
+  readonly path?: string | undefined
   readonly tls?: TlsOptions | undefined
 }
 
@@ -36,10 +41,18 @@ export interface Route {
   readonly database: string
   readonly amqp?: Address | undefined
   readonly vhost: string
+  /** The Redis of the run. @param insteadOf - The port that the handler wanted to reach. */
+  redis(insteadOf?: number): Promise<Address>
+  /** Whether the target is the `provider`, which belongs to this run alone. */
+  isProvider(target: Target): boolean
+  /** Ends the drill with this error, because the run cannot give a true verdict. */
+  refuse(error: unknown): void
+  /** Resolves with the first error of `refuse`. */
+  readonly refused: Promise<unknown>
 }
 
 export interface Gateway {
-  /** The port for both database and broker: their protocols differ in the first bytes. */
+  /** The port for database, broker and Redis: their protocols differ in the first bytes. */
   readonly port: number
   /** The port to which the process redirects its other connections. */
   readonly outgoingPort: number
@@ -73,6 +86,13 @@ export async function openGateway(): Promise<Gateway> {
   const targets = new Map<number, (target: Target) => void>()
   const known = new Map<number, Target>()
   let route: Route | undefined
+  let onRoute: (route: Route) => void = () => {}
+  const led = new Promise<Route>((resolve) => {
+    onRoute = resolve
+  })
+  /** Connections that have no link yet. */
+  const opening = new Set<Socket>()
+  let unread = 0
   let quietSince = performance.now()
   let current: Decide = () => 'pass'
   let acknowledged = 0
@@ -81,26 +101,32 @@ export async function openGateway(): Promise<Gateway> {
     if (side === 'after' && step.kind === 'amqp' && step.label !== 'tx.commit' && step.answer?.text === 'sent') {
       if (!step.label.startsWith('publish')) acknowledged += 1
     }
+    step.unread = unread
     return current(step, side)
   }
   const onBytes = (): void => {
     quietSince = performance.now()
   }
 
-  const join = (client: Socket, { host, port, tls }: Target, codec: Codec, first?: Buffer): Link => {
-    const server =
-      tls === undefined
-        ? connect({ host, port, allowHalfOpen: true })
-        : connectTls({ ...unpacked(tls), host, port, ALPNProtocols: ['http/1.1'] })
+  const join = (client: Socket, server: Socket, codec: Codec, { speaker, bytes }: FirstPacket): Link => {
     const joined = link(client, server, codec, decide, onBytes)
     links.add(joined)
     void joined.closed.then(() => {
       links.delete(joined)
       brokerLinks.delete(joined)
     })
-    if (first !== undefined) client.emit('data', first)
+    if (bytes.length > 0) (speaker === 'client' ? client : server).emit('data', bytes)
+    for (const socket of [client, server]) opening.delete(socket.resume())
     return joined
   }
+  const hold = (socket: Socket): Socket => {
+    opening.add(socket)
+    return socket.on('error', () => {}).once('close', () => opening.delete(socket))
+  }
+  const unknownProtocol = (): Codec =>
+    exchangesCodec(() => {
+      unread += 1
+    })
 
   const withoutLiveKeys = (codec: Codec): Codec => ({
     ...codec,
@@ -110,18 +136,48 @@ export async function openGateway(): Promise<Gateway> {
     },
   })
 
+  const joinRedis = async (client: Socket, first: FirstPacket, insteadOf?: number): Promise<void> => {
+    // A client that a module opens on import waits here until a run takes the process.
+    const { redis, refuse } = await led
+    try {
+      const address = await redis(insteadOf)
+      if (!client.destroyed) join(client, dial(address), withoutLiveKeys(redisCodec(unknownProtocol(), true)), first)
+    } catch (error) {
+      refuse(error)
+      client.destroy()
+    }
+  }
+  const joinOutgoing = async (client: Socket, target: Target): Promise<void> => {
+    const server = hold(dial(target))
+    const first = await firstPacket(client, server)
+    const protocol = protocolOf(first.bytes, first.speaker)
+    const ownAddress = OWN_ADDRESS[protocol]
+    if ((protocol !== 'redis' && ownAddress === undefined) || route?.isProvider(target) === true) {
+      join(client, server, withoutLiveKeys(codecOf(protocol, unknownProtocol())), first)
+      return
+    }
+    server.destroy()
+    if (protocol === 'redis') return joinRedis(client, first, target.port)
+    client.destroy()
+    const { refuse } = await led
+    refuse(new DrillRefused(`The handler connects to ${ownAddress}, so that each run has its own data`))
+  }
+
   const wire = await listening((client) => {
-    client.on('error', () => {})
-    client.once('data', (first: Buffer) => {
+    hold(client).once('data', (bytes: Buffer) => {
+      client.pause()
+      const first: FirstPacket = { speaker: 'client', bytes }
+      const isBroker = bytes.toString('latin1', 0, 4) === 'AMQP'
+      // PostgreSQL starts with a length, whose first byte is 0.
+      if (!isBroker && bytes[0] !== 0) return void joinRedis(client, first)
       if (route === undefined) return client.destroy()
-      const isBroker = first.toString('latin1', 0, 4) === 'AMQP'
-      if (!isBroker) return join(client, route.postgres, postgresCodec(route.database), first)
+      if (!isBroker) return join(client, dial(route.postgres), postgresCodec(route.database), first)
       if (route.amqp === undefined) return client.destroy()
-      return brokerLinks.add(join(client, route.amqp, amqpCodec(route.vhost), first))
+      return brokerLinks.add(join(client, dial(route.amqp), amqpCodec(route.vhost), first))
     })
   })
   const outgoing = await listening((client) => {
-    client.on('error', () => {})
+    hold(client)
     const { remotePort = 0 } = client
     const target = new Promise<Target>((resolve) => {
       const reported = known.get(remotePort)
@@ -132,9 +188,8 @@ export async function openGateway(): Promise<Gateway> {
     void bounded(target, TARGET_MS).then((result) => {
       known.delete(remotePort)
       targets.delete(remotePort)
-      if (result.kind === 'timeout') return client.destroy()
-      join(client, result.value, withoutLiveKeys(httpCodec()))
-      return client.resume()
+      if (result.kind === 'timeout') return void client.destroy()
+      return joinOutgoing(client, result.value).catch(() => void client.destroy())
     })
   })
 
@@ -164,6 +219,7 @@ export async function openGateway(): Promise<Gateway> {
     },
     lead(to) {
       route = to
+      onRoute(to)
     },
     expect(localPort, target) {
       const waiting = targets.get(localPort)
@@ -176,10 +232,22 @@ export async function openGateway(): Promise<Gateway> {
     },
     async close() {
       for (const server of [wire, outgoing]) server.close()
+      for (const socket of opening) socket.destroy()
       for (const joined of links) joined.reset()
       await Promise.all([...links].map(({ closed }) => bounded(closed, CLOSE_MS)))
     },
   }
+}
+
+/** A database or a broker at an address of the handler's own would be shared by all runs, and may hold real data. */
+const OWN_ADDRESS: Readonly<Partial<Record<Protocol, string>>> = {
+  postgres: 'PostgreSQL at an address of its own. Use `databaseUrl` or DATABASE_URL',
+  amqp: 'RabbitMQ at an address of its own. Name its `queues`, and use `amqpUrl` or AMQP_URL',
+}
+
+function dial({ host, port, path, tls }: Target): Socket {
+  const options = { ...(path === undefined ? { host, port } : { path }), allowHalfOpen: true }
+  return tls === undefined ? connect(options) : connectTls({ ...unpacked(tls), ...options })
 }
 
 async function listening(onConnection: (client: Socket) => void): Promise<Server> {

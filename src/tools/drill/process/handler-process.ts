@@ -7,7 +7,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Bounded, bounded } from '../../../shared/waiting.ts'
+import { bounded } from '../../../shared/waiting.ts'
 import { watchStopped } from '../../testing/services/watchdog.ts'
 import { esbuildOf } from '../file/compile.ts'
 import { openFolder } from '../file/folder.ts'
@@ -52,12 +52,16 @@ export interface ProcessKind {
   /** Connection strings whose host and port are replaced by the gateway's. */
   readonly databaseUrl: string
   readonly amqpUrl: string | undefined
+  /** Whether REDIS_URL leads to the gateway. */
+  readonly redis?: boolean | undefined
   readonly env: Readonly<Record<string, string | undefined>>
 }
 
 const LOAD_MS = 60_000
 const START_MS = 30_000
 const OUTPUT_CHARS = 4_000
+const PRINTED_LINES = 30
+const DRAIN_MS = 500
 
 /** Starts a process; resolves at once, `start` waits until it has loaded. */
 export async function spawnHandler(kind: ProcessKind): Promise<HandlerProcess> {
@@ -71,9 +75,10 @@ export async function spawnHandler(kind: ProcessKind): Promise<HandlerProcess> {
   }
   const databaseUrl = through(kind.databaseUrl, gateway.port)
   const amqpUrl = kind.amqpUrl === undefined ? '' : through(kind.amqpUrl, gateway.port)
+  const redis = kind.redis === true ? { REDIS_URL: redisUrlOf(gateway) } : {}
   const child = fork(kind.entry, [JSON.stringify(args)], {
     execArgv: ['--enable-source-maps'],
-    env: { ...kind.env, DATABASE_URL: databaseUrl, AMQP_URL: amqpUrl, DRILL: '1' },
+    env: { ...kind.env, ...redis, DATABASE_URL: databaseUrl, AMQP_URL: amqpUrl, DRILL: '1' },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     // Keeps Ctrl+C from the process. The drill ends it itself; otherwise its death would look like a crash of the
     // handler.
@@ -110,6 +115,7 @@ class ForkedHandler implements HandlerProcess {
   readonly #databaseUrl: string
   readonly #amqpUrl: string
   readonly #loaded: Promise<void>
+  readonly #drained: Promise<unknown>
   #started: ((message: Extract<FromProcess, { kind: 'started' | 'failed' }>) => void) | undefined
   readonly #jobs = new Map<number, (error: string | undefined) => void>()
   #pings: (() => void)[] = []
@@ -133,6 +139,7 @@ class ForkedHandler implements HandlerProcess {
         this.#output = `${this.#output}${chunk.toString()}`.slice(-OUTPUT_CHARS)
       })
     }
+    this.#drained = new Promise((resolve) => child.once('close', resolve))
     let loaded: () => void = () => {}
     let failed: (error: Error) => void = () => {}
     this.#loaded = new Promise((resolve, reject) => {
@@ -193,15 +200,31 @@ class ForkedHandler implements HandlerProcess {
 
   async start(route: Route, world: DrillWorld, serves: boolean): Promise<void> {
     this.gateway.lead(route)
-    inTime(await bounded(this.#loaded, LOAD_MS), 'loading the drill file')
+    const refused = route.refused.then((error) => Promise.reject(error))
+    const loaded = this.#loaded.catch((error: Error) => this.#fail(error.message))
+    if ((await bounded(Promise.race([loaded, refused]), LOAD_MS)).kind === 'timeout') {
+      await this.#fail(`loading the drill file took too long (${LOAD_MS / 1_000} s)`)
+    }
     const answer = new Promise<Extract<FromProcess, { kind: 'started' | 'failed' }>>((resolve) => {
       this.#started = resolve
     })
-    const led: DrillWorld = { ...world, databaseUrl: this.#databaseUrl, amqpUrl: this.#amqpUrl }
+    const redisUrl = world.redisUrl === '' ? '' : redisUrlOf(this.gateway)
+    const led: DrillWorld = { ...world, databaseUrl: this.#databaseUrl, amqpUrl: this.#amqpUrl, redisUrl }
     this.#send({ kind: 'start', world: led, serves })
-    const started = inTime(await bounded(answer, START_MS), '`start`')
-    if (started.kind === 'failed') throw new Error(`the handler did not start: ${started.message}`)
-    this.port = started.port ?? 0
+    const started = await bounded(Promise.race([answer, refused]), START_MS)
+    if (started.kind === 'timeout') return this.#fail(`\`start\` took too long (${START_MS / 1_000} s)`)
+    if (started.value.kind === 'failed') return this.#fail(`the handler did not start: ${started.value.message}`)
+    this.port = started.value.port ?? 0
+  }
+
+  /** Ends the process and throws, with its last output. */
+  async #fail(message: string): Promise<never> {
+    await this.kill()
+    // The pipes are read to their end only after the exit. A child of the handler can keep them open.
+    await bounded(this.#drained, DRAIN_MS)
+    const lines = this.#output.trim().split('\n').slice(-PRINTED_LINES)
+    if (lines.join('') === '') throw new Error(message)
+    throw new Error([message, 'The handler printed:', ...lines.map((line) => `  ${line}`)].join('\n'))
   }
 
   job(argument: unknown): Promise<void> {
@@ -261,10 +284,7 @@ class ForkedHandler implements HandlerProcess {
   }
 }
 
-function inTime<T>(result: Bounded<T>, what: string): T {
-  if (result.kind === 'timeout') throw new Error(`${what} took too long`)
-  return result.value
-}
+const redisUrlOf = ({ port }: Gateway): string => `redis://127.0.0.1:${port}`
 
 function through(url: string, port: number): string {
   const led = new URL(url)

@@ -36,8 +36,12 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
   let waiting = 0
   let over = false
   let abandoned = false
+  /** Lets the client's bytes go on after a step that is forwarded alone. */
+  let goOn = (): void => {}
+  let isServerGone = false
   const reset = (): void => {
     over = true
+    goOn()
     client.resetAndDestroy()
     // Not a reset, so that the bytes already forwarded still arrive.
     server.end()
@@ -61,7 +65,10 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
       // A write to a peer that has closed the connection causes a reset.
       if (decision === 'reset' || abandoned) return reset()
       const out = typeof decision === 'object' ? codec.refuse?.(asks, decision.refuse) : piece.bytes
+      const answered =
+        piece.alone === true && !isServerGone ? new Promise<void>((resolve) => (goOn = resolve)) : undefined
       await write(server, out ?? piece.bytes)
+      await answered
       if (piece.oneWay === true) {
         asks.answer = { text: 'sent', failed: false, durable: true, inTransaction: false }
         waiting -= 1
@@ -70,11 +77,13 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
     }
   }
   const fromServer = async (bytes: Buffer): Promise<void> => {
-    for (const { bytes: part, answers } of codec.fromServer(bytes)) {
+    for (const { bytes: part, asks, answers } of codec.fromServer(bytes)) {
       if (over) return
+      if (asks !== undefined && (await decide(asks, 'before')) === 'reset') return reset()
       if (answers !== undefined) {
-        waiting -= 1
+        if (asks === undefined) waiting -= 1
         if ((await decide(answers, 'after')) === 'reset') return reset()
+        if (asks === undefined) goOn()
       }
       await write(client, part)
     }
@@ -92,7 +101,12 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
   })
   // The end of a connection is forwarded after the bytes that are queued.
   const clientGone = (): void => void clientQueue.then(() => server.end())
-  const serverGone = (): void => void serverQueue.then(() => abandoned || client.end())
+  const serverGone = (): void =>
+    void serverQueue.then(() => {
+      isServerGone = true
+      goOn()
+      return abandoned || client.end()
+    })
   client
     .on('end', clientGone)
     .on('close', clientGone)
@@ -101,6 +115,9 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
     .on('end', serverGone)
     .on('close', serverGone)
     .on('error', () => {})
+  // A side may have ended before the protocol was known. Its first packet is queued in this turn of the event loop.
+  if (client.readableEnded || client.destroyed) setImmediate(clientGone)
+  if (server.readableEnded || server.destroyed) setImmediate(serverGone)
   return {
     codec,
     get waiting() {

@@ -2,7 +2,7 @@
  * Outgoing TLS: runs in the handler's process. A TLS connection goes to the gateway unencrypted, and the gateway does
  * the TLS with the same certificates and checks. So https calls can be traced and cut off like http calls.
  *
- * Some connections keep their own TLS and are not traced: HTTP/2, those with custom checks or contexts, and TLS inside
+ * Some connections keep their own TLS, so that the gateway cannot read them: HTTP/2, those with custom checks or contexts, and TLS inside
  * another connection (proxies).
  *
  * @module
@@ -91,6 +91,8 @@ function tlsOptionsFrom(options: Options): TlsOptions {
     rejectUnauthorized: process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0',
     ...(isIP(host) === 0 ? { servername: host } : {}),
   }
+  // A server of another protocol may refuse a client that offers HTTP.
+  if (options['ALPNProtocols'] !== undefined) forwarded['ALPNProtocols'] = ['http/1.1']
   for (const name of HANDED_OVER) {
     const value = options[name]
     // An agent passes '' if the host is an IP address.

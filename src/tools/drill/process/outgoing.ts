@@ -8,6 +8,7 @@
  */
 
 import { Socket } from 'node:net'
+import { resolve } from 'node:path'
 import { TLSSocket } from 'node:tls'
 import { redirectTls, type TlsOptions, tlsOptionsOf } from './outgoing-tls.ts'
 
@@ -27,6 +28,7 @@ interface ConnectOptions {
 }
 
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1|\[::1\]|)$/i
+const POSTGRES_SOCKET = /\.s\.PGSQL\.\d+$/
 
 /** @param report - Sends the source port and the original destination of a connection to the drill. */
 export function redirectOutgoing(
@@ -36,6 +38,7 @@ export function redirectOutgoing(
     readonly localPort: number
     readonly host: string
     readonly port: number
+    readonly path?: string | undefined
     readonly tls?: TlsOptions | undefined
   }) => void,
 ): void {
@@ -46,23 +49,35 @@ export function redirectOutgoing(
     const [normalized] = args
     const isNormalized = Array.isArray(normalized)
     const [options, callback] = isNormalized ? (normalized as [ConnectOptions, unknown]) : normalizedArguments(args)
-    // Agents of node:http pass null.
-    const path = options.path ?? undefined
+    // Agents of node:http pass null. With an empty path, too, Node.js connects to the host.
+    const path = options.path || undefined
     const host = options.host ?? 'localhost'
-    const port = Number(options.port)
-    if (path !== undefined && !/\.s\.PGSQL\.\d+$/.test(path)) return original.apply(this, args)
-    if (path !== undefined || (!LOOPBACK.test(host) && !hosts.includes(host))) return refused(this, path ?? host)
-    if (!LOOPBACK.test(host) && this instanceof TLSSocket) return original.apply(this, args)
-    if (LOOPBACK.test(host) && (port === wirePort || this instanceof TLSSocket)) return original.apply(this, args)
+    const port = path === undefined ? Number(options.port) : 0
+    const isAllowed = path === undefined ? LOOPBACK.test(host) || hosts.includes(host) : !POSTGRES_SOCKET.test(path)
+    if (!isAllowed) return refused(this, path ?? host)
+    // A TLSSocket for a path already has the handle of a pipe, which cannot connect to a port.
+    if (path !== undefined && this instanceof TLSSocket) return original.apply(this, args)
+    if (LOOPBACK.test(host) && port === wirePort) return original.apply(this, args)
     this.prependOnceListener('connect', () => {
       if (this.localPort !== undefined)
-        report({ kind: 'outgoing', localPort: this.localPort, host, port, tls: tlsOptionsOf(this) })
+        report({
+          kind: 'outgoing',
+          localPort: this.localPort,
+          host,
+          port,
+          path: absolute(path),
+          tls: tlsOptionsOf(this),
+        })
     })
-    const led = { ...options, host: '127.0.0.1', port: outgoingPort }
+    const led = { ...options, path: undefined, host: '127.0.0.1', port: outgoingPort }
     if (!isNormalized) return original.call(this, led, callback)
     return original.call(this, Object.assign([led, callback], marks(normalized)))
   })
 }
+
+/** The handler may have changed its working directory. Abstract sockets of Linux start with a zero byte. */
+const absolute = (path: string | undefined): string | undefined =>
+  path === undefined || path.startsWith('\0') ? path : resolve(path)
 
 function normalizedArguments(args: readonly unknown[]): [ConnectOptions, unknown] {
   const callback = args.findLast((arg) => typeof arg === 'function')

@@ -28,6 +28,8 @@ export type FromProcess =
       readonly localPort: number
       readonly host: string
       readonly port: number
+      /** Set for a Unix socket. */
+      readonly path?: string | undefined
       /** Set if the gateway must connect with TLS. */
       readonly tls?: TlsOptions | undefined
     }

@@ -12,6 +12,7 @@ import { type Baseline, NO_BASELINE } from '../run/baseline.ts'
 import type { Restarts } from '../run/faults.ts'
 import { openBroker } from './broker.ts'
 import { openDatabases } from './databases.ts'
+import { openRedisServers } from './redis.ts'
 import type { Permissions } from './refuse.ts'
 import { openSandbox, type Sandbox } from './sandbox.ts'
 import { createUptime } from './uptime.ts'
@@ -45,7 +46,7 @@ export interface Resources {
 /** A run spends about half of its time waiting for a lease, a time-out or the server. */
 const RUNS_PER_WORKER = 2
 
-export async function openResources(drill: Drill, compiled: Compiled, options: ResourceOptions): Promise<Resources> {
+export async function openResources(given: Drill, compiled: Compiled, options: ResourceOptions): Promise<Resources> {
   const { permissions, env } = options
   const closing: (() => Promise<unknown>)[] = []
   const close = async (): Promise<void> => {
@@ -54,6 +55,9 @@ export async function openResources(drill: Drill, compiled: Compiled, options: R
     if (failures.length > 0) throw failures[0]
   }
   try {
+    const redis = await openRedisServers(given)
+    closing.push(() => redis.close())
+    const { drill } = redis
     const [databases, broker] = await both(
       openDatabases(options.databaseUrl, drill.path, permissions),
       openBroker(drill, options.amqpUrls, RUNS_PER_WORKER * options.workers, permissions),
@@ -69,6 +73,7 @@ export async function openResources(drill: Drill, compiled: Compiled, options: R
       hosts: permissions.allowHosts,
       databaseUrl: databases.url,
       amqpUrl: broker?.url,
+      redis: drill.redis,
       env,
     }
     const processes = spareProcesses(kind, Math.min(options.workers, runs))
@@ -84,7 +89,7 @@ export async function openResources(drill: Drill, compiled: Compiled, options: R
       baseline: NO_BASELINE,
       restarts: { restart: apart(databases.restart), 'broker-restart': apart(broker?.restart) },
       versions: { node: process.version, postgres: databases.version },
-      openSandbox: async () => openSandbox({ drill, uptime, databases, broker }, await databases.create()),
+      openSandbox: async () => openSandbox({ drill, uptime, databases, broker, redis }, await databases.create()),
       processes,
       close,
     }

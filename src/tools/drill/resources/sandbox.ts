@@ -1,5 +1,5 @@
 /**
- * Sandbox: the fresh database, queues and provider of one run, in which its effects are counted.
+ * Sandbox: the fresh database, queues, Redis and provider of one run, in which its effects are counted.
  *
  * @module
  */
@@ -10,6 +10,8 @@ import { callHook } from '../file/hook.ts'
 import type { Route } from '../process/gateway.ts'
 import type { Broker } from './broker.ts'
 import { type Databases, rowsOf } from './databases.ts'
+import { otherRoutes } from './other-routes.ts'
+import { type RedisServers, type RunRedis, withRedisUrl } from './redis.ts'
 import type { Uptime } from './uptime.ts'
 import type { PgClient } from './vendors.ts'
 import type { Vhost } from './vhost.ts'
@@ -18,6 +20,7 @@ export interface Sandbox {
   readonly route: Route
   readonly world: DrillWorld
   readonly vhost: Vhost | undefined
+  readonly redis: RunRedis
   readonly place: DrillPlace
   /** The current value of each count. */
   counts(): Promise<Readonly<Record<string, number>>>
@@ -29,15 +32,19 @@ export interface Servers {
   readonly uptime: Uptime
   readonly databases: Databases
   readonly broker: Broker | undefined
+  readonly redis: RedisServers
 }
 
-export async function openSandbox({ drill, uptime, databases, broker }: Servers, database: string): Promise<Sandbox> {
+export async function openSandbox(servers: Servers, database: string): Promise<Sandbox> {
+  const { drill, uptime, databases, broker } = servers
   const [provider, vhost] = await Promise.all([providerOf(drill), broker?.take()])
+  // After the provider, so that a provider that fails leaves no server behind.
+  const redis = await servers.redis.open()
   const session = reopening(() => databases.client(database))
   const place: DrillPlace = {
     databaseUrl: databases.urlOf(database),
     amqpUrl: vhost?.url ?? '',
-    redisUrl: '',
+    redisUrl: redis.url,
     query: session.query,
     get provider(): DrillProvider {
       if (provider === undefined) throw new TypeError('the drill names no `provider`')
@@ -50,10 +57,12 @@ export async function openSandbox({ drill, uptime, databases, broker }: Servers,
       database,
       amqp: broker?.address,
       vhost: vhost?.name ?? '/',
+      ...otherRoutes(redis, provider?.url ?? ''),
     },
-    world: { databaseUrl: '', amqpUrl: '', redisUrl: '', providerUrl: provider?.url ?? '' },
+    world: { databaseUrl: '', amqpUrl: '', redisUrl: redis.url, providerUrl: provider?.url ?? '' },
     vhost,
-    place,
+    redis,
+    place: withRedisUrl(place, redis.url),
     counts: () =>
       uptime.whileUp(async () => {
         const counted: [string, number][] = []
@@ -61,6 +70,7 @@ export async function openSandbox({ drill, uptime, databases, broker }: Servers,
         return Object.fromEntries(counted)
       }),
     async close() {
+      await redis.close()
       await vhost?.release()
       await session.end()
       if (provider !== undefined) await callHook('`stop` of the provider', () => provider.stop())

@@ -5,6 +5,7 @@
  */
 
 import type { Answer, Step } from '../wire/codec.ts'
+import { EXCHANGE } from '../wire/exchanges.ts'
 import type { Facts } from '../wire/facts.ts'
 
 /** The n-th step of this kind and label that one process takes. */
@@ -30,6 +31,10 @@ export interface Boundary extends BoundaryName {
   toldAfter?: number | undefined
   /** From when on its transaction was known to have found or changed a row. Undefined for an empty poll. */
   busyFrom?: 'before' | 'after' | 'later' | undefined
+  /** How many packets of unknown protocols the process had exchanged when the step was sent. */
+  readonly unreadBefore?: number | undefined
+  /** The same when the step was answered. */
+  unreadAfter?: number | undefined
 }
 
 /** The steps of one process. */
@@ -39,6 +44,10 @@ export interface Trace {
   /** Where the first fault hit the process. */
   readonly struckAt: Boundary | undefined
 }
+
+/** Whether the step belongs to an unknown protocol. It may be a ping, which another run does not have. */
+export const isExchange = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): boolean =>
+  kind === 'socket' && label === EXCHANGE
 
 /** The name of a step, without its number. */
 export const stepName = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): string => `${kind}:${label}`

@@ -10,7 +10,8 @@ import { resultOf, type WindowResult } from '../result.ts'
 import { firstFaultOf, matching, named, namesPair, withEqualOnes } from './choose.ts'
 import { everydayWindows } from './everyday.ts'
 import { execute, PLAIN, type RunResult } from './execute.ts'
-import { deliveryWindows, type FoundWindow, pairsOf, windowsOf } from './find-windows.ts'
+import { deliveryWindows, type FoundWindow, isAtExchange, pairsOf, windowsOf } from './find-windows.ts'
+import { isGood } from './judge.ts'
 import { inPool } from './pool.ts'
 import type { Tally } from './tally.ts'
 import { type Fault, faultText, type Window, windowName } from './window.ts'
@@ -107,6 +108,8 @@ async function runAll(
     })
     open -= 1
     if (run === undefined) return
+    // An exchange that no further run has was a ping.
+    if (!run.reached && isAtExchange(next.window) && isGood(run.verdict)) return tally.remove(next)
     const own = resultOf(next, run)
     const equals = chosen.filter(({ equalTo }) => equalTo === next.name)
     tally.add([own, ...equals.map((equal) => ({ ...own, ...equal, run: undefined }))])

@@ -8,13 +8,13 @@
  */
 
 import type { Drill } from '../file/checked.ts'
-import { type Boundary, sameBoundary } from './boundary.ts'
+import { type Boundary, isExchange, sameBoundary } from './boundary.ts'
 import type { FoundWindow } from './find-windows.ts'
 import type { Fault } from './window.ts'
 
 /** With the run without faults they are ten. */
 const EVERYDAY_WINDOWS = 9
-const WRITE = /^(?:insert into|update|delete from|merge into) (\S+)/
+const WRITE = /^(?:MySQL )?(?:insert into|update|delete from|merge into) (\S+)/
 
 /** Returns windows that need a run of their own, the most common fault first. */
 export function everydayWindows(
@@ -32,9 +32,14 @@ export function everydayWindows(
   }
   const lasting = trace.filter(({ answer }) => answer?.durable === true)
   const writes = trace.filter((step) => WRITE.test(step.label) || (lasting.includes(step) && step.label !== 'COMMIT'))
-  const outside = lasting.find(({ kind, label }) => kind === 'http' || (kind === 'amqp' && label.startsWith('publish')))
+  const outside =
+    lasting.find(({ kind, label }) => kind === 'http' || /^(publish|send mail)/.test(label)) ??
+    lasting.findLast(isExchange)
   const effect =
-    writes.find((step) => isCounted(step, counts)) ?? outside ?? writes.findLast(({ kind }) => kind === 'sql')
+    writes.find((step) => isCounted(step, counts)) ??
+    outside ??
+    writes.findLast(({ kind }) => kind === 'sql') ??
+    writes.at(-1)
   const lastingAt = (step: Boundary | undefined): Boundary | undefined =>
     step === undefined ? undefined : lasting.find((one) => trace.indexOf(one) >= trace.indexOf(step))
   const refused = (step: Boundary | undefined): FoundWindow | undefined =>

@@ -18,6 +18,7 @@ import type { Death, RunEvent } from './event.ts'
 import { arm, type FaultContext } from './faults.ts'
 import { hasKey, otherPayloadOf } from './find-windows.ts'
 import { type Ended, isGood, judge, type Verdict } from './judge.ts'
+import { withLocksExpiring } from './lock-expiry.ts'
 import { earlierPlace } from './polls.ts'
 import { type Actor, Run } from './run.ts'
 import { deliver } from './settle.ts'
@@ -158,15 +159,22 @@ async function runWindow(
       onActor(actor, context)
     },
   })
+  let refusal: { readonly error: unknown } | undefined
+  void sandbox.route.refused.then((error) => {
+    refusal = { error }
+    run.stall.giveUp()
+  })
   try {
     await run.start()
     const playedAt = performance.now()
-    const otherDone = await play(run, resources, window, sandbox)
+    const otherDone = await withLocksExpiring(run, play(run, resources, window, sandbox))
     const vainMs = run.ended.reduce((sum, ended) => sum + (ended.vainMs ?? 0), 0)
     const settledMs = performance.now() - playedAt - vainMs
     // The usual duration is now known, so missing effects get as much time as they will get in later runs.
     if (resources.baseline === NO_BASELINE) run.stall.setSettleMs(drill.settleMs + settledMs)
     const counts = await countEffects(run, promised)
+    if (refusal !== undefined) throw refusal.error
+    if (fault === 'none') await sandbox.redis.noteFinished()
     const expected = promised ?? someOf(counts, drill.expected)
     const { ended, deaths, events, actors } = run
     if (actors.some(({ process }) => process.gateway.sentLiveKey)) {

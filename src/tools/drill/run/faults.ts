@@ -8,6 +8,7 @@ import { pause } from '../../../shared/waiting.ts'
 import type { Drill } from '../file/checked.ts'
 import type { Decision, Side } from '../process/link.ts'
 import { deliverDuplicate } from './duplicate.ts'
+import { expireLocks } from './lock-expiry.ts'
 import type { Actor, Run } from './run.ts'
 import type { BoundaryFault, Injection } from './window.ts'
 
@@ -90,6 +91,7 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
     mark(`stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
     actor.process.signal('SIGSTOP')
     const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs, run.givenUp)])
+    await expireLocks(run)
     await deliverDuplicate(run, actor, second)
     run.note(actor.number, 'goes on (SIGCONT)')
     actor.process.signal('SIGCONT')

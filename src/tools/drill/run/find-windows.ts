@@ -2,8 +2,9 @@
  * Finds the windows of a handler in the trace of a run without faults.
  *
  * Two kills are equal if they leave the same state outside the process: a kill before COMMIT leaves the same as a kill
- * before any other statement of that transaction. Equal windows count as found, and share the verdict of one run. If
- * the process survives a fault, its own code decides how it continues, so every boundary is a window of its own.
+ * before any other statement of that transaction. Equal windows count as found, and share the verdict of one run. Bytes
+ * of an unknown protocol may change anything, so kills with such bytes between them are never equal. If the process
+ * survives a fault, its own code decides how it continues, so every boundary is a window of its own.
  *
  * @module
  */
@@ -12,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Drill, isRequest } from '../file/checked.ts'
 import type { RequestDelivery } from '../file/format.ts'
 import type { Side } from '../process/link.ts'
-import type { Boundary, Trace } from './boundary.ts'
+import { type Boundary, isExchange, type Trace } from './boundary.ts'
 import { type Placed, withoutEmptyPolls } from './polls.ts'
 import { type BoundaryFault, type Fault, type Injection, type Window, windowName } from './window.ts'
 
@@ -26,6 +27,8 @@ export interface FoundWindow {
 /** A fault at one of these statements shows nothing that a fault at the next statement would not show. */
 const NOTHING = /^(BEGIN|ROLLBACK|set\b|select pg_|show\b|discard\b|listen\b|deallocate\b|savepoint\b|release\b)/
 const LOCKING = /^(insert into|update|delete from|merge into)\b|for update$/
+/** A client that polls has any number of exchanges. Later ones get no windows. */
+const EXCHANGES_MAX = 30
 const KEY_HEADER = /^idempotency-key$/i
 
 /** The faults that find most mistakes come first, in case the time runs out. */
@@ -89,12 +92,18 @@ export function pairsOf(drill: Drill, first: Window, traces: readonly Trace[]): 
   )
 }
 
+/** Whether a fault of a window is at a step of an unknown protocol. */
+export function isAtExchange({ at, second }: Window): boolean {
+  return [at, second?.at].some((place) => place !== undefined && isExchange(place))
+}
+
 function withEquals(found: readonly { window: Window; state: string | undefined }[]): readonly FoundWindow[] {
   const first = new Map<string, string>()
   return found.map(({ window, state }) => {
     const name = windowName(window)
     const equalTo = state === undefined ? undefined : first.get(state)
-    if (state !== undefined && equalTo === undefined) first.set(state, name)
+    // A run may lack an exchange, so no other window relies on its verdict.
+    if (state !== undefined && equalTo === undefined && !isAtExchange(window)) first.set(state, name)
     return equalTo === undefined ? { window, name } : { window, name, equalTo }
   })
 }
@@ -108,17 +117,26 @@ interface FoundInjection {
 function injectionsOf(trace: readonly Placed[]): readonly FoundInjection[] {
   const found: FoundInjection[] = []
   let lasting = 0
+  let unreadAtKill: number | undefined
   for (const { boundary, position, busy } of trace) {
     const { kind, label, nth, answer, toldBefore, toldAfter = toldBefore } = boundary
+    const { unreadBefore = 0, unreadAfter = unreadBefore } = boundary
+    const isUnknown = isExchange(boundary)
+    if (isUnknown && nth > EXCHANGES_MAX) continue
     const add = (fault: BoundaryFault, side: Side, state?: string): void => {
+      if (side === 'before' && answer?.waited === true) return
       found.push({
         injection: { fault, at: { kind, label, nth, position, side, ...(busy && { busy: busy(side) }) } },
         state,
       })
     }
-    const nothing = kind === 'sql' && NOTHING.test(label)
-    add('kill', 'before', `dead ${lasting} ${toldBefore}`)
-    if (!nothing) {
+    const nothing = kind !== 'http' && kind !== 'amqp' && NOTHING.test(label.replace(/^MySQL /, ''))
+    // After an exchange that was answered last, this kill would repeat the one before it.
+    if (!isUnknown || unreadBefore !== unreadAtKill)
+      add('kill', 'before', `dead ${lasting} ${toldBefore} ${unreadBefore}`)
+    // Most exchanges are handshakes, so they get only the faults that find most mistakes.
+    if (isUnknown) add('during', 'before')
+    else if (!nothing) {
       add('reset', 'before')
       add('during', 'before')
       add('pause', 'before')
@@ -129,7 +147,8 @@ function injectionsOf(trace: readonly Placed[]): readonly FoundInjection[] {
     if (kind === 'sql' && LOCKING.test(label)) add('deadlock', 'before')
     if (answer === undefined) continue
     if (answer.durable) lasting += 1
-    add('kill', 'after', `dead ${lasting} ${toldAfter}`)
+    add('kill', 'after', `dead ${lasting} ${toldAfter} ${unreadAfter}`)
+    unreadAtKill = isUnknown ? unreadAfter : undefined
     if (!answer.durable) continue
     // A one-way step has no answer that could be lost.
     if (answer.text !== 'sent') add('lost', 'after')

@@ -26,6 +26,7 @@ const REPEATS = 4
 const LAST_RESORT = 20
 /** Silence is tolerated this many times longer while a server still owes an answer. */
 const OWED = 3
+const NEARLY = 0.75
 
 export class StallDetector {
   readonly #options: StallOptions
@@ -118,6 +119,11 @@ export class StallDetector {
 
   giveUp(): void {
     this.#isStalled = true
+  }
+
+  /** Whether most of the settle time has passed without progress. */
+  get isNearlyStalled(): boolean {
+    return this.#held === 0 && this.now - this.#progressAt >= NEARLY * this.#settleMs
   }
 
   /** Once true, it stays true. */

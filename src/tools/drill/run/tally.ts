@@ -77,6 +77,13 @@ export class Tally {
     for (const result of results) this.#onChange(result)
   }
 
+  /** Forgets a window that the handler turned out not to have. */
+  remove({ name }: FoundWindow): void {
+    if (this.ended.aborted) return
+    this.#windows.delete(name)
+    this.#onChange()
+  }
+
   /** Records the error that ended the run of one window. */
   addError(found: FoundWindow, error: unknown): void {
     if (this.ended.aborted) return

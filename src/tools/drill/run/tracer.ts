@@ -60,6 +60,7 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
       connection: connection === undefined ? undefined : connections.indexOf(connection) + 1,
       facts,
       toldBefore: answered(),
+      unreadBefore: step.unread,
     }
     boundaries.push(boundary)
     ofStep.set(step, boundary)
@@ -97,6 +98,7 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
       if (side === 'after') {
         boundary.answer = step.answer
         boundary.toldAfter = answered()
+        boundary.unreadAfter = step.unread
       }
       noticeWork(step, boundary, side)
       onStep(boundary, side, step)

@@ -27,6 +27,8 @@ export interface Step {
   /** The Host header of an HTTP request. */
   readonly host?: string | undefined
   facts?: Facts | undefined
+  /** How many packets of unknown protocols the process has exchanged when the step is decided on. */
+  unread?: number | undefined
   /** Known once it was answered. */
   answer?: Answer | undefined
 }
@@ -40,16 +42,20 @@ export interface Answer {
   readonly durable: boolean
   /** Whether a database transaction is open after the step. */
   readonly inTransaction: boolean
+  /** The step is a blocking command, which was sent long ago. So no fault can come before it. */
+  readonly waited?: boolean | undefined
 }
 
 export interface Piece {
   readonly bytes: Buffer
-  /** The client asks for this step with these bytes. */
+  /** The client asks for this step with these bytes. In bytes of the server: the step is only now known to be one. */
   readonly asks?: Step | undefined
   /** These bytes of the server answer this step; its `answer` is set. */
   readonly answers?: Step | undefined
   /** The step that is asked for has no answer: it is done when the bytes have arrived. */
   readonly oneWay?: boolean | undefined
+  /** Further bytes of the client wait until the step that is asked for has its answer. */
+  readonly alone?: boolean | undefined
 }
 
 export interface Codec {

@@ -1,6 +1,6 @@
 /**
  * HTTP/1.1: requests and their answers, read off one connection. A step is a request; it is answered when the head of
- * the final response has come.
+ * the final response has come. After an upgrade, such as to WebSocket, the connection has another protocol.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import type { Codec, Piece, Step } from './codec.ts'
 import { requestFacts } from './facts.ts'
 
-const METHODS = /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (\S+) HTTP\/1\.[01]\r\n/
+const METHODS = /^([A-Z-]+) (\S+) HTTP\/1\.[01]\r\n/
 const HEAD_BYTES_MAX = 65_536
 const SAFE = new Set(['GET', 'HEAD', 'OPTIONS'])
 
@@ -17,12 +17,20 @@ interface Asked {
   readonly method: string
 }
 
-export function httpCodec(): Codec {
+export const isHttpRequest = (bytes: Buffer): boolean => METHODS.test(bytes.toString('latin1'))
+
+/** @param other - Takes over after an upgrade. */
+export function httpCodec(other: Codec): Codec {
+  let isUpgraded = false
   const asked: Asked[] = []
   const requests = new Messages()
   const responses = new Messages()
   return {
     *fromClient(bytes) {
+      if (isUpgraded) {
+        yield* other.fromClient(Buffer.concat([requests.rest(), bytes]))
+        return
+      }
       for (const { bytes: part, head } of requests.read(bytes, () => true)) {
         const [, method, target] = METHODS.exec(head ?? '') ?? []
         if (method === undefined || target === undefined) {
@@ -43,17 +51,25 @@ export function httpCodec(): Codec {
     *fromServer(bytes) {
       const hasBody = (head: string): boolean =>
         asked[0]?.method !== 'HEAD' && !/^HTTP\/1\.[01] (1\d\d|204|304)/.test(head)
+      if (isUpgraded) {
+        yield* other.fromServer(bytes)
+        return
+      }
       for (const { bytes: part, head } of responses.read(bytes, hasBody)) {
         yield answered(part, head)
+        if (isUpgraded) break
       }
+      const early = isUpgraded ? responses.rest() : undefined
+      if (early !== undefined && early.length > 0) yield* other.fromServer(early)
     },
   }
 
   function answered(bytes: Buffer, head: string | undefined): Piece {
     const status = /^HTTP\/1\.[01] (\d{3})/.exec(head ?? '')?.[1]
-    if (status === undefined || status.startsWith('1')) return { bytes }
+    if (status === undefined || (status.startsWith('1') && status !== '101')) return { bytes }
     const done = asked.shift()
     if (done === undefined) return { bytes }
+    isUpgraded = status === '101' || (done.method === 'CONNECT' && status.startsWith('2'))
     done.step.answer = {
       text: status,
       failed: Number(status) >= 400,
@@ -116,6 +132,11 @@ class Messages {
     }
   }
 
+  /** Gives up the bytes that are held back. */
+  rest(): Buffer {
+    return this.#take(this.#rest.length)
+  }
+
   #take(size: number): Buffer {
     const part = this.#rest.subarray(0, size)
     this.#rest = this.#rest.subarray(size)
@@ -127,5 +148,5 @@ function bodyOf(head: string): number | 'chunks' | 'end' {
   if (/\r\ntransfer-encoding:[^\r]*chunked/i.test(head)) return 'chunks'
   const length = /\r\ncontent-length:\s*(\d+)/i.exec(head)?.[1]
   if (length !== undefined) return Number(length)
-  return head.startsWith('HTTP/') || /\r\nupgrade:/i.test(head) ? 'end' : 0
+  return head.startsWith('HTTP/') ? 'end' : 0
 }
