@@ -1,11 +1,15 @@
 /** Correct code that the zoo's handlers with a broker share: a channel and a consumer. */
-import amqp, { type ConfirmChannel, type ConsumeMessage } from 'amqplib'
+import amqp, { type ChannelModel, type ConfirmChannel, type ConsumeMessage } from 'amqplib'
 
-/** Opens a channel. If the broker is lost, the process exits and its supervisor restarts it. */
-export async function channelOf(amqpUrl: string): Promise<ConfirmChannel> {
+/** Connects. If the broker is lost, the process exits and its supervisor restarts it. */
+export async function connectionOf(amqpUrl: string): Promise<ChannelModel> {
   const connection = await amqp.connect(amqpUrl)
   for (const end of ['error', 'close']) connection.on(end, () => process.exit(1))
-  return connection.createConfirmChannel()
+  return connection
+}
+
+export async function channelOf(amqpUrl: string): Promise<ConfirmChannel> {
+  return (await connectionOf(amqpUrl)).createConfirmChannel()
 }
 
 /** Hands each message of a queue to `handle`, which acknowledges it; when it fails, the message comes again. */
