@@ -19,6 +19,7 @@ const layers = [
   ['adapters', '^src/adapters/'],
   ['services', '^src/tools/testing/services/'],
   ['drill', '^src/tools/drill/'],
+  ['probe', '^src/tools/probe/'],
   ['testing', '^src/tools/testing/(?!services/)'],
   ['cli', '^src/tools/cli/'],
 ]

@@ -1,0 +1,111 @@
+/**
+ * Advice: for each cause its verdict, the sentence that says what to change, and its section of the guide. The sentences
+ * name no library, because the service may be written in any language.
+ *
+ * @module
+ */
+
+import type { Cause, Evidence } from './judge.ts'
+
+/** Upper case is a failure. */
+export type Verdict = 'ok' | 'note' | 'down' | 'not run' | 'DUPLICATE' | 'LOST' | 'STUCK' | 'ACCEPTED' | 'DIFFERENT'
+
+export interface Advice {
+  readonly verdict: Verdict
+  readonly advice?: string | undefined
+  readonly docs?: string | undefined
+}
+
+const GUIDE = 'effectively-once/docs/guides/probe.md'
+
+export const isFailure = (verdict: Verdict): boolean => verdict === verdict.toUpperCase()
+
+export const said = (verdict: Verdict, advice: string): Advice => ({
+  verdict,
+  advice,
+  docs: `${GUIDE}#${verdict.toLowerCase().replace(' ', '-')}`,
+})
+
+export const DIED =
+  'handle the errors of its database connections, also of those that a request has taken from the pool'
+
+export function adviceFor(cause: Cause, evidence: Evidence, waitedMs: number): Advice {
+  const { fault, tables = [], unresolved, other, differing } = evidence
+  const write = tables.length === 0 ? 'the effect' : `the write to ${tables.join(', ')}`
+  const waited = `${Math.round(waitedMs / 1_000)} s`
+  const last = typeof unresolved?.status === 'number' ? unresolved.status : 'a closed connection'
+  switch (cause) {
+    case 'no-key':
+      return said(
+        'DUPLICATE',
+        'The service runs a repeat again: store a key of the request under a unique index, in the same transaction as the effect (if it has a key already, name it with --key).',
+      )
+    case 'race':
+      return said(
+        'DUPLICATE',
+        `Requests that arrive together all pass the check for a repeat: put a unique index on the key, and insert it in the same transaction as ${write}.`,
+      )
+    case 'key-after-effect':
+      return said(
+        'DUPLICATE',
+        `A part of the work was committed before the request was noted as done, so the repeat ran it again: commit the key and ${write} in one transaction with all other writes.`,
+      )
+    case 'key-after-answer':
+      return said(
+        'DUPLICATE',
+        `The service forgets the key if the client hangs up: commit the key and ${write} in one transaction, before it answers.`,
+      )
+    case 'key-before-effect':
+      return said(
+        'LOST',
+        `The key was kept although ${write} failed, so the repeat was taken for done: commit both in one transaction.`,
+      )
+    case 'answer-before-effect':
+      return said(
+        'LOST',
+        `The service reported success, but ${write} failed and was not made later: answer only after the commit, or commit a job that a worker retries (if it retries late, add --wait 60).`,
+      )
+    case 'half-done':
+      return said(
+        'LOST',
+        `Only a part of the effect exists, and the repeat did not complete it: commit ${write} in one transaction with the other writes.`,
+      )
+    case 'key-blocked':
+      return said(
+        'STUCK',
+        `Repeats still got ${last} after ${waited}: commit the key in the same transaction as ${write}, or let the mark of an unfinished request expire (if it expires later, add --wait ${Math.max(90, 3 * Math.ceil(waitedMs / 1_000))}).`,
+      )
+    case 'repeat-fails':
+      return said(
+        'STUCK',
+        `The effect exists, but every repeat gets ${last}, so the client keeps trying: if the key exists already, return the first answer instead of an error.`,
+      )
+    case 'no-answer':
+      return said(
+        'STUCK',
+        `A request got no answer for ${waited}: release locks and database connections on every path, also for a repeat and after an error.`,
+      )
+    case 'other-ran':
+      return said(
+        'ACCEPTED',
+        'Another body under a used key made a second effect: make the key alone unique, store a hash of the body with it, and answer 422 if the hash differs.',
+      )
+    case 'other-ignored':
+      return said(
+        'ACCEPTED',
+        `Another body under a used key got ${other?.answer.status}, although it made no effect: store a hash of the body with the key, and answer 422 if the hash differs.`,
+      )
+    case 'other-answer':
+      return said(
+        'DIFFERENT',
+        `A repeat does not get the "${differing}" of the first answer: store the answer with the key, and return it to every repeat.`,
+      )
+    case 'died':
+      return fault === 'cut' || fault === 'cut-after'
+        ? said(
+            'down',
+            `The service died when its database connection was cut, so the repeat could not be judged: ${DIED}.`,
+          )
+        : said('down', 'The service died during this test: see its log for an error that it does not catch.')
+  }
+}

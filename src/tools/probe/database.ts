@@ -1,0 +1,141 @@
+/**
+ * Database: the probe's connections, and the user's counts.
+ *
+ * @module
+ */
+
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { ProbeRefused } from './refusal.ts'
+import { filled, type Ids } from './request.ts'
+
+export interface Session {
+  /** Rows as lists of values. */
+  rows(text: string, values?: readonly unknown[]): Promise<unknown[][]>
+  end(): Promise<void>
+}
+
+interface PgClient {
+  connect(): Promise<unknown>
+  query(statement: object): Promise<{ readonly rows: unknown[][] }>
+  end(): Promise<void>
+  on(event: 'error', listener: () => void): unknown
+}
+
+interface Pg {
+  readonly Client: new (options: object) => PgClient
+}
+
+const CONNECT_MS = 5_000
+/** For a server that does not answer at all; its own `statement_timeout` comes first. */
+const SILENCE_MS = 15_000
+const COUNT_MS = 5_000
+
+/** The locks of the count's own transaction name its tables, also behind views, functions and partitions. */
+const TABLES_READ = `select distinct coalesce(pg_partition_root(c.oid), c.oid::regclass)::text
+from pg_locks l join pg_class c on c.oid = l.relation
+where l.pid = pg_backend_pid() and c.relkind in ('r', 'p')
+  and c.relnamespace not in ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)
+order by 1`
+
+/** Returns a function that opens a session. `pg` is the one of the project in `cwd`, or else the one beside this package. */
+export async function connector(url: string, cwd: string): Promise<() => Promise<Session>> {
+  const { Client } = await driver(cwd)
+  return async () => {
+    const client = new Client({
+      connectionString: url,
+      connectionTimeoutMillis: CONNECT_MS,
+      query_timeout: SILENCE_MS,
+      application_name: 'effectively-once probe',
+    })
+    client.on('error', () => {})
+    try {
+      await client.connect()
+    } catch (error) {
+      await client.end()
+      const { host, pathname } = new URL(url)
+      throw new ProbeRefused(
+        `Cannot connect to the database at ${host}${pathname}: ${messageOf(error)}. Give --database the URL that the service uses`,
+      )
+    }
+    return {
+      rows: async (text, values = []) => (await client.query({ text, values, rowMode: 'array' })).rows,
+      end: () => client.end(),
+    }
+  }
+}
+
+/** One number for each column of each query, all from one snapshot. */
+export function count(session: Session, queries: readonly string[], ids: Ids): Promise<number[]> {
+  return reading(session, () => numbersOf(session, queries, ids))
+}
+
+/** The quoted names of the tables that the queries read. */
+export function tablesRead(session: Session, queries: readonly string[], ids: Ids): Promise<string[]> {
+  return reading(session, async () => {
+    await numbersOf(session, queries, ids)
+    return (await session.rows(TABLES_READ)).map(([name]) => String(name))
+  })
+}
+
+/** An error of `localhost` has one cause for each address, and no message of its own. */
+export function messageOf(error: unknown): string {
+  const { message, code } = error as NodeJS.ErrnoException
+  return message || (code ?? 'unknown error')
+}
+
+async function reading<T>(session: Session, read: () => Promise<T>): Promise<T> {
+  await session.rows('begin isolation level repeatable read read only')
+  try {
+    await session.rows(`select set_config('statement_timeout', $1, true)`, [String(COUNT_MS)])
+    return await read()
+  } finally {
+    await session.rows('rollback')
+  }
+}
+
+async function numbersOf(session: Session, queries: readonly string[], ids: Ids): Promise<number[]> {
+  const numbers: number[] = []
+  for (const query of queries) {
+    const text = filled(query, ids).replace(/[\s;]+$/, '')
+    // The parameter makes this a prepared statement, so the text cannot hold a second one that ends the transaction.
+    // sql-built: the query is the user's own.
+    const [row, second] = await session.rows(`select * from (\n${text}\n) as counted limit $1`, [2]).catch(refuseCount)
+    if (second !== undefined)
+      throw new ProbeRefused("--count returns several rows. Make it one, as in --count 'select count(*) from orders'")
+    // A row that the request has yet to create counts as 0, like the sum of no rows.
+    numbers.push(...(row ?? [0]).map(numberOf))
+  }
+  return numbers
+}
+
+function numberOf(value: unknown): number {
+  const number = typeof value === 'object' && value !== null ? Number.NaN : Number(value)
+  if (Number.isFinite(number)) return number
+  throw new ProbeRefused("--count must return numbers, as in --count 'select count(*) from orders'")
+}
+
+function refuseCount(error: unknown): never {
+  const { code } = error as { readonly code?: string }
+  const step =
+    code === '57014'
+      ? `It may take ${COUNT_MS / 1_000} s: count fewer rows, or end the session that locks its table`
+      : code === '42P01' || code === '42501'
+        ? "Correct the table's name, or give --database the URL that the service uses"
+        : "Give one query that only reads, as in --count 'select count(*) from orders'"
+  throw new ProbeRefused(`--count failed: ${messageOf(error)}. ${step}`, { cause: error })
+}
+
+async function driver(cwd: string): Promise<Pg> {
+  for (const from of [join(cwd, 'package.json'), import.meta.url]) {
+    let path: string
+    try {
+      path = createRequire(from).resolve('pg')
+    } catch {
+      continue
+    }
+    return ((await import(pathToFileURL(path).href)) as { readonly default: Pg }).default
+  }
+  throw new ProbeRefused('The probe needs the package pg. Run: npm install pg')
+}

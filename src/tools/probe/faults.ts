@@ -1,0 +1,191 @@
+/**
+ * Faults: what each test does to one new operation. ./judge.ts decides what the result means.
+ *
+ * @module
+ */
+
+import { Hold, NotRun } from './hold.ts'
+import { PATIENCE_MS } from './patience.ts'
+import { otherRequestOf } from './request.ts'
+import { type Attempt, succeeded } from './send.ts'
+import { isSame, POLL_MS, pause, quietMs, type Trial } from './trial.ts'
+
+export type Fault = 'repeat' | 'race' | 'dropped' | 'hung-up' | 'other-body' | 'cut' | 'cut-after'
+
+export interface Played {
+  readonly fault: Fault
+  /** The change of the counts at the end. */
+  readonly change: readonly number[]
+  /** The tables whose writes were held. */
+  readonly tables?: readonly string[]
+  /** The request whose connection was cut got a success, so it was not sent again. */
+  readonly acknowledged?: boolean
+  /** Whether the other body changed the counts, and its answer. */
+  readonly other?: { readonly ran: boolean; readonly answer: Attempt }
+}
+
+/** Undefined if the fault found no place in the request. @throws {NotRun} */
+export type Play = (trial: Trial) => Promise<Played | undefined>
+
+const AT_ONCE = 3
+/** The time that other requests get to reach a held write, after the first has. */
+const GATHER_MS = 500
+/** A poller may wait for the lock before the request does. */
+const FOLLOW_MS = 100
+const ANSWER_AFTER_CUT_MS = 2_000
+const LATE_EFFECT_MS = 1_500
+
+export const repeat: Play = async (trial) => {
+  await trial.insist(await trial.send())
+  if (trial.unresolved.length === 0) await trial.insist(await trial.send())
+  return { fault: 'repeat', change: await ending(trial) }
+}
+
+/** First all tables are held, for a race about the key, and then only the counted ones, for a race about the effect. */
+export const race: Play = async (trial) => {
+  const { connect, tables } = trial.scene
+  const answers = await Hold.during(connect, async (hold) => {
+    await hold.lock(tables)
+    const holdsOthers = await hold.lockOthers(tables)
+    const sent = Promise.all(Array.from({ length: AT_ONCE }, () => trial.send()))
+    await arrival(trial, hold, AT_ONCE, GATHER_MS)
+    if (holdsOthers) {
+      await hold.releaseLast()
+      await arrival(trial, hold, AT_ONCE, GATHER_MS)
+    }
+    await hold.release()
+    return sent
+  })
+  for (const answer of answers) if (trial.unresolved.length === 0) await trial.insist(answer)
+  return { fault: 'race', tables, change: await ending(trial) }
+}
+
+export const dropAnswer: Play = async (trial) => {
+  const dropped = await trial.send()
+  if (succeeded(dropped)) trial.attempts[0] = { ...dropped, status: 'lost' }
+  await trial.insist(await trial.send())
+  return { fault: 'dropped', change: await ending(trial) }
+}
+
+/** The client's time-out: it hangs up while the service is writing, which the service can notice. */
+export const hangUp: Play = async (trial) => {
+  const { connect, tables, latencyMs = 0 } = trial.scene
+  const line = new AbortController()
+  const first = await Hold.during(connect, async (hold) => {
+    await hold.lock(tables)
+    const sent = trial.send(trial.request, line.signal)
+    await arrival(trial, hold, 1, FOLLOW_MS)
+    line.abort()
+    await pause(trial.scene, FOLLOW_MS)
+    await hold.release()
+    return sent
+  }).catch((error: unknown) => (error instanceof NotRun ? undefined : Promise.reject(error as Error)))
+  if (first === undefined) return undefined
+  // The first request may finish, because a repeat that overtakes it is the subject of `race`.
+  await pause(trial.scene, 2 * (FOLLOW_MS + latencyMs))
+  await trial.insist(await trial.send())
+  return { fault: 'hung-up', tables, change: await ending(trial) }
+}
+
+export const otherBody: Play = async (trial) => {
+  const other = otherRequestOf(trial.scene.template, trial.ids)
+  if (other === undefined) throw new NotRun('The body has no value that the probe could change. Give one with --other')
+  await trial.insist(await trial.send())
+  const change = await ending(trial)
+  if (trial.unresolved.length > 0 || change.includes(0)) return { fault: 'repeat', change }
+  const sent = await trial.send(other)
+  const answer = sent.status === 409 && sent.retryAfterMs === undefined ? sent : await trial.insist(sent, other)
+  return { fault: 'other-body', change, other: { answer, ran: !isSame(change, await trial.settled()) } }
+}
+
+/** Ends the service's session while it waits to write to `table`. */
+export const cutAt =
+  (table: string): Play =>
+  (trial) =>
+    Hold.during(trial.scene.connect, async (hold) => {
+      await hold.lock([table])
+      const line = new AbortController()
+      const sent = trial.send(trial.request, line.signal)
+      return cut(trial, hold, { sent, line }, { fault: 'cut', tables: [table] })
+    })
+
+/** Lets the counted write pass, and ends the session at its next write to another table. */
+export const cutAfter: Play = (trial) => {
+  const { connect, tables } = trial.scene
+  return Hold.during(connect, (counted) =>
+    Hold.during(connect, async (others) => {
+      await counted.lock(tables)
+      if (!(await others.lockOthers(tables))) return undefined
+      await others.releaseLast()
+      const line = new AbortController()
+      const sent = trial.send(trial.request, line.signal)
+      if (await arrival(trial, counted, 1, FOLLOW_MS)) await others.lockOthers(tables)
+      await counted.release()
+      return cut(trial, others, { sent, line }, { fault: 'cut-after', tables })
+    }),
+  )
+}
+
+interface InFlight {
+  readonly sent: Promise<Attempt>
+  readonly line: AbortController
+}
+
+async function cut(
+  trial: Trial,
+  hold: Hold,
+  { sent, line }: InFlight,
+  played: Omit<Played, 'change'>,
+): Promise<Played | undefined> {
+  const { latencyMs = 0, waitMs = PATIENCE_MS } = trial.scene
+  let wasCut = false
+  let answeredFirst = false
+  try {
+    const arrived = await arrival(trial, hold, 1, FOLLOW_MS)
+    answeredFirst = trial.attempts.length > 0
+    wasCut = arrived && (await hold.cutWaiting())
+  } finally {
+    await hold.release()
+    // The effect of a request that was not cut must not count for the next test.
+    if (!wasCut && succeeded(await sent)) await ending(trial)
+  }
+  if (!wasCut) return undefined
+  // A handler that has thrown may never answer. Its client would give up and send the request again.
+  const timer = setTimeout(() => line.abort(), ANSWER_AFTER_CUT_MS + 2 * latencyMs)
+  const first = await sent.finally(() => clearTimeout(timer))
+  const acknowledged = succeeded(first)
+  if (!acknowledged) await trial.insist(await trial.send())
+  // A worker may need its lease to expire before it tries again.
+  else if (answeredFirst || first.status === 202) await trial.awaitEffect(waitMs)
+  return { ...played, acknowledged, change: await ending(trial) }
+}
+
+/**
+ * Waits until a write waits for the hold, and then up to `moreMs` for the other requests. False if every request was
+ * answered and no write came, or if none came in time.
+ */
+async function arrival(trial: Trial, hold: Hold, requests: number, moreMs: number): Promise<boolean> {
+  const { scene } = trial
+  const { latencyMs = 0, lagMs } = scene
+  let untilAt = performance.now() + 3_000 + 2 * (latencyMs + lagMs)
+  let arrived = false
+  while (performance.now() < untilAt) {
+    const waiting = await hold.waiting()
+    if (requests > 1 && waiting >= requests) return true
+    if (waiting > 0 && !arrived) {
+      arrived = true
+      untilAt = performance.now() + moreMs + latencyMs
+    }
+    if (!arrived && trial.attempts.length >= requests) untilAt = Math.min(untilAt, performance.now() + quietMs(scene))
+    await pause(scene, POLL_MS)
+  }
+  return arrived
+}
+
+/** The change of the counts, after an effect that was promised has had time to appear. */
+async function ending(trial: Trial): Promise<number[]> {
+  const { lagMs, waitMs = PATIENCE_MS } = trial.scene
+  if (trial.attempts.some(succeeded) && trial.unresolved.length === 0)
+    await trial.awaitEffect(lagMs > 0 ? waitMs : LATE_EFFECT_MS)
+  return trial.settled()
+}

@@ -1,0 +1,64 @@
+/**
+ * Judge: from the effects and answers of one trial to the cause of its failure.
+ *
+ * @module
+ */
+
+import type { Played } from './faults.ts'
+import { type Attempt, succeeded } from './send.ts'
+
+export type Cause =
+  | 'no-key'
+  | 'race'
+  | 'key-after-effect'
+  | 'key-after-answer'
+  | 'key-before-effect'
+  | 'answer-before-effect'
+  | 'half-done'
+  | 'key-blocked'
+  | 'repeat-fails'
+  | 'no-answer'
+  | 'other-ran'
+  | 'other-ignored'
+  | 'other-answer'
+  | 'died'
+
+export interface Evidence extends Played {
+  /** For each count, its change divided by that of one request. */
+  readonly effects: readonly number[]
+  /** The answer at which the client gave up, if it did. */
+  readonly unresolved: Attempt | undefined
+  /** The member of the answer that is not the same in every success. */
+  readonly differing: string | undefined
+  /** An earlier test has shown that even a plain repeat runs again. */
+  readonly repeatsRun: boolean
+}
+
+/** Undefined if the trial passed. */
+export function causeOf(evidence: Evidence): Cause | undefined {
+  const { effects, unresolved, other, differing } = evidence
+  if (other?.ran === true) return 'other-ran'
+  if (effects.some((effect) => effect > 1)) return duplicateCause(evidence)
+  if (unresolved?.status === 'refused') return 'died'
+  if (unresolved?.status === 'timeout') return 'no-answer'
+  const isWhole = effects.every((effect) => effect === 1)
+  if (unresolved !== undefined) return isWhole && isError(unresolved) ? 'repeat-fails' : 'key-blocked'
+  if (!isWhole) return lossCause(evidence)
+  if (other !== undefined) return succeeded(other.answer) ? 'other-ignored' : undefined
+  return differing === undefined ? undefined : 'other-answer'
+}
+
+function duplicateCause({ fault, repeatsRun }: Evidence): Cause {
+  if (repeatsRun) return 'no-key'
+  if (fault === 'race') return 'race'
+  if (fault === 'hung-up') return 'key-after-answer'
+  return fault === 'cut' || fault === 'cut-after' ? 'key-after-effect' : 'no-key'
+}
+
+function lossCause({ effects, acknowledged }: Evidence): Cause {
+  if (acknowledged === true) return 'answer-before-effect'
+  return effects.some((effect) => effect > 0) ? 'half-done' : 'key-before-effect'
+}
+
+const isError = ({ status, retryAfterMs }: Attempt): boolean =>
+  retryAfterMs === undefined && (typeof status !== 'number' || status >= 500)

@@ -1,0 +1,46 @@
+/**
+ * Patience: how long a request is sent again before the probe gives up.
+ *
+ * From outside, a lease that has yet to expire looks like a key that is blocked for ever. The limits are therefore just
+ * above the usual leases of 10 and 30 seconds, and short only where the effect already exists.
+ *
+ * @module
+ */
+
+import type { Attempt } from './send.ts'
+
+export const PATIENCE_MS = 11_000
+const PROMISED_MS = 32_000
+const BRIEF_MS = 1_000
+const RESTART_MS = 4_000
+const IN_PROGRESS = /progress|processing|pending|flight|running|locked/i
+
+export interface Situation {
+  readonly hasEffect: boolean
+  /** An ordinary repeat gets a success from this service, so 409 is not its usual word for a duplicate. */
+  readonly replays: boolean
+  /** An earlier test has already waited in vain. */
+  readonly wasStuck: boolean
+  /** The user's `--wait`. */
+  readonly waitMs: number | undefined
+}
+
+export function patienceMs(last: Attempt, situation: Situation): number {
+  const { hasEffect, replays, wasStuck, waitMs } = situation
+  if (last.status === 'refused') return waitMs ?? RESTART_MS
+  if (isDuplicateNotice(last, situation)) return replays ? (waitMs ?? RESTART_MS) : 0
+  if (hasEffect && wasStuck) return BRIEF_MS
+  if (last.retryAfterMs !== undefined) return asksTooMuch(last, waitMs) ? RESTART_MS : (waitMs ?? PROMISED_MS)
+  if (hasEffect && last.status === 500 && !replays) return BRIEF_MS
+  return waitMs ?? PATIENCE_MS
+}
+
+/** A final 409 that says "this exists already", which is a right answer to a repeat. */
+export function isDuplicateNotice({ status, retryAfterMs, text }: Attempt, { hasEffect, replays }: Situation): boolean {
+  return status === 409 && hasEffect && retryAfterMs === undefined && !(replays && IN_PROGRESS.test(text))
+}
+
+/** The service names a time after the probe's limit, so giving up proves nothing. */
+export function asksTooMuch({ retryAfterMs = 0 }: Attempt, waitMs: number | undefined): boolean {
+  return retryAfterMs > (waitMs ?? PROMISED_MS)
+}
