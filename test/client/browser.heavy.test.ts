@@ -4,9 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../eventually.ts'
-import { type Chromium, canStartChromium, startChromium } from '../services/chromium.ts'
+import { type Chromium, hasChromium, startChromium } from '../services/chromium.ts'
+import { installedForHeavy } from '../services/heavy.ts'
 import { type Shop, startShop } from './shop.ts'
 import { storageCases } from './storage-cases.ts'
+
+const canStartChromium = installedForHeavy('chromium', hasChromium)
 
 describe.skipIf(!canStartChromium)('in Chromium, with the built files as they are', { timeout: 90_000 }, () => {
   let shop: Shop

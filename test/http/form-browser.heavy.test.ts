@@ -11,8 +11,11 @@ import type { OpenStore } from '../../src/contracts/store/conformance/harness.ts
 import { createOnce } from '../../src/index.ts'
 import { postgresHarness } from '../conformance/postgres-harness.ts'
 import { eventually } from '../eventually.ts'
-import { type Chromium, canStartChromium, type Page, startChromium } from '../services/chromium.ts'
+import { type Chromium, hasChromium, type Page, startChromium } from '../services/chromium.ts'
+import { installedForHeavy } from '../services/heavy.ts'
 import { listen } from './adapters/node.ts'
+
+const canStartChromium = installedForHeavy('chromium', hasChromium)
 
 describe.skipIf(!canStartChromium)('a form in Chromium', () => {
   let opened: OpenStore<unknown>

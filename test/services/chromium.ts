@@ -7,7 +7,6 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import type { Readable, Writable } from 'node:stream'
 import { eventually } from '../eventually.ts'
-import { installedForHeavy } from './heavy.ts'
 
 export interface Chromium {
   /** Opens a tab and waits until the page has loaded. */
@@ -23,9 +22,21 @@ export interface Page {
   evaluate(expression: string): Promise<unknown>
   /** Starts an expression and does not wait for it. */
   start(expression: string): Promise<void>
+  /** Lays the page out for a screen. */
+  emulate(screen: Screen): Promise<void>
+  /** A picture of the page from `top` to `bottom`, in CSS pixels. */
+  screenshot(format: 'png' | 'webp', top: number, bottom: number): Promise<Buffer>
   /** Kills the process of the page, as a crash does. */
   crash(): Promise<void>
   close(): Promise<void>
+}
+
+export interface Screen {
+  /** CSS pixels. */
+  readonly width: number
+  readonly scheme: 'light' | 'dark'
+  /** Default: 'screen'. */
+  readonly media?: 'screen' | 'print'
 }
 
 const BINARY = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find((path) =>
@@ -40,8 +51,8 @@ const OFFLINE = [
 ]
 const ANSWER_MS = 25_000
 
-/** Use with `describe.skipIf(!canStartChromium)`. Never false in CI. */
-export const canStartChromium: boolean = installedForHeavy('chromium', BINARY !== undefined)
+/** Tests pass it to `installedForHeavy`. This file does not, because a script without Vitest uses it too. */
+export const hasChromium: boolean = BINARY !== undefined
 
 interface Target {
   readonly targetId: string
@@ -116,6 +127,20 @@ function pageOf(protocol: Protocol, session: string, targetId: string): Page {
     },
     async start(expression) {
       await protocol.call('Runtime.evaluate', { expression: `void (${expression})` }, session)
+    },
+    async emulate({ width, scheme, media = 'screen' }) {
+      const metrics = { width, height: 800, deviceScaleFactor: 1, mobile: false }
+      await protocol.call('Emulation.setScrollbarsHidden', { hidden: true }, session)
+      await protocol.call('Emulation.setDeviceMetricsOverride', metrics, session)
+      const features = [{ name: 'prefers-color-scheme', value: scheme }]
+      await protocol.call('Emulation.setEmulatedMedia', { media, features }, session)
+    },
+    async screenshot(format, top, bottom) {
+      const width = await this.evaluate('innerWidth')
+      const clip = { x: 0, y: top, width, height: bottom - top, scale: 1 }
+      const options = { format, clip, captureBeyondViewport: true }
+      const { data } = await protocol.call('Page.captureScreenshot', options, session)
+      return Buffer.from(String(data), 'base64')
     },
     async crash() {
       const crashed = protocol.event('Inspector.targetCrashed', session)

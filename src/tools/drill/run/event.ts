@@ -24,8 +24,6 @@ export interface RunEvent {
   readonly answers?: RunEvent | undefined
   /** The boundary of a step, of its answer, or of a fault. */
   readonly boundary?: Boundary | undefined
-  /** For a statement: its connection to the database, numbered within the run. */
-  readonly connection?: number | undefined
   /** For an HTTP request of the process: `provider`, or the host and port of another service. */
   readonly service?: string | undefined
   /** For a delivery: which one of the drill, from 0; -1 for the other payload. */

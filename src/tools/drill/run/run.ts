@@ -63,7 +63,6 @@ export class Run {
   delivering: Delivery | undefined
   readonly #options: RunSetup
   readonly #givenUp = new AbortController()
-  readonly #connections = new Map<symbol, number>()
   /** Also those that are still starting. */
   readonly #spawned: HandlerProcess[] = []
   #closed = false
@@ -149,7 +148,7 @@ export class Run {
         if (side === 'before')
           asked.set(
             boundary,
-            this.note(number, boundaryText(boundary), { kind: 'step', boundary, ...this.#peerOf(step) }),
+            this.note(number, boundaryText(boundary), { kind: 'step', boundary, service: this.#serviceOf(step) }),
           )
         else this.note(number, boundary.answer?.text ?? '', { kind: 'answer', answers: asked.get(boundary), boundary })
       },
@@ -162,13 +161,8 @@ export class Run {
     return actor
   }
 
-  #peerOf({ connection, host }: Step): Pick<RunEvent, 'connection' | 'service'> {
-    if (host !== undefined) {
-      return { service: URL.parse(this.sandbox.world.providerUrl)?.host === host ? 'provider' : host }
-    }
-    if (connection === undefined) return {}
-    if (!this.#connections.has(connection)) this.#connections.set(connection, this.#connections.size + 1)
-    return { connection: this.#connections.get(connection) }
+  #serviceOf({ host }: Step): string | undefined {
+    return host !== undefined && host === URL.parse(this.sandbox.world.providerUrl)?.host ? 'provider' : host
   }
 
   #noteDeath(process: HandlerProcess, cause: string): void {

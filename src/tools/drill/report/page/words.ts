@@ -1,0 +1,104 @@
+/**
+ * Words: faults, answers and verdicts for a reader who has never heard of the drill.
+ *
+ * @module
+ */
+
+import type { Boundary } from '../../run/boundary.ts'
+import type { RunEvent } from '../../run/event.ts'
+import type { Verdict } from '../../run/judge.ts'
+import type { Fault, Window } from '../../run/window.ts'
+
+export const VERDICTS: Readonly<Record<Verdict, string>> = {
+  'one effect': 'The work is done once',
+  'retry pending': 'The sender is told to come back later',
+  DUPLICATE: 'The work is done more than once',
+  LOST: 'The work is accepted but never done',
+  STUCK: 'No retry finishes the work',
+  'RESPONSE DIFFERS': 'A repeat gets another answer',
+}
+
+const SITUATIONS: Readonly<Record<Fault, string>> = {
+  none: 'without any fault',
+  alone: 'with one delivery alone',
+  behind: 'when one delivery follows another',
+  again: 'when a delivery comes again',
+  'at-once': 'when a delivery comes three times at once',
+  'other-payload': 'when other content comes under the same key',
+  reorder: 'when deliveries come in another order',
+  retention: 'when a delivery comes again much later',
+  during: 'when a repeat overtakes the first try',
+  pause: 'when the process freezes',
+  kill: 'when the process is killed',
+  reset: 'when the connection breaks',
+  lost: 'when the answer is lost',
+  timeout: 'when no answer comes in time',
+  serialization: 'when the database reports a conflict',
+  deadlock: 'when the database reports a deadlock',
+  restart: 'when the database restarts',
+  'broker-restart': 'when the broker restarts',
+}
+
+/** `The work is done once when the process is killed after COMMIT`, with the step in backticks. */
+export function title(verdict: Verdict, { fault, at, second }: Window): string {
+  const place = at === undefined ? '' : ` ${at.side} ${quoted(at.label)}`
+  return `${VERDICTS[verdict]} ${SITUATIONS[fault]}${place}${second === undefined ? '' : ', and a second fault follows'}`
+}
+
+const quoted = (label = ''): string => `\`${label.replaceAll('`', "'")}\``
+
+export const counted = (count: number, one: string, many = `${one}s`): string => `${count} ${count === 1 ? one : many}`
+
+/** The fault as a sentence. @param process - The name of the process that it hits. */
+export function faultSentence({ fault, side, boundary, text, actor }: RunEvent, process: string): string {
+  const step = quoted(boundary?.label)
+  switch (fault) {
+    case 'kill':
+      return side === 'before'
+        ? `${process} is killed just before it sends ${step}.`
+        : `${process} is killed right after ${step}.`
+    case 'reset':
+      return `The connection breaks before ${step} arrives.`
+    case 'lost':
+      return `${step} is done, but the connection breaks before the answer arrives.`
+    case 'timeout':
+      return `${step} is done, but no answer comes in time.`
+    case 'serialization':
+      return `The database refuses ${step}: it conflicts with another transaction.`
+    case 'deadlock':
+      return `The database refuses ${step}: a deadlock.`
+    case 'during':
+      return `${process} is slow just before ${step}, so another process gets the same delivery.`
+    case 'pause':
+      return `${process} freezes just before ${step}, for longer than its lease. Another process gets the same delivery.`
+    case 'restart':
+      return `The database restarts ${side} ${step}.`
+    case 'broker-restart':
+      return `The broker restarts ${side} ${step}.`
+    case 'retention':
+      return 'So much time passes that the records of repeats expire. Then the same delivery comes again.'
+    case 'other-payload':
+      return 'A delivery with other content comes under the same key.'
+    default:
+      return actor === 0 ? text : `${process} ${text}`
+  }
+}
+
+const SQL_STATES: Readonly<Record<string, string>> = {
+  '23505': 'duplicate key',
+  '25P02': 'transaction aborted',
+  '40001': 'serialization failure',
+  '40P01': 'deadlock',
+  '55P03': 'lock not available',
+  '57P01': 'server shuts down',
+}
+
+/** `1 row` for `INSERT 0 1`. Empty if the answer only repeats the step. */
+export function answerWords({ kind, label, answer }: Boundary): string {
+  const { text = '', failed = false } = answer ?? {}
+  if (kind !== 'sql') return text
+  if (failed) return `error: ${SQL_STATES[text] ?? text}`
+  const rows = /^[A-Z]+(?: 0)? (\d+)$/.exec(text)?.[1]
+  if (rows !== undefined) return counted(Number(rows), 'row')
+  return label === 'BEGIN' || label.toUpperCase().startsWith(text) ? '' : text
+}
