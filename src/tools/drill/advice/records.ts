@@ -7,7 +7,6 @@
 import { type Diagnosis, type Failure, named, type Rule } from './failure.ts'
 import {
   alike,
-  isInsert,
   isLookUp,
   isRecord,
   isRedisLock,
