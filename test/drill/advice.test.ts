@@ -19,6 +19,9 @@ const GATE = '/* effectively-once:operation.gate */ select 1 -> SELECT 1'
 const OUTCOME =
   "/* effectively-once:operation.store */ insert into effectively_once.operation values ('') -> INSERT 0 1"
 
+const FINISH = "/* effectively-once:job.finish */ update effectively_once.job set state = 'done' -> UPDATE 1"
+const TAKE = "update seen set state = 'taken' where state = 'new'"
+
 const failing = (line: string, code?: string): string => line.replace(/ -> .*/, code === undefined ? '' : ` -> ${code}`)
 const second = (...lines: readonly string[]): readonly string[] => lines.map((line) => `2: ${line}`)
 
@@ -293,9 +296,49 @@ const cases: Readonly<Record<string, Case>> = {
     says: '`leaseMs` in the drill file',
   },
   'the default lease of this package': {
-    ...stuck('kill', [OUTCOME, ORDER], [OUTCOME, 'FAULT', ...second(GATE, GATE)]),
+    ...stuck('kill', [OUTCOME, ORDER, FINISH], [OUTCOME, 'FAULT', ...second(GATE, GATE)]),
     cause: 'lease-longer-than-the-drill',
     says: '`leaseMs: 1_000`',
+  },
+  'a publish after the COMMIT of this package is not taken for a long lease': {
+    ...lost(
+      'kill',
+      [BEGIN, ORDER, OUTCOME, COMMIT, PUBLISH],
+      [BEGIN, ORDER, OUTCOME, COMMIT, 'FAULT', ...second(GATE, GATE)],
+    ),
+    effects: 'queue',
+    cause: 'publish-outside-the-transaction',
+    says: '`insert into orders` was committed before',
+  },
+  'the claim of a poller is blamed, not the row that hands the work over': {
+    ...lost(
+      'kill',
+      ['ARRIVES', NEW, 'ANSWERS 202', `${TAKE} -> UPDATE 1`, ORDER, DONE],
+      [
+        'ARRIVES',
+        NEW,
+        'ANSWERS 202',
+        `${TAKE} -> UPDATE 1`,
+        'FAULT',
+        ...second(`${TAKE} -> UPDATE 0`, `${TAKE} -> UPDATE 0`),
+      ],
+    ),
+    cause: 'claim-without-a-lease',
+    says: 'The claim from `update seen`',
+  },
+  'a finished claim that fails its repeats does not lack a lease': {
+    ...stuck(
+      'kill',
+      [NEW, ORDER, DONE],
+      [NEW, ORDER, DONE, 'FAULT', ...second(failing(NEW, '23505'), failing(NEW, '23505'))],
+    ),
+    cause: 'answer-not-replayed',
+    says: 'met the first row in `insert into seen` (23505)',
+  },
+  'the mark goes through the pool inside the transaction of the work': {
+    ...lost('kill', [BEGIN, `1b: ${NEW}`, ORDER, COMMIT], [BEGIN, `1b: ${NEW}`, 'FAULT', ...second(KNOWN)]),
+    cause: 'another-connection',
+    says: '`insert into seen` was committed on another connection',
   },
   'a lease without a fence': {
     ...duplicate(

@@ -1,6 +1,6 @@
 /** The details of steps that the advice reads from the wire. */
 import { expect, test } from 'vitest'
-import { digest, messageFacts, requestFacts } from '../../src/tools/drill/wire/facts.ts'
+import { commandFacts, digest, messageFacts, requestFacts } from '../../src/tools/drill/wire/facts.ts'
 import { boundValues, statementFacts } from '../../src/tools/drill/wire/statement-facts.ts'
 
 test.each([
@@ -44,6 +44,12 @@ test('the key of a request is found under the names that providers give it', () 
     expect(requestFacts(`POST / HTTP/1.1\r\nhost: a\r\n${name}: k-1\r\n\r\n`)).toEqual({ key: digest('k-1') })
   }
   expect(requestFacts('POST /idempotency HTTP/1.1\r\nhost: a\r\n\r\n')).toEqual({})
+})
+
+test('a command for Redis shows its key and whether it sets an expiry', () => {
+  expect(commandFacts(['set', 'lock', 'me', 'px', '1000', 'NX'])).toEqual({ key: digest('lock'), timed: true })
+  expect(commandFacts(['SET', 'lock', 'EX', 'NX'])).toEqual({ key: digest('lock'), timed: false })
+  expect(commandFacts(['evalsha', 'abc', '1', 'lock', 'me']).key).toBe(digest('lock'))
 })
 
 test('the id and the delivery mode of a message are found after its other properties', () => {

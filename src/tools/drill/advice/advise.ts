@@ -37,8 +37,8 @@ export function advise({ fault }: Window, run: RunResult, known: KnownWindows): 
   const ofFault = (wanted: Fault): RunResult | undefined =>
     known.windows.find(({ window }) => window.fault === wanted)?.run
   const again = fault === 'again' ? run : ofFault('again')
-  // If a plain repeat doubles the effects, so does every fault that leads to a repeat.
-  if (again !== undefined && again !== run && doublesAll(again, run)) return advise({ fault: 'again' }, again, known)
+  // If a plain repeat fails, so does every fault that leads to a repeat.
+  if (again !== undefined && again !== run && failsLike(again, run)) return advise({ fault: 'again' }, again, known)
   const trace = known.trace ?? ofFault('none')?.traces[0]?.boundaries ?? []
   return adviceOf(diagnose(failureOf(fault, run, trace, again)))
 }
@@ -48,8 +48,9 @@ export function adviceOf({ cause, about = [], sentence }: Diagnosis): Advice {
   return { id, cause, sentence: oneLine(sentence), docs: `${GUIDE}#${cause}` }
 }
 
-/** Whether `run` has too many effects, and `again` has too many of each of them. */
-function doublesAll(again: RunResult, run: RunResult): boolean {
-  const names = countsOff(run, 1)
-  return names.length > 0 && names.every((name) => countsOff(again, 1).includes(name))
+/** Whether `run` fails in no other way than a plain repeat does. */
+function failsLike(again: RunResult, run: RunResult): boolean {
+  const doubled = countsOff(run, 1)
+  if (doubled.length > 0) return doubled.every((name) => countsOff(again, 1).includes(name))
+  return run.verdict === again.verdict && countsOff(run, -1).length === 0
 }

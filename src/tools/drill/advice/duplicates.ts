@@ -6,7 +6,6 @@
 
 import type { Fault } from '../run/window.ts'
 import { type Failure, named, type Rule } from './failure.ts'
-
 import {
   alike,
   isInsert,

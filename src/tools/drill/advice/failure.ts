@@ -8,17 +8,7 @@ import type { Boundary } from '../run/boundary.ts'
 import type { Counted } from '../run/counted.ts'
 import type { RunResult } from '../run/execute.ts'
 import type { Fault } from '../run/window.ts'
-import {
-  isPublish,
-  isRedisLock,
-  isRelease,
-  isWrite,
-  lasted,
-  stepsOfRun,
-  stepsOfTrace,
-  type TakenStep,
-  timesLasted,
-} from './steps.ts'
+import { isPublish, isWrite, lasted, stepsOfRun, stepsOfTrace, type TakenStep, timesLasted } from './steps.ts'
 
 export interface Failure {
   readonly fault: Fault
@@ -126,6 +116,9 @@ export function countsOff({ counts, expected }: RunResult, sign: 1 | -1): readon
   return Object.keys(counts).filter((name) => Math.sign((counts[name] ?? 0) - (expected[name] ?? 0)) === sign)
 }
 
+/** The commands of Redis whose repeat shows in a count. */
+const ADDS = /\b([HZ]?INCR|DECR|[LR]PUSH|XADD|APPEND)/
+
 /** The steps that may make the effects of these counts, the likeliest first. */
 function effectSteps(
   { counted }: RunResult,
@@ -140,12 +133,13 @@ function effectSteps(
   // The last write is likelier the effect than the first, which often claims the work.
   const writes = effects.filter(isWrite).toReversed()
   const calls = effects.filter(({ kind }) => kind === 'http' || kind === 'socket')
-  const inRedis = effects.filter((step) => step.kind === 'redis' && !isRedisLock(step) && !isRelease(step))
+  const inRedis = effects.filter(({ kind, label }) => kind === 'redis' && ADDS.test(label))
   const publishes = usual.filter(isPublish)
   return [
     // A view or a trigger hides which table is counted.
     ...(has('sql') && ofTables.length === 0 ? writes : ofTables),
-    ...(has('function') ? [...calls, ...writes, ...publishes, ...inRedis] : []),
+    ...(has('other') ? [...calls, ...writes, ...publishes, ...inRedis] : []),
+    ...(has('redis') ? inRedis : []),
     ...(has('queue') ? publishes : []),
   ]
 }

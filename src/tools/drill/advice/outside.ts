@@ -10,6 +10,7 @@ import {
   isAck,
   isInsert,
   isPublish,
+  isRelease,
   isWrite,
   lasted,
   lastedAt,
@@ -103,7 +104,10 @@ export const publishWithoutConfirm: Rule = ({ missing, steps, usual }) => {
   const isMarkOfRelay = (step: TakenStep): boolean =>
     !isConfirmed(missing) &&
     !isInsert(step) &&
-    writes.some((row) => isInsert(row) && samePlace(row, step) && lastedAt(row) < step.sentAt)
+    (isRelease(step) ||
+      step.boundary.toldBefore > 0 ||
+      writes.some((row) => isInsert(row) && samePlace(row, step) && lastedAt(row) < step.sentAt)) &&
+    steps.some((read) => samePlace(read, step) && (read.rows ?? 0) > 0 && read.sentAt < step.sentAt)
   const mark = writes.find((step) => alike(usual, step).length > 0 && (isLater(step) || isMarkOfRelay(step)))
   // After an earlier COMMIT a confirm would not help, because the retry skips the publish.
   if (mark === undefined && (publish === undefined || writes.length > 0)) return undefined

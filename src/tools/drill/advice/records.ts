@@ -34,21 +34,20 @@ export const outsideOurTransaction: Rule = ({ usual, doubled, skipsRepeats }) =>
   }
 }
 
-export const anotherConnection: Rule = ({ usual, steps, doubled, missing, skipsRepeats }) => {
-  if (skipsRepeats === false) return undefined
-  for (const inner of usual.filter((step) => isWrite(step) && lasted(step))) {
-    const outer = usual.find((step) => isWrite(step) && lasted(step) && encloses(step, inner))
-    if (outer === undefined) continue
-
-    const outlived = inner === doubled || (outer.transaction === missing?.transaction && timesLasted(steps, inner) > 0)
-    if (!outlived || timesLasted(steps, inner) <= timesLasted(steps, outer)) continue
-    return {
-      cause: 'another-connection',
-      about: [inner],
-      sentence: `${named(inner)} was committed on another connection while the transaction of ${named(outer)} was still open: run both on the connection of that transaction.`,
-    }
+export const anotherConnection: Rule = (failure) => {
+  const { usual, steps, doubled, missing, skipsRepeats } = failure
+  // The inner write is either the work, which the retry repeats, or the record, which makes the retry skip the work.
+  const inner = doubled ?? believedRecord(failure)
+  if (inner === undefined || !isWrite(inner) || (doubled !== undefined && skipsRepeats === false)) return undefined
+  const outer = (doubled === undefined ? [missing ?? []].flat() : usual).find(
+    (step) => isWrite(step) && lasted(step) && encloses(step, inner),
+  )
+  if (outer === undefined || timesLasted(steps, inner) <= timesLasted(steps, outer)) return undefined
+  return {
+    cause: 'another-connection',
+    about: [inner],
+    sentence: `${named(inner)} was committed on another connection while the transaction of ${named(outer)} was still open: run both on the connection of that transaction.`,
   }
-  return undefined
 }
 
 function encloses(outer: TakenStep, inner: TakenStep): boolean {
@@ -75,24 +74,20 @@ export const workWithoutRecord: Rule = (failure) => {
         (skipsRepeats === true || mayFindNothing(read) || !isLookUp(read)),
     )
   const later = apart.find((step) => step.sentAt > doubled.sentAt && !isRelease(step) && isBehind(step) && isRead(step))
-  return later === undefined ? undefined : notTogether(doubled, later)
+  return later === undefined ? undefined : notTogether(later, doubled)
 }
 
 /** The work is missing, because its record was committed first and the retry believed it. */
 export const recordWithoutWork: Rule = (failure) => {
-  const { missing } = failure
+  const { missing, usual } = failure
   const record = believedRecord(failure)
   if (record === undefined || missing === undefined) return undefined
-
-  const callsOut = failure.usual.some(
-    (step) =>
-      (step.kind === 'http' || step.kind === 'socket') &&
-      lasted(step) &&
-      step.sentAt > record.sentAt &&
-      step.sentAt <= missing.sentAt,
+  const isCall = ({ kind }: TakenStep): boolean => kind === 'http' || kind === 'socket'
+  const callsOut = usual.some(
+    (step) => isCall(step) && lasted(step) && step.sentAt > record.sentAt && step.sentAt <= missing.sentAt,
   )
-  const isStored = isRecord(missing) && !callsOut
-  if (isStored && !isRedisLock(record) && record.facts.timed !== true) return notTogether(record, missing)
+  if (isRecord(missing) && !callsOut && !isRedisLock(record) && record.facts.timed !== true)
+    return notTogether(record, missing)
   return {
     cause: 'lock-taken-for-done',
     about: [record],
@@ -103,32 +98,40 @@ export const recordWithoutWork: Rule = (failure) => {
 /** The step of `usual` that lasted in the first try before the missing effect, and at which a later try stopped. */
 function believedRecord({ usual, steps, missing }: Failure): TakenStep | undefined {
   if (missing === undefined) return undefined
-  const earlier = usual.filter((step) => isRecord(step) && lasted(step) && lastedAt(step) < missing.sentAt)
+  const earlier = usual.filter(
+    (step) =>
+      isRecord(step) &&
+      lasted(step) &&
+      step.facts.own !== true &&
+      lastedAt(step) < missing.sentAt &&
+      // A row from before the answer only hands the work over to a poller.
+      step.boundary.toldBefore === missing.boundary.toldBefore,
+  )
   const last = steps.findLast((step) => (step.table !== undefined || step.kind === 'redis') && !step.changes)
+  const stops = (step: TakenStep): boolean => wasRefused(step) || (!isWrite(step) && step === last)
   const isBelieved = (record: TakenStep): boolean => {
     const first = alike(steps, record).find(lasted)
-    const stops = (step: TakenStep): boolean => wasRefused(step) || (!isWrite(step) && !step.changes && step === last)
     return (
       first !== undefined &&
       steps.some((step) => step.answeredAt > lastedAt(first) && samePlace(step, record) && stops(step))
     )
   }
-  // A lock that was released is not the record that the retry believed.
+  // A retry may wait for a lock in Redis first, and then stop at a row.
   return earlier.find((step) => isWrite(step) && isBelieved(step)) ?? earlier.find(isBelieved)
 }
 
-function notTogether(first: TakenStep, second: TakenStep): Diagnosis {
+function notTogether(record: TakenStep, work: TakenStep): Diagnosis {
+  const [first, second] = record.sentAt < work.sentAt ? [record, work] : [work, record]
   if (isWrite(first) && isWrite(second)) {
     return {
       cause: 'separate-commits',
-      about: [first, second],
+      about: [record],
       sentence: `${named(first)} was committed before ${first.label === second.label ? 'the next ' : ''}${named(second)}: put both in one transaction.`,
     }
   }
-  const cure =
-    isWrite(first) || isWrite(second)
-      ? 'keep the record of the delivery in PostgreSQL, in the transaction of the work'
-      : 'write the record of the delivery and its effect in one atomic step'
+  const cure = isWrite(work)
+    ? 'keep the record of the delivery in PostgreSQL, in the transaction of the work'
+    : 'write the record of the delivery to Redis, in one script with the effect'
   return { cause: 'record-in-redis', sentence: `${named(first)} and ${named(second)} do not commit together: ${cure}.` }
 }
 
@@ -137,6 +140,5 @@ export const recordBlocksRetries: Rule = (failure) => {
   const { missing, steps } = failure
   const record = believedRecord(failure)
   if (record === undefined || missing === undefined || !alike(steps, record).some(violatesUnique)) return undefined
-
   return isWrite(missing) ? notTogether(record, missing) : undefined
 }

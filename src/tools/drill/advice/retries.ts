@@ -11,12 +11,12 @@ import {
   hasFailed,
   isRecord,
   isRedisLock,
-  isRelease,
   isWrite,
   lasted,
   lastedAt,
   samePlace,
   type TakenStep,
+  timesLasted,
   violatesUnique,
   wasRefused,
 } from './steps.ts'
@@ -43,56 +43,77 @@ export const storedError: Rule = ({ run, steps, struck }) => {
   }
 }
 
-export const claimNeverEnds: Rule = ({ usual, steps, run }) => {
-  if (run.ended.every(({ kind }) => kind === 'done')) return undefined
-  // A claim differs from a mark in that the handler comes back to it when the work is done.
-  const isClaim = (claim: TakenStep): boolean =>
-    isRedisLock(claim) ||
-    claim.facts.timed === true ||
-    usual.some((step) => step.sentAt > lastedAt(claim) && isRecord(step) && samePlace(step, claim) && lasted(step))
-  const blocks = (claim: TakenStep): boolean => {
-    const held = alike(steps, claim).findLast(lasted)
-    const later = steps.filter((step) => held !== undefined && step.sentAt > lastedAt(held) && samePlace(step, claim))
-    const stopped = later.filter((step) => wasRefused(step) || (!isWrite(step) && !step.changes))
-    return stopped.length > 1 && !later.some((step) => isRelease(step) && lasted(step))
-  }
+export const claimNeverEnds: Rule = (failure) => {
+  const { usual, steps, run, struck, missing } = failure
+  // In the background the claim stops a poller, and the sender has had its answer.
+  const isAfterAnswer = (step: TakenStep): boolean =>
+    step.boundary.toldBefore >= new Set(run.ended.map(({ delivery }) => delivery)).size
+  const isDone = run.ended.every(({ kind }) => kind === 'done')
+  if (struck === undefined || (isDone && missing === undefined)) return undefined
   const claim = usual.find(
-    (step) => isRecord(step) && lasted(step) && step.facts.own !== true && isClaim(step) && blocks(step),
+    (step) => isClaim(usual, step) && stopsRetries(steps, step) && (!isDone || isAfterAnswer(step)),
   )
   if (claim === undefined) return undefined
-  if (claim.facts.timed === true || steps.some((step) => samePlace(step, claim) && step.facts.timed === true)) {
+  if (steps.some((step) => samePlace(step, claim) && step.facts.timed === true)) {
     return {
       cause: 'lease-longer-than-the-drill',
       sentence: `The claim from ${named(claim)} had not expired when the drill stopped waiting: make the lease short while the handler is drilled, and give its length as \`leaseMs\` in the drill file.`,
     }
   }
+  const cure =
+    claim.kind === 'redis'
+      ? 'set its expiry in the same command (`SET` with `NX` and `PX`)'
+      : 'give it an expiry after which a retry takes it over, or commit it in one transaction with the work'
   return {
     cause: 'claim-without-a-lease',
     about: [claim],
-    sentence: `The claim from ${named(claim)} outlived the try that made it, and stopped every retry: ${claim.kind === 'redis' ? 'set its expiry in the same command (`SET` with `NX` and `PX`)' : 'give it an expiry after which a retry takes it over, or commit it in one transaction with the work'}.`,
+    sentence: `The claim from ${named(claim)} outlived the try that made it, and stopped every retry: ${cure}.`,
   }
 }
 
-export const ourLeaseTooLong: Rule = ({ run, steps, fault, struck }) => {
-  const retries = steps.filter(({ actor }) => actor > 1)
-  if (run.verdict !== 'STUCK' || fault !== 'kill' || struck === undefined || retries.length === 0) return undefined
-  if (!retries.some(({ facts }) => facts.own === true) || retries.some((step) => step.boundary.answer?.failed === true))
+/** A claim differs from a mark in that it expires, or that the handler comes back to it when the work is done. */
+function isClaim(usual: readonly TakenStep[], claim: TakenStep): boolean {
+  if (!isRecord(claim) || !lasted(claim) || claim.facts.own === true) return false
+  const comesBack = usual.some((step) => step.sentAt > lastedAt(claim) && samePlace(step, claim) && lasted(step))
+  return comesBack || isRedisLock(claim) || claim.facts.timed === true
+}
+
+function stopsRetries(steps: readonly TakenStep[], claim: TakenStep): boolean {
+  const held = alike(steps, claim).findLast(lasted)
+  const later = steps.filter((step) => held !== undefined && step.sentAt > lastedAt(held) && samePlace(step, claim))
+  const stopped = later.filter((step) => wasRefused(step) || (!isWrite(step) && !step.changes))
+  // After a later change, the claim is no longer the state that the retries see.
+  return stopped.length > 1 && !later.some((step) => lasted(step) && step.facts.timed !== true)
+}
+
+export const ourLeaseTooLong: Rule = ({ steps, usual, struck, missing }) => {
+  const isOurs = ({ facts }: TakenStep): boolean => facts.own === true
+  const ours = usual.filter((step) => isOurs(step) && lasted(step))
+  // Work under a lease lies between a committed claim and its completion.
+  const completion = ours.findLast((step) => lastedAt(step) > (missing?.sentAt ?? 0))
+  const claim = ours.findLast((step) => lastedAt(step) < (missing ?? completion ?? step).sentAt)
+  if (struck === undefined || claim === undefined || completion === undefined || timesLasted(steps, claim) === 0)
     return undefined
-  if (retries.some((step) => step.facts.own !== true && (step.changes || step.table !== undefined))) return undefined
+  const later = steps.filter(({ sentAt }) => sentAt > struck.sentAt)
+  const waiting = later.slice(Math.floor(later.length / 2))
+  const works = (step: TakenStep): boolean => step.boundary.answer?.failed === true || (!isOurs(step) && step.changes)
+  if (!waiting.some(isOurs) || waiting.some(works) || timesLasted(steps, completion) >= timesLasted(usual, completion))
+    return undefined
   return {
     cause: 'lease-longer-than-the-drill',
     sentence:
-      'No retry got past effectively-once after the kill, as happens while the lease of the dead process lasts (30 s by default): give the call `leaseMs: 1_000` while it is drilled.',
+      'The work was claimed through effectively-once, and no process took it over before the drill stopped waiting: set `leaseMs: 1_000` while the handler is drilled (the default is 30 seconds), and keep retry delays shorter than `settleMs`.',
   }
 }
 
-export const conflictFailsRepeats: Rule = ({ steps, missing, run }) => {
+export const repeatFails: Rule = ({ steps, missing, run, fault }) => {
   const conflict = steps.findLast(violatesUnique)
-  if (conflict === undefined || missing !== undefined) return undefined
-  if (run.ended.every(({ kind }) => kind === 'done')) return undefined
+  if (missing !== undefined || run.ended.every(({ kind }) => kind === 'done')) return undefined
+  if (conflict === undefined && fault !== 'again') return undefined
+  const seen = conflict === undefined ? 'of a finished delivery' : `met the first row in ${named(conflict)} (23505) and`
   return {
     cause: 'answer-not-replayed',
-    sentence: `A repeat met the first row in ${named(conflict)} (23505) and was answered with an error: treat that conflict as "already done", and give the answer of the first try.`,
+    sentence: `A repeat ${seen} did not succeed: treat it as "already done", and give the answer of the first try.`,
   }
 }
 

@@ -24,7 +24,7 @@ export interface Facts {
   readonly counts?: boolean | undefined
   /** SQL: a statement of this package. */
   readonly own?: boolean | undefined
-  /** Digest of a request's idempotency key, or of a message's id. */
+  /** Digest of a request's idempotency key, of a message's id, or of the first key of a command for Redis. */
   readonly key?: string | undefined
   /** A publish: whether the broker is asked to write the message to disk. */
   readonly persistent?: boolean | undefined
@@ -43,6 +43,13 @@ const KEY_HEADER = /\r\n(?:[\w-]*idempoten[\w-]*|paypal-request-id|repeatability
 export function requestFacts(head: string): Facts {
   const key = KEY_HEADER.exec(head)?.[1]
   return key === undefined ? {} : { key: digest(key) }
+}
+
+export function commandFacts([name = '', ...words]: readonly string[]): Facts {
+  // A script comes before the number of its keys and the keys.
+  const key = words[/^(EVAL|FCALL)/i.test(name) ? 2 : 0]
+  const expires = /^SET$/i.test(name) && words.slice(2).some((word) => /^[EP]X(AT)?$/i.test(word))
+  return { key: key === undefined ? undefined : digest(key), timed: expires || /^P?(SETEX|EXPIRE(AT)?)$/i.test(name) }
 }
 
 /** The properties of an AMQP message up to its id, in the order of their flags, with the bytes that hold the length. */

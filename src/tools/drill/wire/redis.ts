@@ -8,6 +8,7 @@
  */
 
 import type { Codec, Piece, Step } from './codec.ts'
+import { commandFacts } from './facts.ts'
 import { answerOf, type Command, commandOf, execOf } from './redis-command.ts'
 import { commandBytes, isError, readCommand, readValue, type Value } from './resp.ts'
 
@@ -49,7 +50,7 @@ export function redisCodec(other: Codec, isPrivate: boolean): Codec {
       owed.push(queued === undefined ? { command } : {})
       return { bytes: isPrivate ? asDefaultUser(words, bytes) : bytes }
     }
-    const step: Step = { kind: 'redis', label: command.label }
+    const step: Step = { kind: 'redis', label: command.label, facts: commandFacts(words) }
     owed.push({ command, step })
     return { bytes, asks: step, alone: true }
   }
