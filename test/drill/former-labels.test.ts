@@ -8,6 +8,7 @@ import * as steps from '../../src/adapters/stores/postgres/job/steps.sql.ts'
 import * as operation from '../../src/adapters/stores/postgres/operation/operation.sql.ts'
 import * as transaction from '../../src/adapters/stores/postgres/transaction/transaction.sql.ts'
 import { formerLabels } from '../../src/tools/drill/wire/former-labels.ts'
+import { statementLabel } from '../../src/tools/drill/wire/statement.ts'
 import { DRILL_MS, drillWindow, statement } from './verdicts.ts'
 
 const SCHEMA = '"shop"'
@@ -44,4 +45,10 @@ test.each<[string, (values: never) => { readonly text: string }]>([
 
 test('a statement of the user has no former label', () => {
   expect(formerLabels('/* shop:operation.gate */ select case when a then "shop".gate() end')).toEqual([])
+})
+
+test('a row lock inside `with` does not name the statement, and its earlier label still does', () => {
+  const text = 'with due as (select id from jobs for update skip locked) update jobs set taken = true from due'
+  expect(statementLabel(text)).toBe('update jobs')
+  expect(formerLabels(text)).toEqual(['update skip'])
 })

@@ -1,5 +1,5 @@
 /**
- * Former labels: the labels that statements of this package had in earlier releases.
+ * Former labels: the labels that statements had in earlier releases.
  *
  * A token names its step by the label, and users keep tokens in their tests. If a rewritten statement gets another label,
  * it needs a row here.
@@ -25,8 +25,16 @@ const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['job.progress_read', ['s.standby, s.now_ms, p.number::text']],
 ])
 
-/** Empty for a statement of the user. */
+const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\s+(of|skip|nowait)\b/i
+
 export function formerLabels(text: string): readonly string[] {
+  // Earlier releases took the lock in `with due as (select ... for update skip locked) ...` for the statement's verb.
+  const word = /\bwith\b/i.test(text) ? ROW_LOCK.exec(text)?.[1]?.toLowerCase() : undefined
+  // sql-built: a label for people, never sent.
+  return [...(word === undefined ? [] : [`update ${word}`]), ...formerOwnLabels(text)]
+}
+
+function formerOwnLabels(text: string): readonly string[] {
   const name = ownName(text)
   if (name?.startsWith(PREFIX) !== true) return []
   // Earlier releases ignored the name in the comment.

@@ -45,7 +45,7 @@ function oneLabel(statement: string, ours: string | undefined): string {
   for (const [pattern, label] of VERBS) {
     if (pattern.test(lower)) return label === '' ? lower.split(' ').slice(0, 2).join(' ') : label
   }
-  const writes = /\b(insert into|delete from|update|merge into)(?: only)? ([\w$.]+)/.exec(lower)
+  const writes = /(?<!\bfor (?:no key )?)\b(insert into|delete from|update|merge into)(?: only)? ([\w$.]+)/.exec(lower)
   if (writes !== null && !/^select\b/.test(lower)) return `${writes[1]} ${writes[2]}`
   const from = /^(?:select|with)\b[\s\S]*?\bfrom ([\w$.]+)/.exec(lower.replaceAll(NO_TABLE, ''))
   if (from !== null)
