@@ -1,6 +1,6 @@
 /**
- * `npm run drill:zoo`: drills every pair of examples/zoo. A mistake must be caught with its verdict in its window; its twin
- * must pass every window.
+ * `npm run drill:zoo`: drills every pair of examples/zoo. A mistake must be caught with its verdict and its advice in its window;
+ * its twin must pass every window.
  *
  * `--only NAME,NAME` these pairs · `--third N` every third pair, N = 0, 1 or 2 (without a number: by the day) ·
  * `--workers N` the workers of a twin's drill, default 3 · `--untimed` prints the times without judging them, for busy
@@ -9,7 +9,9 @@
  */
 import { parseArgs } from 'node:util'
 import { type Pair, pairs } from '../../examples/zoo/pairs.ts'
+import type { Advice } from '../../src/tools/drill/advice/advise.ts'
 import { type DrillOptions, drill } from '../../src/tools/drill/drill.ts'
+import { adviceFor } from '../../src/tools/drill/report/findings.ts'
 import { steps, verdictText } from '../../src/tools/drill/report/story.ts'
 import type { WindowResult } from '../../src/tools/drill/run/campaign.ts'
 import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
@@ -82,14 +84,15 @@ if (!right || !inTime) process.exitCode = 1
 async function judge(pair: Pair, on: Servers): Promise<Judged> {
   const began = performance.now()
   // Both at once, because the drill of a mistake mostly waits for a missing effect.
-  const [{ caught, others }, twin] = await Promise.all([
+  const [{ caught, advice, others }, twin] = await Promise.all([
     drillMistake(pair, on.mistake),
     drill(`examples/zoo/${pair.name}.fixed.ts`, on.twin),
   ])
   const alarms = twin.windows.filter(({ passed }) => !passed)
   const tookMs = performance.now() - began
   const clean = alarms.length === 0
-  const ok = caught !== undefined && clean
+  const isAdvised = advice?.cause === pair.advice
+  const ok = isAdvised && clean
   console.log(
     `${ok ? 'ok  ' : 'FAIL'} ${pair.name.padEnd(28)} ${pair.verdict.padEnd(16)} ${pair.window.padEnd(48)} ` +
       `twin ${twin.windows.length - alarms.length}/${twin.windows.length}  ${(tookMs / 1_000).toFixed(1)} s`,
@@ -98,22 +101,28 @@ async function judge(pair: Pair, on: Servers): Promise<Judged> {
     console.log(`     not caught; ${others.length === 0 ? 'all windows passed' : 'these were:'}`)
     for (const other of others) console.log(`       ${verdictText(other)}: ${other.name}`)
   }
+  if (advice !== undefined && !isAdvised)
+    console.log(`     advice ${advice.cause}, not ${pair.advice}: ${advice.sentence}`)
   for (const alarm of alarms) {
     console.log(`     false alarm in the twin: ${verdictText(alarm)}: ${alarm.name}`)
     const lines = alarm.run === undefined ? [] : steps(alarm.run)
     for (const line of lines.slice(0, LINES_MAX)) console.log(`     ${line}`)
   }
-  return { name: pair.name, caught: caught !== undefined, clean, tookMs }
+  return { name: pair.name, caught: isAdvised, clean, tookMs }
 }
 
 /** Starts at the expected window, and stops as soon as it has the expected verdict. */
 async function drillMistake(
   { name, verdict, window }: Pair,
   options: DrillOptions,
-): Promise<{ readonly caught: WindowResult | undefined; readonly others: readonly WindowResult[] }> {
+): Promise<{
+  readonly caught: WindowResult | undefined
+  readonly advice: Advice | undefined
+  readonly others: readonly WindowResult[]
+}> {
   const isExpected = (one: WindowResult): boolean => one.name === window && one.verdict === verdict && one.reached
   const enough = new AbortController()
-  const { windows } = await drill(`examples/zoo/${name}.ts`, {
+  const { windows, trace } = await drill(`examples/zoo/${name}.ts`, {
     ...options,
     first: window,
     signal: enough.signal,
@@ -121,8 +130,10 @@ async function drillMistake(
       if (isExpected(latest)) enough.abort()
     },
   })
+  const caught = windows.find(isExpected)
   return {
-    caught: windows.find(isExpected),
+    caught,
+    advice: caught === undefined ? undefined : adviceFor(caught, { windows, trace }),
     others: windows.filter((one) => !one.passed && one.verdict !== undefined),
   }
 }

@@ -2,12 +2,18 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { pairs } from '../../examples/zoo/pairs.ts'
+import { CAUSES } from '../../src/tools/drill/advice/failure.ts'
 
 const SHARED = new Set(['README.md', 'pairs.ts', 'plumbing.ts', 'broker.ts', 'redis.ts', 'mailbox.ts'])
 
 test('zoo: pairs.ts lists every mistake, and each has a twin', () => {
   const files = readdirSync('examples/zoo').filter((file) => !SHARED.has(file))
   expect(pairs.flatMap(({ name }) => [`${name}.ts`, `${name}.fixed.ts`]).sort()).toEqual(files.sort())
+})
+
+test('zoo: the advice of each mistake is a cause that the drill can name', () => {
+  expect(CAUSES).toEqual(expect.arrayContaining(pairs.map(({ advice }) => advice)))
+  expect(pairs.filter(({ advice }) => advice === 'no-known-cause')).toEqual([])
 })
 
 test('zoo: its README counts the pairs, and has a row with the verdict and the twin of each', () => {
