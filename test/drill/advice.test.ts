@@ -20,6 +20,7 @@ const OUTCOME =
   "/* effectively-once:operation.store */ insert into effectively_once.operation values ('') -> INSERT 0 1"
 
 const FINISH = "/* effectively-once:job.finish */ update effectively_once.job set state = 'done' -> UPDATE 1"
+const POLL = '/* effectively-once:job.take_over */ update effectively_once.operation set x = 1 -> SELECT 1'
 const TAKE = "update seen set state = 'taken' where state = 'new'"
 
 const failing = (line: string, code?: string): string => line.replace(/ -> .*/, code === undefined ? '' : ` -> ${code}`)
@@ -339,6 +340,15 @@ const cases: Readonly<Record<string, Case>> = {
     ...lost('kill', [BEGIN, `1b: ${NEW}`, ORDER, COMMIT], [BEGIN, `1b: ${NEW}`, 'FAULT', ...second(KNOWN)]),
     cause: 'another-connection',
     says: '`insert into seen` was committed on another connection',
+  },
+  'a busy answer of this package is not a stored error': {
+    ...stuck(
+      'reset',
+      [OUTCOME, ORDER, FINISH],
+      ['ARRIVES', OUTCOME, failing(ORDER), 'FAULT', POLL, 'ANSWERS 500', 'ARRIVES', POLL, 'ANSWERS 500'],
+    ),
+    cause: 'lease-longer-than-the-drill',
+    says: '`leaseMs: 1_000`',
   },
   'a lease without a fence': {
     ...duplicate(

@@ -56,12 +56,12 @@ export const keyIgnored: Rule = (failure) => {
 }
 
 export const expiredLock: Rule = ({ steps, usual, doubled, fault }) => {
-  if (doubled === undefined || fault === 'again' || fault === 'at-once') return undefined
+  if (doubled === undefined || !CONCURRENT.includes(fault)) return undefined
   const isClaim = (step: TakenStep): boolean =>
-    isRedisLock(step) || (CONCURRENT.includes(fault) && step.facts.timed === true && !isRelease(step))
+    isRedisLock(step) || (isWrite(step) && step.facts.timed === true && !isRelease(step))
   const claim = usual.find((step) => isClaim(step) && lasted(step) && lastedAt(step) < doubled.sentAt)
   const [first, second] = claim === undefined ? [] : alike(steps, claim).filter(lasted)
-  if (first === undefined || second === undefined || first.actor === second.actor) return undefined
+  if (first === undefined || second === undefined) return undefined
   const between = steps.filter(({ sentAt }) => sentAt > first.sentAt && sentAt < second.sentAt)
   if (between.some((step) => samePlace(step, first) && isRelease(step) && lasted(step))) return undefined
   const cure =

@@ -64,11 +64,11 @@ function sameKey(a: TakenStep, b: TakenStep): boolean {
   return samePlace(a, b) && keyColumns(b).every((column) => valueOf(a, column) === valueOf(b, column))
 }
 
-export const nackWithoutRequeue: Rule = ({ steps, struck }) => {
+export const nackWithoutRequeue: Rule = ({ steps, struck, fault }) => {
   const nack = steps.find(({ facts }) => facts.requeue === false)
   if (nack === undefined) return undefined
   const failed =
-    struck !== undefined && struck.sentAt < nack.sentAt && hasFailed(struck)
+    struck !== undefined && struck.sentAt < nack.sentAt && (hasFailed(struck) || fault === 'lost')
       ? `After ${named(struck)} failed, the`
       : 'The'
   return {
@@ -77,7 +77,7 @@ export const nackWithoutRequeue: Rule = ({ steps, struck }) => {
   }
 }
 
-export const ackBeforeCommit: Rule = ({ run, usual, missing }) => {
+export const ackBeforeCommit: Rule = ({ run, steps, usual, missing }) => {
   if (missing === undefined || !run.events.some(({ kind, actor }) => kind === 'delivery' && actor === 0))
     return undefined
   if (!usual.some(({ kind, label }) => kind === 'amqp' && /^n?ack$/.test(label))) {
@@ -87,12 +87,14 @@ export const ackBeforeCommit: Rule = ({ run, usual, missing }) => {
     }
   }
   const ack = usual.find(isAck)
-  if (
-    ack === undefined ||
-    ack.sentAt > lastedAt(missing) ||
-    isHandedOver(usual, missing, (step) => lastedAt(step) < ack.sentAt)
-  )
-    return undefined
+  // A client buffers its ack, so a statement that the code sends later can reach the wire first.
+  const overtook = (step: TakenStep): boolean =>
+    step.boundary.answer !== undefined &&
+    steps.some(
+      (one) => isAck(one) && one.sentAt > step.sentAt && one.sentAt < step.answeredAt && one.actor === step.actor,
+    )
+  if (ack === undefined || (ack.sentAt > lastedAt(missing) && !alike(steps, missing).some(overtook))) return undefined
+  if (isHandedOver(usual, missing, (step) => lastedAt(step) < ack.sentAt)) return undefined
   return {
     cause: 'answer-before-commit',
     sentence: `The message was acknowledged before ${done(missing)}: send the ack after that.`,
@@ -112,7 +114,7 @@ export const answerBeforeCommit: Rule = (failure) => {
   if (isHandedOver(usual, missing, isBeforeAnswer)) return undefined
   return {
     cause: 'answer-before-commit',
-    sentence: `The sender was told "done" before ${done(missing)}: answer after that, or first commit a job that any process can take up after a crash.`,
+    sentence: `The sender was told "done" before ${done(missing)}: wait for that before you report success, or first commit a job that any process can take up after a crash.`,
   }
 }
 

@@ -23,8 +23,8 @@ import {
 
 const statusOf = (answer: string | undefined): string | undefined => /^\d{3}\b/.exec(answer ?? '')?.[0]
 
-export const storedError: Rule = ({ run, steps, struck }) => {
-  if (struck === undefined) return undefined
+export const storedError: Rule = ({ run, steps, struck, fault }) => {
+  if (struck === undefined || fault === 'kill') return undefined
   const answers = run.events.flatMap((event, at) =>
     event.outcome === undefined || at < struck.sentAt ? [] : [{ ...event, at }],
   )
@@ -32,7 +32,12 @@ export const storedError: Rule = ({ run, steps, struck }) => {
   if (first?.text.startsWith('5') !== true || retries.length === 0 || retries.some(({ text }) => text !== first.text))
     return undefined
   const stored = steps.findLast(
-    (step) => isRecord(step) && lasted(step) && step.sentAt > struck.sentAt && step.sentAt < first.at,
+    (step) =>
+      isRecord(step) &&
+      lasted(step) &&
+      step.facts.own !== true &&
+      step.sentAt > struck.sentAt &&
+      step.sentAt < first.at,
   )
   const later = steps.filter(({ sentAt }) => sentAt > first.at)
   if (stored === undefined || !later.some((step) => samePlace(step, stored))) return undefined

@@ -87,8 +87,10 @@ function withTransactions(all: readonly Sent[]): readonly TakenStep[] {
   })
 }
 
-function changes({ kind, label, answer }: Boundary, rows: number | undefined): boolean {
+function changes({ kind, label, answer, facts }: Boundary, rows: number | undefined): boolean {
   if (answer === undefined || answer.failed) return false
+  // The polls of this package return a row whether or not they have changed one.
+  if (facts?.own === true && answer.text.startsWith('SELECT')) return false
   if (kind === 'sql') return WRITE.test(label) && rows !== 0
   if (kind === 'amqp') return label.startsWith('publish')
   return answer.durable
