@@ -1,4 +1,5 @@
 import { consumerMutants } from './consumers.ts'
+import { drillResultMutants } from './drill-results.ts'
 import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
 import { httpMutants } from './http.ts'
@@ -27,4 +28,5 @@ export const mutants: readonly Mutant[] = [
   ...repairMutants,
   ...lateMutants,
   ...storedDataMutants,
+  ...drillResultMutants,
 ]

@@ -4,11 +4,14 @@ import { once } from 'node:events'
 import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { afterAll, expect, test } from 'vitest'
 import { command } from '../built.ts'
 import { eventually } from '../eventually.ts'
 import { bareHandler } from '../processes/bare-handler.ts'
 import { programOf } from '../processes/program.ts'
+
+const reports = await mkdtemp(join(tmpdir(), 'reports-'))
+afterAll(() => rm(reports, { recursive: true, force: true }))
 
 test('R48: Ctrl+C ends a drill with a message and code 130, even with a private PostgreSQL, and leaves no file', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'interrupted-'))
@@ -17,7 +20,7 @@ test('R48: Ctrl+C ends a drill with a message and code 130, even with a private 
   try {
     const drill = spawn(
       process.execPath,
-      [command(), 'drill', 'test/drill/handlers/interrupted.ts'],
+      [command(), 'drill', 'test/drill/handlers/interrupted.ts', '--reports', reports],
       // A process group of its own, because a terminal signals the whole group.
       { detached: true, env: { ...process.env, DATABASE_URL: '', TMPDIR: folder }, stdio: ['ignore', 'pipe', 'pipe'] },
     )
@@ -39,7 +42,7 @@ test('R48: Ctrl+C ends a drill with a message and code 130, even with a private 
 }, 60_000)
 
 test('R48: Ctrl+C ends a handler in an endless loop, and its child processes', async () => {
-  const drill = spawn(process.execPath, [command(), 'drill', 'test/drill/handlers/busy.ts'], {
+  const drill = spawn(process.execPath, [command(), 'drill', 'test/drill/handlers/busy.ts', '--reports', reports], {
     detached: true,
     env: { ...process.env, DATABASE_URL: '' },
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -84,10 +87,14 @@ test('R48: a drill that is killed leaves no file', async () => {
   await chmod(folder, 0o755)
   const files = async () => (await readdir(folder)).filter((name) => name.startsWith('effectively-once-drill-'))
   try {
-    const drill = spawn(process.execPath, [command(), 'drill', 'test/drill/handlers/interrupted.ts'], {
-      env: { ...process.env, DATABASE_URL: '', TMPDIR: folder },
-      stdio: ['ignore', 'pipe', 'ignore'],
-    })
+    const drill = spawn(
+      process.execPath,
+      [command(), 'drill', 'test/drill/handlers/interrupted.ts', '--reports', reports],
+      {
+        env: { ...process.env, DATABASE_URL: '', TMPDIR: folder },
+        stdio: ['ignore', 'pipe', 'ignore'],
+      },
+    )
     await once(drill.stdout, 'data')
     const before = await files()
     drill.kill('SIGKILL')

@@ -32,9 +32,14 @@ interface Ran {
 function cli(words: readonly string[], more: Readonly<Record<string, string>> = {}): Promise<Ran> {
   const env = { ...process.env, DATABASE_URL: server.url, ...more }
   return new Promise((settle) => {
-    execFile(process.execPath, [command(), 'drill', ...words], { env }, (error, out, err) => {
-      settle({ code: error === null ? 0 : Number(error.code), out, err })
-    })
+    execFile(
+      process.execPath,
+      [command(), 'drill', ...words, '--reports', join(folder, 'reports')],
+      { env },
+      (error, out, err) => {
+        settle({ code: error === null ? 0 : Number(error.code), out, err })
+      },
+    )
   })
 }
 
@@ -145,9 +150,7 @@ test.concurrent(
     const { code, out, err } = await cli(['test/drill/handlers/job.ts', '--throw-away', 'postgres', '--json'])
     const certificate = JSON.parse(out) as Certificate
     expect(certificate).toMatchObject({ drill: 'job', passed: true, windows: { failed: 0 } })
-    // On a machine that is busy with other things it may have been too slow.
-    const inTime = certificate.firstVerdictMs <= 30_000 && certificate.tookMs <= 90_000
-    expect({ code, quiet: err === '' }).toEqual({ code: inTime ? 0 : 1, quiet: inTime })
+    expect({ code, err }).toEqual({ code: 0, err: '' })
   },
   DRILL_MS,
 )

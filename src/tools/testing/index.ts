@@ -45,6 +45,7 @@ export {
   type RequestDelivery,
   type Started,
 } from '../drill/file/format.ts'
+export { writeReports as writeDrillReports } from '../drill/report/files.ts'
 export { DrillRefused } from '../drill/resources/refuse.ts'
 export type { EndedEarly, WindowResult, WindowStatus } from '../drill/result.ts'
 export type { Verdict } from '../drill/run/judge.ts'

@@ -11,7 +11,7 @@ import { createHash } from 'node:crypto'
 import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { DrillResult } from '../result.ts'
-import { certificate, fileOf } from './certificate.ts'
+import { type Certificate, certificate, fileOf } from './certificate.ts'
 import { html } from './html.ts'
 import { junit } from './junit.ts'
 
@@ -47,28 +47,35 @@ export function writeReports(
   const present = readdirSync(place)
   if (present.length === 0) writeFileSync(join(place, '.gitignore'), '*\n')
   const file = fileOf(result, cwd)
-  const earlier = present
-    .filter((name) => name.endsWith('.json') && drillFileIn(join(place, name)) === file)
-    .map((name) => name.slice(0, -'.json'.length))
+  const earlier = present.flatMap((name) => earlierReport(place, name, file))
+  const stems = earlier.map(({ stem }) => stem)
   // The name of a drill is known only after its file has loaded, and an error before that must replace its reports.
-  const stem = (result.codeHash === '' ? earlier[0] : undefined) ?? stemOf(result.name, file, present, earlier)
+  const name = (result.codeHash === '' ? earlier[0]?.drill : undefined) ?? result.name
+  const stem = stemOf(name, file, present, stems)
   const paths = pathsOf(place, stem)
   // The certificate first, because it marks the other two as reports of this drill file.
-  for (const kind of ['certificate', 'junit', 'html'] as const) replaceFile(paths[kind], reportText(kind, result, cwd))
-  for (const other of earlier.filter((one) => one.toLowerCase() !== stem.toLowerCase())) {
+  for (const kind of ['certificate', 'junit', 'html'] as const) {
+    replaceFile(paths[kind], reportText(kind, { ...result, name }, cwd))
+  }
+  for (const other of stems.filter((one) => one !== stem)) {
     for (const path of Object.values(pathsOf(place, other))) rmSync(path, { force: true })
   }
   return paths
 }
 
-/** A name for the files that is safe on every system, and that no other drill or file in the folder has. */
+/** A name that no other drill or file in the folder has. */
 function stemOf(name: string, file: string, present: readonly string[], own: readonly string[]): string {
-  const words = name.match(/[\p{L}\p{N}_]+/gu) ?? ['drill']
-  const plain = Array.from(words.join('-')).slice(0, NAME_CHARS).join('')
-  const marked = `${plain}-${createHash('sha256').update(file).digest('hex').slice(0, 8)}`
+  const [plain, marked] = stemsOf(name, file)
   if (own.includes(marked)) return marked
   const names = Object.values(ENDINGS).map((ending) => `${plain}${ending}`.toLowerCase())
   return own.includes(plain) || !present.some((one) => names.includes(one.toLowerCase())) ? plain : marked
+}
+
+/** The letters and digits of a drill's name, without and with a mark of its file. */
+function stemsOf(name: string, file: string): readonly [plain: string, marked: string] {
+  const words = name.match(/[\p{L}\p{N}_]+/gu) ?? ['drill']
+  const plain = Array.from(words.join('-')).slice(0, NAME_CHARS).join('')
+  return [plain, `${plain}-${createHash('sha256').update(file).digest('hex').slice(0, 8)}`]
 }
 
 const pathsOf = (place: string, stem: string): ReportPaths => ({
@@ -77,13 +84,15 @@ const pathsOf = (place: string, stem: string): ReportPaths => ({
   junit: join(place, stem + ENDINGS.junit),
 })
 
-/** The drill file that a certificate is about. Undefined for any other file. */
-function drillFileIn(path: string): unknown {
+/** Empty unless `name` is a certificate that was written here for this drill file. A renamed copy is the user's. */
+function earlierReport(place: string, name: string, file: string): readonly { stem: string; drill: string }[] {
+  if (!name.endsWith(ENDINGS.certificate)) return []
+  const stem = name.slice(0, -ENDINGS.certificate.length)
   try {
-    const { format, verdicts, file } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>
-    return format === 1 && Array.isArray(verdicts) ? file : undefined
+    const { drill, file: its } = JSON.parse(readFileSync(join(place, name), 'utf8')) as Certificate
+    return its === file && stemsOf(drill, file).includes(stem) ? [{ stem, drill }] : []
   } catch {
-    return undefined
+    return []
   }
 }
 

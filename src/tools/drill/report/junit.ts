@@ -4,10 +4,9 @@
  * @module
  */
 
-import { drillToken } from '../drill.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../result.ts'
 import { adviceFor } from './findings.ts'
-import { steps, verdictText } from './story.ts'
+import { againLine, steps, verdictText } from './story.ts'
 import { whyEnded, whyNotRun } from './summary.ts'
 
 /** @param folder - Where the reader runs `drill replay`. */
@@ -42,7 +41,7 @@ function inner(window: WindowResult, result: DrillResult, folder: string): strin
   const { status, run, equalTo, error } = window
   if (error !== undefined) return element('error', whyNotRun(result, window), error)
   if (status === 'not run') return `<skipped message="${attribute(whyNotRun(result, window))}"/>`
-  const again = `again: npx --no effectively-once drill replay ${drillToken(result, window, folder)}`
+  const again = againLine(result, window, folder).trim()
   if (status === 'passed') {
     const deaths = (run?.deaths ?? []).map(({ cause }) => `a process ended by itself: ${cause}`)
     return deaths.length === 0 ? '' : `<system-out>${escaped([...deaths, again].join('\n'))}</system-out>`

@@ -51,7 +51,7 @@ export function exitLines(exit: Exit, drill: Pick<DrillResult, 'path'>, folder: 
 
 const adviceLines = ({ sentence, docs }: Advice): readonly string[] => [`   fix: ${sentence}`, `   guide: ${docs}`]
 
-const againLine = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
+export const againLine = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
   `   again: npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`
 
 /** Every window with its verdict and its token, one on each line. */

@@ -47,7 +47,7 @@ export function incompleteText(result: DrillResult): string | undefined {
     whyEnded(result) ??
     (windows.some(({ name, status }) => name === 'no fault' && status === 'failed')
       ? 'the handler fails without any fault, so none was injected'
-      : `--${chosenBy ?? 'only'} chose ${windows.filter(({ leftOut }) => !leftOut).length} of ${windows.length} windows`)
+      : `--${chosenBy ?? 'only'} left out ${windows.filter(({ leftOut }) => leftOut).length} of ${windows.length} windows`)
   return `Not complete: ${reason}.`
 }
 

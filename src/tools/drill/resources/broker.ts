@@ -16,6 +16,7 @@ export interface Broker {
   readonly address: Address
   /** Connection string, as the handler's processes need it. */
   readonly url: string
+  readonly version: string
   /** Takes a virtual host in which the drill's queues are empty. Waits if all are taken. */
   take(): Promise<Vhost>
   /** How many runs can go on at once. */
@@ -92,6 +93,7 @@ async function broker(
   return {
     address: { host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port || 5672) },
     url,
+    version: (await first[0]?.version()) ?? 'unknown',
     vhosts: first.length + others.count,
     async take() {
       const vhost = free.pop() ?? (await new Promise<OpenVhost>((resolve) => waiting.push(resolve)))

@@ -88,7 +88,7 @@ export async function openResources(given: Drill, compiled: Compiled, options: R
       signal: options.signal,
       baseline: NO_BASELINE,
       restarts: { restart: apart(databases.restart), 'broker-restart': apart(broker?.restart) },
-      versions: { node: process.version, postgres: databases.version },
+      versions: { node: process.version, postgres: databases.version, ...(broker && { rabbitmq: broker.version }) },
       openSandbox: async () => openSandbox({ drill, uptime, databases, broker, redis }, await databases.create()),
       processes,
       close,

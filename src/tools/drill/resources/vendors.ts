@@ -33,6 +33,7 @@ export interface AmqpChannel {
 }
 
 export interface AmqpConnection {
+  readonly connection?: { readonly serverProperties?: { readonly version?: string } }
   createConfirmChannel(): Promise<AmqpChannel>
   on(event: 'error', listener: () => void): unknown
   close(): Promise<void>

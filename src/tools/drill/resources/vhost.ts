@@ -60,6 +60,12 @@ export class OpenVhost {
     return this
   }
 
+  /** The version that the broker named when it accepted the connection. */
+  async version(): Promise<string> {
+    const { connection } = await this.#opened
+    return connection.connection?.serverProperties?.version ?? 'unknown'
+  }
+
   /** Opens a new connection after `restarted` has resolved. */
   async reopen(restarted: Promise<void>): Promise<void> {
     this.#opened = restarted.then(() => this.#open())

@@ -41,7 +41,7 @@ export function everydayWindows(
     writes.findLast(({ kind }) => kind === 'sql') ??
     writes.at(-1)
   const lastingAt = (step: Boundary | undefined): Boundary | undefined =>
-    step === undefined ? undefined : lasting.find((one) => trace.indexOf(one) >= trace.indexOf(step))
+    step === undefined ? undefined : trace.slice(trace.indexOf(step)).find((one) => endsWork(one, step))
   const refused = (step: Boundary | undefined): FoundWindow | undefined =>
     of('serialization', step) ?? of('deadlock', step) ?? of('reset', step)
   const wishes = [
@@ -54,11 +54,17 @@ export function everydayWindows(
     // The effect is there, and the sender does not know it.
     of('kill', lastingAt(effect), 'after'),
     // The delivery is noted, acknowledged or answered, and the effect is not there.
+    of('kill', effect),
     of('kill', lastingAt(effect)),
-    outside === undefined ? undefined : of('kill', outside, 'after'),
+    of('kill', outside, 'after'),
     refused(effect),
-    of('pause', effect),
+    // Before the transaction of the effect has any lock, so that another process can take the work over.
+    of(
+      'pause',
+      writes.find((step) => lastingAt(step) === lastingAt(effect)),
+    ),
     of('reorder'),
+    outside?.kind === 'amqp' ? of('reset', outside) : undefined,
     of('kill', lasting.at(-1)),
     of('timeout', outside, 'after') ?? of('lost', lastingAt(effect), 'after'),
     of('kill', lasting[0], 'after'),
@@ -80,3 +86,6 @@ function isCounted({ label }: Boundary, counts: Drill['counts']): boolean {
     return table !== undefined && String(count).toLowerCase().split(/\W+/).includes(table)
   })
 }
+
+/** A statement becomes lasting with its COMMIT, and not with a call to another server in its transaction. */
+const endsWork = ({ kind, answer }: Boundary, step: Boundary): boolean => kind === step.kind && answer?.durable === true
