@@ -192,11 +192,11 @@ async function withResources(path: string, options: DrillOptions, tally: Tally, 
       env,
       signal: tally.ended,
     })
-    tally.learn({ versions: resources.versions })
     const plain = await plainRun(resources)
     tally.learn({
       trace: stepsAtWork(plain.traces[0]?.boundaries ?? [], loaded.deliveries.length),
       firstVerdictMs: tally.elapsedMs,
+      versions: resources.versions,
     })
     await use(resources, plain, tally)
     tally.end()

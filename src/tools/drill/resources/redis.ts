@@ -32,6 +32,8 @@ export interface RedisServers {
   /** The same drill, whose functions get `redisUrl` and are watched. */
   readonly drill: Drill
   open(): Promise<RunRedis>
+  /** Known after a run without faults that had a server. */
+  version(): string | undefined
   close(): Promise<void>
 }
 
@@ -47,6 +49,7 @@ export async function openRedisServers(drill: Drill): Promise<RedisServers> {
   /** The server that `setUp` has filled. */
   let template: RedisService | undefined
   let finished: Lifetimes | undefined
+  let version: string | undefined
 
   const refuseMixed = (): void => {
     const port = [...replaced].find((one) => usedBy.has(one))
@@ -97,7 +100,9 @@ export async function openRedisServers(drill: Drill): Promise<RedisServers> {
           return start()
         },
         async noteFinished() {
-          if (started !== undefined) finished = await lifetimesIn(await started)
+          if (started === undefined) return
+          finished = await lifetimesIn(await started)
+          version = /^redis_version:(\S+)/m.exec((await askRedis(await started, [['INFO', 'server']])).text)?.[1]
         },
         expireLocks: async () => started && finished && expireLocks(await started, finished, beganAt),
         async close() {
@@ -106,6 +111,7 @@ export async function openRedisServers(drill: Drill): Promise<RedisServers> {
         },
       }
     },
+    version: () => version,
     close: async () => template?.stop(),
   }
 }

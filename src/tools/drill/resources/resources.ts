@@ -32,6 +32,8 @@ export interface Resources {
   /** After it has aborted, runs end early, and their verdicts mean nothing. */
   readonly signal: AbortSignal | undefined
   readonly drill: Drill
+  /** The drill with the user's own functions, whose source can be read. Those of `drill` are wrapped. */
+  readonly written: Drill
   /** Set after the run without faults. */
   baseline: Baseline
   /** How many runs may be in progress at once. */
@@ -84,11 +86,15 @@ export async function openResources(given: Drill, compiled: Compiled, options: R
     const apart = (restart: (() => Promise<void>) | undefined) => restart && (() => uptime.down(restart))
     return {
       drill,
+      written: given,
       runs,
       signal: options.signal,
       baseline: NO_BASELINE,
       restarts: { restart: apart(databases.restart), 'broker-restart': apart(broker?.restart) },
-      versions: { node: process.version, postgres: databases.version, ...(broker && { rabbitmq: broker.version }) },
+      get versions() {
+        const all = { node: process.version, postgres: databases.version, rabbitmq: broker?.version, redis: redis.version() }
+        return Object.fromEntries(Object.entries(all).filter((entry): entry is [string, string] => entry[1] !== undefined))
+      },
       openSandbox: async () => openSandbox({ drill, uptime, databases, broker, redis }, await databases.create()),
       processes,
       close,

@@ -50,7 +50,7 @@ export async function campaign(
   const trace = plain.traces[0]?.boundaries ?? []
   const all = windowsOf(resources.drill, trace)
   const found = all.filter(({ window }) => isPossible(resources, window))
-  const everyday = everydayWindows(resources.drill, tally.result().trace, found)
+  const everyday = everydayWindows(resources.written, tally.result().trace, found)
   tally.learn({ notTried: notTried(resources, all, pairs) })
   const wanted = only.length > 0 ? named([NO_FAULT, ...found], only.map(firstFaultOf)) : quick ? everyday : found
   const chosen = withEqualOnes(found, wanted)
