@@ -92,8 +92,15 @@ export async function openResources(given: Drill, compiled: Compiled, options: R
       baseline: NO_BASELINE,
       restarts: { restart: apart(databases.restart), 'broker-restart': apart(broker?.restart) },
       get versions() {
-        const all = { node: process.version, postgres: databases.version, rabbitmq: broker?.version, redis: redis.version() }
-        return Object.fromEntries(Object.entries(all).filter((entry): entry is [string, string] => entry[1] !== undefined))
+        const all = {
+          node: process.version,
+          postgres: databases.version,
+          rabbitmq: broker?.version,
+          redis: redis.version(),
+        }
+        return Object.fromEntries(
+          Object.entries(all).filter((entry): entry is [string, string] => entry[1] !== undefined),
+        )
       },
       openSandbox: async () => openSandbox({ drill, uptime, databases, broker, redis }, await databases.create()),
       processes,
