@@ -87,7 +87,8 @@ export type Started =
 
 /**
  * How to count the effects: SQL whose first value is the number; a function; or a queue, whose messages are counted.
- * Copies with the same `messageId` count as one; equal messages without an id count as several.
+ * Copies with the same id count as one: the `messageId`, or a header or a member of equal JSON bodies with a name such
+ * as `eventId`. Equal messages without an id count as several.
  */
 export type Count<P extends DrillProvider = DrillProvider> =
   | string

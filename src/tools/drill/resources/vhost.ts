@@ -8,7 +8,8 @@
 
 import { pause } from '../../../shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
-import { type Amqp, type AmqpChannel, type AmqpConnection, type AmqpMessage, reach } from './vendors.ts'
+import { type Identity, identityOf } from './message-identity.ts'
+import { type Amqp, type AmqpChannel, type AmqpConnection, reach } from './vendors.ts'
 
 /** The virtual host of one run. */
 export interface Vhost {
@@ -184,16 +185,4 @@ async function drain(channel: AmqpChannel, queue: string, into: Set<Identity>): 
     if (message === false) return
     into.add(identityOf(message))
   }
-}
-
-/** The id of a message. One without an id equals no other, because its consumer cannot recognise a copy either. */
-type Identity = string | symbol
-
-/** Headers in which publishers commonly put the id of a message. */
-const ID_HEADER = /^((x-)?((message|event)[-_]?id|idempotency[-_]?key)|(ce[-_]|cloudevents[:_])id)$/i
-
-function identityOf({ properties: { messageId, headers = {} } }: AmqpMessage): Identity {
-  const ids = [messageId, ...Object.entries(headers).flatMap(([name, value]) => (ID_HEADER.test(name) ? [value] : []))]
-  const id = ids.find((one) => typeof one === 'number' || (typeof one === 'string' && one !== ''))
-  return id === undefined ? Symbol('no id') : JSON.stringify(id)
 }
