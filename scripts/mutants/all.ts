@@ -1,5 +1,6 @@
 import { consumerMutants } from './consumers.ts'
 import { drillResultMutants } from './drill-results.ts'
+import { drillServiceMutants } from './drill-services.ts'
 import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
 import { httpMutants } from './http.ts'
@@ -29,4 +30,5 @@ export const mutants: readonly Mutant[] = [
   ...lateMutants,
   ...storedDataMutants,
   ...drillResultMutants,
+  ...drillServiceMutants,
 ]

@@ -42,11 +42,14 @@ export interface Route {
   readonly amqp?: Address | undefined
   readonly vhost: string
   /** The Redis of the run. @param insteadOf - The port that the handler wanted to reach. */
-  redis(insteadOf?: number): Promise<Address>
+  readonly redis: (insteadOf?: number) => Promise<Address>
+  /** Whether the drill file or the environment names this port as that of a Redis. */
+  readonly isRedisPort: (port: number) => boolean
+  readonly onRedisCommand: (words: readonly string[]) => void
   /** Whether the target is the `provider`, which belongs to this run alone. */
-  isProvider(target: Target): boolean
+  readonly isProvider: (target: Target) => boolean
   /** Ends the drill with this error, because the run cannot give a true verdict. */
-  refuse(error: unknown): void
+  readonly refuse: (error: unknown) => void
   /** Resolves with the first error of `refuse`. */
   readonly refused: Promise<unknown>
 }
@@ -138,10 +141,11 @@ export async function openGateway(): Promise<Gateway> {
 
   const joinRedis = async (client: Socket, first: FirstPacket, insteadOf?: number): Promise<void> => {
     // A client that a module opens on import waits here until a run takes the process.
-    const { redis, refuse } = await led
+    const { redis, onRedisCommand, refuse } = await led
     try {
       const address = await redis(insteadOf)
-      if (!client.destroyed) join(client, dial(address), withoutLiveKeys(redisCodec(unknownProtocol(), true)), first)
+      if (!client.destroyed)
+        join(client, dial(address), withoutLiveKeys(redisCodec(unknownProtocol(), onRedisCommand)), first)
     } catch (error) {
       refuse(error)
       client.destroy()
@@ -150,7 +154,7 @@ export async function openGateway(): Promise<Gateway> {
   const joinOutgoing = async (client: Socket, target: Target): Promise<void> => {
     const server = hold(dial(target))
     const first = await firstPacket(client, server)
-    const protocol = protocolOf(first.bytes, first.speaker)
+    const protocol = protocolOf(first.bytes, first.speaker, route?.isRedisPort(target.port) === true)
     const ownAddress = OWN_ADDRESS[protocol]
     if ((protocol !== 'redis' && ownAddress === undefined) || route?.isProvider(target) === true) {
       join(client, server, withoutLiveKeys(codecOf(protocol, unknownProtocol())), first)
@@ -242,6 +246,7 @@ export async function openGateway(): Promise<Gateway> {
 /** A database or a broker at an address of the handler's own would be shared by all runs, and may hold real data. */
 const OWN_ADDRESS: Readonly<Partial<Record<Protocol, string>>> = {
   postgres: 'PostgreSQL at an address of its own. Use `databaseUrl` or DATABASE_URL',
+  rediss: 'Redis with TLS options that the drill cannot take over. Add `redis: true`, and use `redisUrl` without TLS',
   amqp: 'RabbitMQ at an address of its own. Name its `queues`, and use `amqpUrl` or AMQP_URL',
 }
 

@@ -200,7 +200,9 @@ class ForkedHandler implements HandlerProcess {
 
   async start(route: Route, world: DrillWorld, serves: boolean): Promise<void> {
     this.gateway.lead(route)
-    const refused = route.refused.then((error) => Promise.reject(error))
+    const refused = route.refused.then((error) => {
+      throw error
+    })
     const loaded = this.#loaded.catch((error: Error) => this.#fail(error.message))
     if ((await bounded(Promise.race([loaded, refused]), LOAD_MS)).kind === 'timeout') {
       await this.#fail(`loading the drill file took too long (${LOAD_MS / 1_000} s)`)

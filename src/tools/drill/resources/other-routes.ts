@@ -10,13 +10,15 @@ import type { RunRedis } from './redis.ts'
 export function otherRoutes(
   redis: RunRedis,
   providerUrl: string,
-): Pick<Route, 'redis' | 'isProvider' | 'refuse' | 'refused'> {
+): Pick<Route, 'redis' | 'isRedisPort' | 'onRedisCommand' | 'isProvider' | 'refuse' | 'refused'> {
   let refuse: (error: unknown) => void = () => {}
   const refused = new Promise<unknown>((resolve) => {
     refuse = resolve
   })
   return {
     redis: (insteadOf) => redis.address(insteadOf),
+    isRedisPort: (port) => redis.otherPorts.includes(port),
+    onRedisCommand: (words) => redis.noteCommand(words),
     // The URL may have any form, and may name several servers.
     isProvider: ({ port, path }) =>
       path === undefined

@@ -13,6 +13,13 @@ import { askRedis } from './redis-client.ts'
 /** The milliseconds that each string key has left, by `DATABASE KEY`. Infinity for a key without expiry. */
 export type Lifetimes = ReadonlyMap<string, number>
 
+/** The end of the run without faults. */
+export interface Finished {
+  readonly lifetimes: Lifetimes
+  /** The words of its commands. A key with a random name is not among them, and is missing at the end without being a lock. */
+  readonly words: ReadonlySet<string>
+}
+
 /** No sender retries for longer than this, so a longer lock leaves the delivery stuck. */
 const LOCK_MS_MAX = 600_000
 
@@ -35,18 +42,17 @@ export async function lifetimesIn(redis: Address): Promise<Lifetimes> {
   )
 }
 
-/**
- * @param finished - The keys at the end of the run without faults.
- * @param ageMs - The age of this run. An unchanged key has lost at most so much of its life.
- */
-export function locksAmong(now: Lifetimes, finished: Lifetimes, ageMs: number): readonly string[] {
+/** @param ageMs - The age of this run. An unchanged key has lost at most so much of its life. */
+export function locksAmong(now: Lifetimes, { lifetimes, words }: Finished, ageMs: number): readonly string[] {
   const isLock = ([key, leftMs]: readonly [string, number]): boolean =>
-    leftMs <= LOCK_MS_MAX && (finished.get(key) ?? Infinity) > leftMs + ageMs
+    leftMs <= LOCK_MS_MAX && words.has(nameOf(key)) && (lifetimes.get(key) ?? Infinity) > leftMs + ageMs
   return [...now].filter(isLock).map(([key]) => key)
 }
 
+const nameOf = (key: string): string => key.slice(key.indexOf(' ') + 1)
+
 /** Removes the locks. Returns the longest time that one of them had left, in milliseconds; undefined without locks. */
-export async function expireLocks(redis: Address, finished: Lifetimes, beganAt: number): Promise<number | undefined> {
+export async function expireLocks(redis: Address, finished: Finished, beganAt: number): Promise<number | undefined> {
   const now = await lifetimesIn(redis)
   const locks = locksAmong(now, finished, performance.now() - beganAt)
   if (locks.length === 0) return undefined
@@ -54,7 +60,7 @@ export async function expireLocks(redis: Address, finished: Lifetimes, beganAt: 
     redis,
     locks.flatMap((lock) => [
       ['SELECT', lock.slice(0, lock.indexOf(' '))],
-      ['DEL', lock.slice(lock.indexOf(' ') + 1)],
+      ['DEL', nameOf(lock)],
     ]),
   )
   return Math.max(...locks.map((lock) => now.get(lock) ?? 0))

@@ -57,7 +57,7 @@ export async function openResources(given: Drill, compiled: Compiled, options: R
     if (failures.length > 0) throw failures[0]
   }
   try {
-    const redis = await openRedisServers(given)
+    const redis = await openRedisServers(given, [compiled.code, env['REDIS_URL'], process.env['REDIS_URL']].join(' '))
     closing.push(() => redis.close())
     const { drill } = redis
     const [databases, broker] = await both(

@@ -172,7 +172,7 @@ async function runWindow(
     const settledMs = performance.now() - playedAt - vainMs
     // The usual duration is now known, so missing effects get as much time as they will get in later runs.
     if (resources.baseline === NO_BASELINE) run.stall.setSettleMs(drill.settleMs + settledMs)
-    const counts = await countEffects(run, promised)
+    const counts = await withLocksExpiring(run, countEffects(run, promised))
     if (refusal !== undefined) throw refusal.error
     if (fault === 'none') await sandbox.redis.noteFinished()
     const expected = promised ?? someOf(counts, drill.expected)

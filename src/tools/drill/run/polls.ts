@@ -17,16 +17,22 @@ const LOOKS = /^(select from|update|delete from) /
 /** Statements whose answer does not show whether there was work. */
 const NEUTRAL = /^(BEGIN|COMMIT|ROLLBACK|set\b|select (pg_|set_config)|savepoint\b|release\b|rollback to\b)/
 
+/** Answers of Redis and MySQL that show no work. The rows of a MySQL select are not counted. */
+const NOTHING_FOUND = /^(nil|rows|(.* )?0)$/
+
+const canPoll = ({ kind, label }: Boundary): boolean => kind === 'sql' || kind === 'redis' || label.startsWith('MySQL ')
+
 /** Returns an observer of the steps of one process, which sets `Boundary.busyFrom`. */
 export function noticingWork(): (step: Step, boundary: Boundary, side: Side) => void {
   const transactions = new Map<symbol | undefined, Boundary[]>()
   return ({ kind, label, connection, answer }, boundary, side) => {
     const open = transactions.get(connection) ?? []
     if (side === 'before') {
-      if (kind !== 'sql' || open.some(isBusy)) boundary.busyFrom = 'before'
+      if (!canPoll(boundary) || (kind === 'sql' && open.some(isBusy))) boundary.busyFrom = 'before'
       if (kind === 'sql') transactions.set(connection, [...open, boundary])
       return
     }
+    if (kind !== 'sql' && !NOTHING_FOUND.test(answer?.text ?? '')) boundary.busyFrom ??= 'after'
     if (kind !== 'sql' || answer === undefined) return
     if (foundWork(label, answer.text)) for (const one of open) one.busyFrom ??= one === boundary ? 'after' : 'later'
     // In a pipeline the steps of the next transaction are already sent.
@@ -43,7 +49,7 @@ const isBusy = ({ busyFrom }: Boundary): boolean => busyFrom !== undefined
 
 /** Whether a statement has ended a transaction that found no row and changed none. */
 export const endsEmptyPoll = (boundary: Boundary): boolean =>
-  !isBusy(boundary) && boundary.answer?.inTransaction === false
+  boundary.kind === 'sql' && !isBusy(boundary) && boundary.answer?.inTransaction === false
 
 /** The names of the steps that a process took after its last answer, if it looked for work there or repeated a step. */
 export function backgroundOf(trace: readonly Boundary[], deliveries: number): ReadonlySet<string> {
@@ -68,7 +74,7 @@ export function withoutEmptyPolls(trace: readonly Boundary[], deliveries: number
   const kept = trace.flatMap((boundary): Omit<Placed, 'position'>[] => {
     // A LISTEN that `start` does not await is traced in some runs only.
     if (boundary.kind === 'sql' && boundary.label.startsWith('listen ')) return []
-    if (boundary.kind !== 'sql' || !background.has(stepName(boundary))) return [{ boundary }]
+    if (!canPoll(boundary) || !background.has(stepName(boundary))) return [{ boundary }]
     const busy = trace.filter((one) => stepName(one) === stepName(boundary) && isBusy(one))
     if (!isBusy(boundary)) return busy.length === 0 && boundary.nth === 1 ? [{ boundary }] : []
     const nth = busy.indexOf(boundary) + 1

@@ -22,9 +22,9 @@ export const isRedisCommand = (bytes: Buffer): boolean => /^\*\d+\r\n\$/.test(by
 
 /**
  * @param other - Takes over when the connection cannot be read any more.
- * @param isPrivate - The drill has started the server. It has no users, so every login is changed to the default user.
+ * @param onCommand - Only for a server that the drill has started. It has no users, so each login is changed as well.
  */
-export function redisCodec(other: Codec, isPrivate: boolean): Codec {
+export function redisCodec(other: Codec, onCommand?: (words: readonly string[]) => void): Codec {
   let toServer: Buffer = Buffer.alloc(0)
   let toClient: Buffer = Buffer.alloc(0)
   let readable = true
@@ -36,6 +36,7 @@ export function redisCodec(other: Codec, isPrivate: boolean): Codec {
   const owed: { readonly command?: Command; readonly step?: Step }[] = []
 
   function ask(words: readonly string[], bytes: Buffer): Piece {
+    onCommand?.(words)
     let command = commandOf(words)
     if (words.length === 0) return { bytes }
     if (SUBSCRIPTION.test(command.name)) {
@@ -48,7 +49,7 @@ export function redisCodec(other: Codec, isPrivate: boolean): Codec {
     if (command.name === 'MULTI') queued ??= []
     if (queued !== undefined || command.role !== 'step') {
       owed.push(queued === undefined ? { command } : {})
-      return { bytes: isPrivate ? asDefaultUser(words, bytes) : bytes }
+      return { bytes: onCommand === undefined ? bytes : asDefaultUser(words, bytes) }
     }
     const step: Step = { kind: 'redis', label: command.label, facts: commandFacts(words) }
     owed.push({ command, step })
