@@ -10,6 +10,7 @@ import { listenerMutants } from './listeners.ts'
 import { messageMutants } from './messages.ts'
 import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
+import { probeMutants } from './probe.ts'
 import { repairMutants } from './repairs.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
@@ -31,4 +32,5 @@ export const mutants: readonly Mutant[] = [
   ...storedDataMutants,
   ...drillResultMutants,
   ...drillServiceMutants,
+  ...probeMutants,
 ]

@@ -41,7 +41,8 @@ test.concurrent('the command of the guide prints the report of the guide, with l
       done({ code: error?.code, stdout }),
     )
   })
-  const timeless = (printed = ''): string => printed.replace(/\d+ s\./, '')
+  // On a busy machine the third request may come too late for the race.
+  const timeless = (printed = ''): string => printed.replace(/\d+ s\./, '').replace(/(?<=held +)[23]/, '')
   expect({ code, stdout: timeless(stdout) }).toEqual({ code: 1, stdout: timeless(report) })
   const verdicts = ['duplicate', 'lost', 'stuck', 'accepted', 'different', 'note', 'down', 'not-run']
   expect([...anchorsOf(GUIDE)]).toEqual(expect.arrayContaining(verdicts))
@@ -150,6 +151,16 @@ test.concurrent('another writer stops the probe, unless the count names its own 
     create trigger more after insert on orders for each row when (new.ref is not null) execute function more()`)
   expect((await probe([...words, ...COUNT])).err).toContain('different amounts')
   expect(findings(await result([...words, '--count', `select count(*) from orders where ref = '{id}'`]))).toEqual({})
+})
+
+test.concurrent('one write of another program during a test is no duplicate', async (context) => {
+  const { start, result, client } = await stage(context)
+  // The first two orders are those of `once`.
+  await client.query(`create function other() returns trigger language plpgsql as
+      'begin insert into orders default values; return null; end';
+    create trigger other after insert on orders for each row when (new.id = 3) execute function other()`)
+  const probe = await result([`${(await start(ORDERS)).origin}/keyed`, ...FIXED, ...COUNT, '--only', 'twice'])
+  expect(probe.tests[1]).toMatchObject({ verdict: 'note', effects: [2] })
 })
 
 test.concurrent('a second probe with the same fixed body finds a new operation', async (context) => {

@@ -20,9 +20,12 @@ export interface Stage {
   readonly name: string
   readonly client: pg.Client
   /** Starts a program that prints its port. */
-  start(program: readonly string[], env?: Record<string, string>): Promise<{ origin: string; child: ChildProcess }>
-  probe(words: readonly string[], io?: Partial<CliIo>): Promise<Printed>
-  result(words: readonly string[]): Promise<ProbeResult>
+  readonly start: (
+    program: readonly string[],
+    env?: Record<string, string>,
+  ) => Promise<{ origin: string; child: ChildProcess }>
+  readonly probe: (words: readonly string[], io?: Partial<CliIo>) => Promise<Printed>
+  readonly result: (words: readonly string[]) => Promise<ProbeResult>
 }
 
 export const ORDERS: readonly string[] = [process.execPath, 'test/probe/services/orders.mjs']

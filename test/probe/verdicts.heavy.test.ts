@@ -41,6 +41,7 @@ const CASES: readonly Case[] = [
   { claim: 'a lease that is longer than the patience is no failure', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut'], env: { LEASE: '600' }, found: { cut: 'not run' }, advice: '--wait 605' },
   { claim: 'effects that a worker makes after the answer are waited for', path: '/queue', words: [...WITH_ID, ...COUNT, '--only', 'twice,cut'], env: { WORKER: '1' }, found: {} },
   { claim: 'a service that dies from the cut is down, which is no failure', path: '/keyed', words: [...FIXED, ...COUNT, ...CUT], env: { FRAGILE: '1' }, found: { cut: 'down' }, advice: 'died when its database connection was cut' },
+  { claim: 'a service that runs out of test data fails no test', path: '/five-only', words: [...FIXED, ...COUNT, '--only', 'twice,lost-answer,other-body,cut'], found: { 'other-body': 'not run', cut: 'not run' }, advice: 'refill its test data' },
   { claim: 'without a key every repeat is a duplicate', path: '/plain', words: [...FIXED, ...COUNT], found: { twice: 'DUPLICATE', 'at-once': 'DUPLICATE', 'lost-answer': 'DUPLICATE', 'other-body': 'not run' }, advice: 'runs a repeat again' },
   { claim: 'the race of look-then-insert is found with a fixed body', path: '/orders', words: [...FIXED, ...COUNT, '--only', 'twice,at-once'], found: { 'at-once': 'DUPLICATE' }, advice: 'unique index' },
   { claim: 'a key without a hash accepts another body', path: '/no-hash', words: [...WITH_ID, ...COUNT, '--only', 'other-body'], found: { 'other-body': 'ACCEPTED' }, advice: 'hash of the body' },
@@ -50,6 +51,7 @@ const CASES: readonly Case[] = [
   { claim: 'a repeat that hangs is stuck', path: '/hangs', words: [...FIXED, ...COUNT, '--only', 'twice', '--wait', '1'], found: { twice: 'STUCK' }, advice: 'no answer' },
   { claim: 'a claim that never expires is stuck', path: '/claim', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'STUCK' }, advice: 'still got 409' },
   { claim: 'a key that is stored after the effect makes a duplicate', path: '/key-last', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'DUPLICATE' }, advice: 'one transaction' },
+  { claim: 'a key that is stored only for a client that still waits makes a duplicate', path: '/forgets', words: [...FIXED, ...COUNT, '--only', 'lost-answer'], found: { 'lost-answer': 'DUPLICATE' }, advice: 'hangs up' },
   { claim: 'work after the answer is lost', path: '/answer-first', words: [...WITH_ID, ...COUNT, ...CUT], found: { cut: 'LOST' }, advice: 'answer only after the commit' },
   { claim: 'the second of two counts is lost', path: '/halves', words: [...WITH_ID, ...COUNT, ...UNIQUE, ...CUT], found: { cut: 'LOST' }, advice: 'the write to unique_orders' },
 ]

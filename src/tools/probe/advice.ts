@@ -5,6 +5,7 @@
  * @module
  */
 
+import { isCut } from './faults.ts'
 import type { Cause, Evidence } from './judge.ts'
 
 /** Upper case is a failure. */
@@ -20,17 +21,52 @@ const GUIDE = 'effectively-once/docs/guides/probe.md'
 
 export const isFailure = (verdict: Verdict): boolean => verdict === verdict.toUpperCase()
 
-export const said = (verdict: Verdict, advice: string): Advice => ({
+const said = (verdict: Verdict, advice: string): Advice => ({
   verdict,
   advice,
   docs: `${GUIDE}#${verdict.toLowerCase().replace(' ', '-')}`,
 })
 
-export const DIED =
-  'handle the errors of its database connections, also of those that a request has taken from the pool'
+const CATCH = 'handle the errors of its database connections, also of those that a request has taken from the pool'
+
+interface NoFailure {
+  readonly seenOnce: Advice
+  readonly restarted: Advice
+  readonly disconnected: Advice
+  readonly otherBody: (ran: boolean) => Advice
+  readonly longLease: (seconds: number) => Advice
+  readonly notRun: (reason: string) => Advice
+}
+
+/** Results that need a sentence, although no test has failed. */
+export const NO_FAILURE: NoFailure = {
+  seenOnce: said(
+    'note',
+    "The count was wrong once, but not in two more tries. That is a rare race or another writer: count only the probe's rows, with {id} in --data and --count.",
+  ),
+  restarted: {
+    ...said('down', `The service died and was started again, which also ends its other requests: ${CATCH}.`),
+    verdict: 'ok',
+  },
+  disconnected: said(
+    'down',
+    'Since its database connection was cut, the service makes no effect for any request, so the repeat could not be judged: let it and its workers connect again after an error.',
+  ),
+  otherBody: (ran) =>
+    said(
+      'note',
+      `Another body with the same id ${ran ? 'made a second effect' : 'got a success and made no effect'}. That is fine if an id never comes with two bodies, as in webhooks; to demand a refusal, name the id with --key.`,
+    ),
+  longLease: (seconds) =>
+    said(
+      'not run',
+      `The service asks for ${seconds} s before the next repeat. To wait for it, add --wait ${seconds + 5}.`,
+    ),
+  notRun: (reason) => said('not run', `${reason}.`),
+}
 
 export function adviceFor(cause: Cause, evidence: Evidence, waitedMs: number): Advice {
-  const { fault, tables = [], unresolved, other, differing } = evidence
+  const { tables = [], unresolved, other, differing } = evidence
   const write = tables.length === 0 ? 'the effect' : `the write to ${tables.join(', ')}`
   const waited = `${Math.round(waitedMs / 1_000)} s`
   const last = typeof unresolved?.status === 'number' ? unresolved.status : 'a closed connection'
@@ -101,10 +137,10 @@ export function adviceFor(cause: Cause, evidence: Evidence, waitedMs: number): A
         `A repeat does not get the "${differing}" of the first answer: store the answer with the key, and return it to every repeat.`,
       )
     case 'died':
-      return fault === 'cut' || fault === 'cut-after'
+      return isCut(evidence)
         ? said(
             'down',
-            `The service died when its database connection was cut, so the repeat could not be judged: ${DIED}.`,
+            `The service died when its database connection was cut, so the repeat could not be judged: ${CATCH}.`,
           )
         : said('down', 'The service died during this test: see its log for an error that it does not catch.')
   }

@@ -10,7 +10,7 @@
 import { shellWord } from '../../shared/shell-word.ts'
 import { identitiesOf, membersOf } from './body.ts'
 import { ProbeRefused } from './refusal.ts'
-import { type Ids, isMadeOf, newIds, requestOf } from './request.ts'
+import { type Ids, isFixed, isMadeOf, newIds, requestOf } from './request.ts'
 import { type Attempt, succeeded } from './send.ts'
 import { isSame, moved, pause, type Scene, Trial } from './trial.ts'
 
@@ -60,7 +60,7 @@ export async function refuseTraffic(scene: Scene, watchMs: number): Promise<void
   const idle = await Trial.begin(scene)
   await pause(scene, watchMs)
   if (!moved(await idle.change())) return
-  throw new ProbeRefused(`The count changes while the probe sends nothing. Stop the other writes. Or: ${NARROW}`)
+  throw new ProbeRefused(`The count changes while the probe sends nothing. ${NARROW}; or stop the other writer`)
 }
 
 /** Sends one new operation, and learns how long it takes. */
@@ -82,9 +82,11 @@ export async function sample(scene: Scene, ids: Ids = newIds(), lagMsMax?: numbe
 
 export const worked = ({ answer, change }: Sample): boolean => succeeded(answer) && moved(change)
 
-function lagLimitMs({ latencyMs, lagMs, waitMs }: Scene, { status }: Attempt): number {
+/** Shorter for a fixed request, which may rightly make no second effect. */
+function lagLimitMs({ latencyMs, lagMs, waitMs, template }: Scene, { status }: Attempt): number {
   if (latencyMs === undefined) return waitMs ?? (status === 202 ? ACCEPTED_LAG_MS_MAX : LAG_MS_MAX)
-  return lagMs === 0 && status !== 202 ? LAG_MS_MAX / 3 : (waitMs ?? LAG_MS_MAX) + lagMs
+  if (lagMs === 0 && status !== 202) return LAG_MS_MAX / 3
+  return waitMs ?? (isFixed(template) ? LAG_MS_MAX + lagMs : ACCEPTED_LAG_MS_MAX)
 }
 
 /** Leaves the member that worked in the scene's template. */

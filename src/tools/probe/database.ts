@@ -60,7 +60,8 @@ export async function connector(url: string, cwd: string): Promise<() => Promise
       )
     }
     return {
-      rows: async (text, values = []) => (await client.query({ text, values, rowMode: 'array' })).rows,
+      rows: async (text, values = []) =>
+        (await client.query({ text, values, rowMode: 'array' }).catch(refuseLoss)).rows,
       end: () => client.end(),
     }
   }
@@ -116,7 +117,18 @@ function numberOf(value: unknown): number {
   throw new ProbeRefused("--count must return numbers, as in --count 'select count(*) from orders'")
 }
 
+/** An error of the statement is passed on. Any other means that the session is gone. */
+function refuseLoss(error: unknown): never {
+  const { routine, code = '' } = error as { readonly routine?: string; readonly code?: string }
+  if (routine !== undefined && !code.startsWith('57P')) throw error
+  throw new ProbeRefused(
+    `The probe has lost its database: ${messageOf(error)}. See the server's log, and run the probe again`,
+    { cause: error },
+  )
+}
+
 function refuseCount(error: unknown): never {
+  if (error instanceof ProbeRefused) throw error
   const { code } = error as { readonly code?: string }
   const step =
     code === '57014'

@@ -4,13 +4,14 @@
  * @module
  */
 
-import { type Advice, adviceFor, DIED, said } from './advice.ts'
-import { differingMember } from './answers.ts'
-import { refuseTraffic, sample, worked } from './baseline.ts'
-import type { Play } from './faults.ts'
+import { type Advice, adviceFor, NO_FAILURE } from './advice.ts'
+import { differingMember, outcomeMembers } from './answers.ts'
+import { type Baseline, refuseTraffic, type Sample, sample, worked } from './baseline.ts'
+import { isCut, type Play } from './faults.ts'
 import { type Cause, causeOf, type Evidence } from './judge.ts'
 import { asksTooMuch } from './patience.ts'
-import { hasPlaceholder, newIds } from './request.ts'
+import { type Recognition, recognitionOf } from './recognition.ts'
+import { hasPlaceholder } from './request.ts'
 import { type Attempt, invitesRetry, succeeded } from './send.ts'
 import { moved, type Scene, Trial } from './trial.ts'
 
@@ -26,26 +27,31 @@ interface Round {
   readonly cause: Cause | undefined
 }
 
-/** How the service recognises a repeat: by the header that the probe adds, by the request's content, or not at all. */
-type Recognition = 'key' | 'content' | 'none'
-
-const WATCH_MS = { min: 1_000, max: 3_000 }
+const WATCH_MS = { min: 1_000, max: 10_000 }
 const CONFIRMATIONS_MAX = 2
 
 export class Examiner {
   /** Why no further test can run, if that is so. */
   ended: string | undefined
   readonly #scene: Scene
-  readonly #unit: readonly number[]
+  /** Its change of the counts is one effect. */
+  readonly #first: Sample
+  /** The members that every success must repeat. */
   readonly #outcome: readonly string[]
   #recognition: Recognition | undefined
+  #repeatPassed = false
   #watchedMs = 0
 
-  /** `unit` is the change of the counts by one request, `outcome` the members that every success must repeat. */
-  constructor(scene: Scene, unit: readonly number[], outcome: readonly string[]) {
+  constructor(scene: Scene, { first, second }: Baseline) {
+    const answerOf = ({ answer, trial }: Sample) => ({ text: answer.text, ids: trial.ids })
     this.#scene = scene
-    this.#unit = unit
-    this.#outcome = outcome
+    this.#first = first
+    this.#outcome = second === undefined ? [] : outcomeMembers(answerOf(first), answerOf(second))
+  }
+
+  /** A test has shown that even a plain repeat runs again. */
+  get repeatsRun(): boolean {
+    return this.#recognition === 'none'
   }
 
   /** Undefined if the fault found no place. With `only`, the fault is played on that operation instead of a new one. */
@@ -54,79 +60,71 @@ export class Examiner {
     const round = await this.#play(play, only)
     if (round === undefined) return undefined
     const { trial, evidence } = round
-    const advice = isExcess(round) ? await this.#confirmed(round, play, startedAt) : await this.#advise(round)
+    const advice = isDoubtful(round) ? await this.#confirmed(round, play, startedAt) : await this.#advise(round)
     if (evidence.unresolved?.status === 'refused') this.ended = 'The service is down. Start it again'
-    return { ...advice, effects: evidence.effects, answers: trial.attempts.map(({ status }) => status) }
+    const answers = trial.attempts.map((attempt) => (attempt === evidence.dropped ? 'lost' : attempt.status))
+    return { ...advice, effects: evidence.effects, answers }
   }
 
   async #play(play: Play, only?: Trial): Promise<Round | undefined> {
     const trial = only ?? (await Trial.begin(this.#scene))
     const played = await play(trial)
     if (played === undefined) return undefined
-    // A dropped answer has its text, and is the one that the repeat must match.
-    const successes = trial.attempts.filter(
-      (one) => succeeded(one) || (played.fault === 'dropped' && one.status === 'lost'),
-    )
-    const outcomes = successes.filter(
-      ({ status }) => status !== 202 || (successes[0]?.status === 202 && this.#scene.lagMs > 0),
-    )
+    const successes = trial.attempts.filter(succeeded)
     const ran = played.other?.ran === true ? 1 : 0
     const evidence: Evidence = {
       ...played,
-      effects: this.#unit.map((unit, index) => Number(((played.change[index] ?? 0) / unit + ran).toFixed(2)) + 0),
-      unresolved: trial.unresolved[0]?.last,
-      differing: differingMember(
-        outcomes.map(({ text }) => text),
-        this.#outcome,
+      effects: this.#first.change.map(
+        (unit, index) => Number(((played.change[index] ?? 0) / unit + ran).toFixed(2)) + 0,
       ),
-      repeatsRun: this.#recognition === 'none',
+      unresolved: trial.unresolved[0]?.last,
+      differing: differingMember(comparable(successes, this.#first.answer), this.#outcome),
+      repeatsRun: this.repeatsRun,
     }
-    if (played.fault === 'repeat' && successes.length > 1) this.#scene.replays = true
+    if (played.fault === 'repeat') {
+      this.#scene.replays ||= successes.length > 1
+      this.#repeatPassed ||= evidence.effects.every((effect) => effect === 1)
+    }
     return { trial, evidence, cause: causeOf(evidence) }
   }
 
   /**
-   * Another writer could have moved the count. If it hits two trials in a row, it also writes while the probe watches for
-   * as long as both took.
+   * Another writer could have moved the count. If it writes often enough to hit two trials, it also writes while the probe
+   * watches for as long as the trials took.
    */
   async #confirmed(round: Round, play: Play, startedAt: number): Promise<Advice> {
-    const isOwn = this.#scene.counts.every(hasPlaceholder)
-    let seen = isOwn || this.#recognition === 'none' || round.evidence.unresolved !== undefined
+    if (this.#scene.counts.every(hasPlaceholder) || (this.repeatsRun && this.#watchedMs > 0)) return this.#advise(round)
+    let seen = round.evidence.unresolved !== undefined
     for (let tries = 0; !seen && tries < CONFIRMATIONS_MAX; tries += 1) {
       const again = await this.#play(play)
       // A trial without any effect, for example from an empty account, contradicts nothing.
-      seen = again === undefined || isExcess(again) || !moved(again.evidence.change)
+      seen = again === undefined || isDoubtful(again) || !moved(again.evidence.change)
     }
     const watchMs = Math.min(Math.max(performance.now() - startedAt, WATCH_MS.min), WATCH_MS.max)
-    if (!isOwn && watchMs > 2 * this.#watchedMs) {
+    if (watchMs > 2 * this.#watchedMs) {
       await refuseTraffic(this.#scene, watchMs)
       this.#watchedMs = watchMs
     }
-    if (!seen) {
-      return said(
-        'note',
-        "The count moved too far once, but not in two more tries. That is a rare race or another writer: count only the probe's rows, with {id} in --data and --count.",
-      )
-    }
-    if (round.evidence.fault === 'repeat') this.#recognition = 'none'
-    return this.#advise(round)
+    return seen ? this.#advise(round) : NO_FAILURE.seenOnce
   }
 
   async #advise(round: Round): Promise<Advice> {
     const { trial, evidence, cause } = round
     const { unresolved, effects } = evidence
-    if (cause === undefined) return passed(trial)
+    const passed: Advice = trial.attempts.some(({ status }) => status === 'refused')
+      ? NO_FAILURE.restarted
+      : { verdict: 'ok' }
+    if (cause === undefined) return passed
     const advice = adviceFor(cause, evidence, trial.unresolved[0]?.waitedMs ?? 0)
-    if (cause === 'other-answer') return (await this.#clientsChooseKeys()) ? advice : passed(trial)
-    if (cause === 'other-ran' || cause === 'other-ignored') return this.#aboutOtherBody(advice, cause)
-    if (advice.verdict !== 'STUCK' && advice.verdict !== 'LOST') return advice
-    if (unresolved !== undefined && asksTooMuch(unresolved, this.#scene.waitMs)) {
-      const seconds = Math.ceil((unresolved.retryAfterMs ?? 0) / 1_000)
-      return said(
-        'not run',
-        `The service asks for ${seconds} s before the next repeat. To wait for it, add --wait ${seconds + 5}.`,
-      )
+    if (cause === 'no-key' && evidence.fault === 'repeat') this.#recognition = 'none'
+    if (cause === 'other-answer') return (await this.#clientsChooseKeys(trial)) ? advice : passed
+    if (cause === 'other-ran' || cause === 'other-ignored') {
+      const mustRefuse = this.#scene.template.other !== undefined || (await this.#clientsChooseKeys(trial))
+      return mustRefuse ? advice : NO_FAILURE.otherBody(cause === 'other-ran')
     }
+    if (advice.verdict !== 'STUCK' && advice.verdict !== 'LOST') return advice
+    if (unresolved !== undefined && asksTooMuch(unresolved, this.#scene.waitMs))
+      return NO_FAILURE.longLease(Math.ceil((unresolved.retryAfterMs ?? 0) / 1_000))
     this.#scene.wasStuck ||= unresolved !== undefined
     return cause !== 'no-answer' && effects.every((effect) => effect === 1)
       ? advice
@@ -140,53 +138,29 @@ export class Examiner {
     const { status } = fresh.answer
     this.ended = `A new request no longer works either (${succeeded(fresh.answer) ? 'no effect' : status}). Restart the service, or refill its test data`
     if (cause === 'no-answer') return advice
-    const wasCut = evidence.fault === 'cut' || evidence.fault === 'cut-after'
-    const isRefusal = status === 409 || status === 429 || !(succeeded(fresh.answer) || invitesRetry(fresh.answer))
-    if (!wasCut || isRefusal) return said('not run', `${this.ended}.`)
     if (status === 'refused') return adviceFor('died', evidence, 0)
-    return said(
-      'down',
-      'Since its database connection was cut, the service makes no effect for any request, so the repeat could not be judged: let it and its workers connect again after an error.',
-    )
-  }
-
-  async #aboutOtherBody(advice: Advice, cause: Cause): Promise<Advice> {
-    if (this.#scene.template.other !== undefined || (await this.#clientsChooseKeys())) return advice
-    if (this.#recognition === 'none') return said('not run', 'This test needs a service that recognises a repeat.')
-    const seen = cause === 'other-ran' ? 'made a second effect' : 'got a success and made no effect'
-    return said(
-      'note',
-      `Another body with the same id ${seen}. That is fine if an id never comes with two bodies, as in webhooks; to demand a refusal, name the id with --key.`,
-    )
+    const isRefusal = status === 409 || status === 429 || !(succeeded(fresh.answer) || invitesRetry(fresh.answer))
+    return isCut(evidence) && !isRefusal ? NO_FAILURE.disconnected : NO_FAILURE.notRun(this.ended)
   }
 
   /** Only such a service owes a repeat the first answer, and another body a refusal. */
-  async #clientsChooseKeys(): Promise<boolean> {
+  async #clientsChooseKeys(done: Trial): Promise<boolean> {
     if (this.#scene.template.declaresKey) return true
-    this.#recognition ??= await this.#recognise()
+    this.#recognition ??= await recognitionOf(done, this.#repeatPassed)
     return this.#recognition === 'key'
-  }
-
-  async #recognise(): Promise<Recognition> {
-    const scene = this.#scene
-    const { ids } = (await sample(scene)).trial
-    const runs = async (variant: typeof ids): Promise<boolean> =>
-      moved((await sample(scene, variant, scene.lagMs * 2)).change)
-    if (await runs(ids)) return 'none'
-    if (scene.template.keyHeader === undefined) return 'content'
-    return (await runs({ ...ids, key: newIds().key })) || !(await runs({ ...newIds(), key: ids.key }))
-      ? 'key'
-      : 'content'
   }
 }
 
-/** Below zero: another writer has moved the count the other way. */
-const isExcess = ({ evidence }: Round): boolean => evidence.effects.some((effect) => effect > 1 || effect < 0)
+/** Whether another writer could explain the result. No effect at all is expected only where a write was interrupted. */
+function isDoubtful({ evidence, trial }: Round): boolean {
+  const mayLose = isCut(evidence) || evidence.fault === 'hung-up' || !trial.attempts.some(succeeded)
+  return evidence.effects.some((effect) => effect !== 1 && !(effect === 0 && mayLose))
+}
 
-function passed({ attempts }: Trial): Advice {
-  if (!attempts.some(({ status }) => status === 'refused')) return { verdict: 'ok' }
-  return {
-    ...said('down', `The service died and was started again; its other requests die with it: ${DIED}.`),
-    verdict: 'ok',
-  }
+/** The texts that must agree. A 202 describes a job and other successes its result; a `Location` is an outcome too. */
+function comparable(successes: readonly Attempt[], usual: Attempt): string[] {
+  if (successes.every(({ location }) => location !== undefined && location === successes[0]?.location)) return []
+  return successes
+    .filter(({ status }) => Number(status) < 300 && (status === 202) === (usual.status === 202))
+    .map(({ text }) => text)
 }

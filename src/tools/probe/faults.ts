@@ -20,6 +20,8 @@ export interface Played {
   readonly tables?: readonly string[]
   /** The request whose connection was cut got a success, so it was not sent again. */
   readonly acknowledged?: boolean
+  /** The answer that was thrown away. */
+  readonly dropped?: Attempt
   /** Whether the other body changed the counts, and its answer. */
   readonly other?: { readonly ran: boolean; readonly answer: Attempt }
 }
@@ -34,6 +36,8 @@ const GATHER_MS = 500
 const FOLLOW_MS = 100
 const ANSWER_AFTER_CUT_MS = 2_000
 const LATE_EFFECT_MS = 1_500
+
+export const isCut = ({ fault }: Played): boolean => fault === 'cut' || fault === 'cut-after'
 
 export const repeat: Play = async (trial) => {
   await trial.insist(await trial.send())
@@ -62,14 +66,15 @@ export const race: Play = async (trial) => {
 
 export const dropAnswer: Play = async (trial) => {
   const dropped = await trial.send()
-  if (succeeded(dropped)) trial.attempts[0] = { ...dropped, status: 'lost' }
   await trial.insist(await trial.send())
-  return { fault: 'dropped', change: await ending(trial) }
+  return { fault: 'dropped', dropped, change: await ending(trial) }
 }
 
 /** The client's time-out: it hangs up while the service is writing, which the service can notice. */
 export const hangUp: Play = async (trial) => {
-  const { connect, tables, latencyMs = 0 } = trial.scene
+  const { connect, tables, latencyMs = 0, lagMs } = trial.scene
+  // A worker's write comes after the answer, so there is nothing to hang up on.
+  if (lagMs > 0) return undefined
   const line = new AbortController()
   const first = await Hold.during(connect, async (hold) => {
     await hold.lock(tables)
@@ -137,7 +142,7 @@ async function cut(
   { sent, line }: InFlight,
   played: Omit<Played, 'change'>,
 ): Promise<Played | undefined> {
-  const { latencyMs = 0, waitMs = PATIENCE_MS } = trial.scene
+  const { latencyMs = 0 } = trial.scene
   let wasCut = false
   let answeredFirst = false
   try {
@@ -155,9 +160,7 @@ async function cut(
   const first = await sent.finally(() => clearTimeout(timer))
   const acknowledged = succeeded(first)
   if (!acknowledged) await trial.insist(await trial.send())
-  // A worker may need its lease to expire before it tries again.
-  else if (answeredFirst || first.status === 202) await trial.awaitEffect(waitMs)
-  return { ...played, acknowledged, change: await ending(trial) }
+  return { ...played, acknowledged, change: await ending(trial, answeredFirst) }
 }
 
 /**
@@ -183,9 +186,11 @@ async function arrival(trial: Trial, hold: Hold, requests: number, moreMs: numbe
 }
 
 /** The change of the counts, after an effect that was promised has had time to appear. */
-async function ending(trial: Trial): Promise<number[]> {
+async function ending(trial: Trial, answeredFirst = false): Promise<number[]> {
   const { lagMs, waitMs = PATIENCE_MS } = trial.scene
+  // A worker may need its lease to expire before it tries again.
+  const hasWorker = lagMs > 0 || answeredFirst || trial.attempts.some(({ status }) => status === 202)
   if (trial.attempts.some(succeeded) && trial.unresolved.length === 0)
-    await trial.awaitEffect(lagMs > 0 ? waitMs : LATE_EFFECT_MS)
+    await trial.awaitEffect(hasWorker ? waitMs : LATE_EFFECT_MS)
   return trial.settled()
 }

@@ -18,6 +18,8 @@ const FROZEN_MS = 10_000
 const OTHER_TABLES_MAX = 500
 const LOCK_NOT_AVAILABLE = ['55P03', '40P01']
 
+const LIMITS = `select set_config('lock_timeout', $1, true), set_config('idle_in_transaction_session_timeout', $2, true)`
+
 /** VACUUM and ANALYZE wait in the excluded mode, and are no requests. */
 const WAITING = `select distinct pid from pg_locks
 where not granted and locktype = 'relation' and mode <> 'ShareUpdateExclusiveLock'
@@ -30,7 +32,9 @@ where c.relkind in ('r', 'p') and not c.relispartition and c.relpersistence <> '
   and c.relnamespace not in ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)
   and has_schema_privilege(c.relnamespace, 'usage') and has_table_privilege(c.oid, 'update, delete, truncate')
   and c.oid::regclass::text <> all ($1::text[])
-  and not exists (select from pg_locks l where l.relation = c.oid and l.mode not in ('AccessShareLock', 'RowShareLock'))
+  and not exists (select from pg_locks l
+    where l.relation = c.oid and l.mode not in ('AccessShareLock', 'RowShareLock')
+      and l.database = (select oid from pg_database where datname = current_database()))
 order by 1 limit $2`
 
 export class Hold {
@@ -45,7 +49,6 @@ export class Hold {
     const session = await connect().catch((error: unknown) => Promise.reject(new NotRun(messageOf(error))))
     try {
       await session.rows('begin read write')
-      await session.rows(`select set_config('idle_in_transaction_session_timeout', $1, true)`, [String(FROZEN_MS)])
       return await use(new Hold(session))
     } finally {
       await session.end()
@@ -101,8 +104,8 @@ export class Hold {
 
   /** Returns the error, if there is one. */
   async #tryLock(tables: readonly string[], timeoutMs: number | undefined): Promise<object | undefined> {
-    await this.#session.rows(`select set_config('lock_timeout', $1, true)`, [String(timeoutMs)])
     await this.#session.rows('savepoint held')
+    await this.#session.rows(LIMITS, [String(timeoutMs), String(FROZEN_MS)])
     try {
       // sql-built: names that the server has quoted.
       await this.#session.rows(`lock table ${tables.join(', ')} in share mode`)

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Played } from './faults.ts'
+import { isCut, type Played } from './faults.ts'
 import { type Attempt, succeeded } from './send.ts'
 
 export type Cause =
@@ -48,11 +48,12 @@ export function causeOf(evidence: Evidence): Cause | undefined {
   return differing === undefined ? undefined : 'other-answer'
 }
 
-function duplicateCause({ fault, repeatsRun }: Evidence): Cause {
+function duplicateCause(evidence: Evidence): Cause {
+  const { fault, repeatsRun } = evidence
   if (repeatsRun) return 'no-key'
   if (fault === 'race') return 'race'
   if (fault === 'hung-up') return 'key-after-answer'
-  return fault === 'cut' || fault === 'cut-after' ? 'key-after-effect' : 'no-key'
+  return isCut(evidence) ? 'key-after-effect' : 'no-key'
 }
 
 function lossCause({ effects, acknowledged }: Evidence): Cause {

@@ -6,9 +6,8 @@
  */
 
 import type { Permissions } from '../drill/resources/refuse.ts'
-import { type Advice, isFailure, said } from './advice.ts'
-import { outcomeMembers } from './answers.ts'
-import { type Baseline, findBaseline, type Sample } from './baseline.ts'
+import { isFailure, NO_FAILURE } from './advice.ts'
+import { type Baseline, findBaseline } from './baseline.ts'
 import { nameOf } from './body.ts'
 import { connector, tablesRead } from './database.ts'
 import { Examiner, type Finding } from './examine.ts'
@@ -65,11 +64,10 @@ export interface ProbeResult extends ProbeStart {
   readonly tookMs: number
 }
 
-const CUT_TABLES_MAX = 4
 /** A test that has waited this long, usually for a lease, plays no further fault. */
 const TEST_MS = 8_000
 const NOT_NEW =
-  'The service makes no effect for a second request, so the probe cannot start a new operation. Put {id} or {number} where the request has its id, in --data, --header or the URL'
+  'The service makes no effect for a second request, so the probe cannot start a new operation. Put {id} or {number} where the request has its id, in --data, --header or the URL, and in --count if that names the id'
 
 /** After an abort, the result has the tests that were finished. @throws {ProbeRefused} */
 export async function probe(options: ProbeOptions): Promise<ProbeResult> {
@@ -112,9 +110,9 @@ export async function probe(options: ProbeOptions): Promise<ProbeResult> {
   }
 }
 
-async function runTests(scene: Scene, { first, second }: Baseline, options: ProbeOptions): Promise<TestResult[]> {
-  const answerOf = ({ answer, trial }: Sample) => ({ text: answer.text, ids: trial.ids })
-  const examiner = new Examiner(scene, first.change, second ? outcomeMembers(answerOf(first), answerOf(second)) : [])
+async function runTests(scene: Scene, baseline: Baseline, options: ProbeOptions): Promise<TestResult[]> {
+  const { first, second } = baseline
+  const examiner = new Examiner(scene, baseline)
   const results: TestResult[] = []
   const findingOf = async (test: TestName): Promise<Finding> => {
     if (test === 'once') return { verdict: 'ok', effects: first.change.map(() => 1), answers: [first.answer.status] }
@@ -122,16 +120,18 @@ async function runTests(scene: Scene, { first, second }: Baseline, options: Prob
     if (options.bail === true && results.some(({ verdict }) => isFailure(verdict)))
       throw new NotRun('--bail has stopped the probe')
     if (examiner.ended !== undefined) throw new NotRun(examiner.ended)
+    if (test === 'other-body' && examiner.repeatsRun)
+      throw new NotRun('This test needs a service that recognises a repeat')
     if (second !== undefined) return worstOf(examiner, playsOf(test, scene))
     // The only operation can still be repeated, unless the search for another one has moved the count.
     if (test !== 'twice' || !isSame(await first.trial.change(), first.change)) throw new NotRun(NOT_NEW)
-    return (await examiner.examine(repeat, first.trial)) ?? untried(said('not run', `${NOT_NEW}.`))
+    return (await examiner.examine(repeat, first.trial)) ?? notRun(NOT_NEW)
   }
   for (const test of Object.keys(TESTS) as TestName[]) {
     if (test !== 'once' && options.only?.includes(test) === false) continue
     const finding = await findingOf(test).catch((error: unknown) => {
-      if (scene.signal.aborted) return untried(said('not run', 'The probe was interrupted.'))
-      if (error instanceof NotRun) return untried(said('not run', `${error.message}.`))
+      if (scene.signal.aborted) return notRun('The probe was interrupted')
+      if (error instanceof NotRun) return notRun(error.message)
       throw error
     })
     results.push({ test, ...finding })
@@ -151,7 +151,7 @@ function playsOf(test: Exclude<TestName, 'once'>, { tables }: Scene): readonly P
     case 'other-body':
       return [otherBody]
     case 'cut':
-      return [...tables.slice(0, CUT_TABLES_MAX).map(cutAt), cutAfter]
+      return [...tables.map(cutAt), cutAfter]
   }
 }
 
@@ -169,4 +169,4 @@ async function worstOf(examiner: Examiner, plays: readonly Play[]): Promise<Find
   throw new NotRun('No write of the service waited for the tables of --count. Count a table that it writes')
 }
 
-const untried = (advice: Advice): Finding => ({ ...advice, effects: [], answers: [] })
+const notRun = (reason: string): Finding => ({ ...NO_FAILURE.notRun(reason), effects: [], answers: [] })

@@ -74,6 +74,10 @@ export const filled = (text: string, { id, number }: Ids): string =>
 
 export const hasPlaceholder = (text: string): boolean => text.search(PLACEHOLDER) >= 0
 
+/** Only the key differs between two operations. */
+export const isFixed = ({ identity, path, headers, body = '' }: Template): boolean =>
+  identity === undefined && ![path, body, ...Object.values(headers)].some(hasPlaceholder)
+
 /** @throws {ProbeRefused} An option cannot be read. */
 export function templateOf({ url, method = 'POST', data, other, key, ...options }: RequestOptions): Template {
   if (!/^[a-z]+$/i.test(method)) throw new ProbeRefused('--method must be a word such as POST, PUT or PATCH')

@@ -98,7 +98,9 @@ export class Trial {
       }
       if (waitedMs > ANNOUNCE_MS && limitMs > 2 * ANNOUNCE_MS && !announced) {
         announced = true
-        this.scene.onWait(`Still ${last.status}: sending again for up to ${Math.round(limitMs / 1_000)} s (--wait)`)
+        this.scene.onWait(
+          `No final answer yet (${last.status}): sending again for up to ${Math.round(limitMs / 1_000)} s`,
+        )
       }
       // Only a rate limit could count an early repeat against the client.
       const askedMs = last.status === 429 ? (last.retryAfterMs ?? 0) : 0

@@ -52,7 +52,7 @@ async function work() {
     await insert(tx, { ref: job.key })
     await one(tx, 'update jobs set done = true where key = $1', job.key)
   }).catch(() => {})
-  setTimeout(work, 200)
+  setTimeout(() => void work(), 200)
 }
 if (process.env.WORKER !== undefined) void work()
 
@@ -93,6 +93,12 @@ const routes = {
     return [202, {}]
   },
 
+  async '/five-only'(request) {
+    return (await one(pool, 'select from orders offset 4')) && !(await known(pool, request.key))
+      ? [402, {}]
+      : routes['/keyed'](request)
+  },
+
   // Wrong.
   '/plain': async ({ body }) => [201, await insert(pool, body)],
   '/orders': async ({ body }) => [
@@ -125,17 +131,31 @@ const routes = {
       await one(pool, 'insert into unique_orders (ref) values ($1)', body.ref)
     return [201, {}]
   },
+  async '/forgets'({ key, body, gone }) {
+    if (await known(pool, key)) return [201, {}]
+    await insert(pool, body)
+    if (!gone()) await claim(pool, key)
+    return [201, {}]
+  },
   '/hangs': keyed(insert, () => new Promise(() => {})),
 }
 
-const server = createServer(async (request, response) => {
+async function handle(request, response) {
   const raw = await text(request)
   try {
     const body = raw.startsWith('{') ? JSON.parse(raw) : Object.fromEntries(new URLSearchParams(raw))
-    const [status, answer, headers] = await routes[request.url]({ key: request.headers['idempotency-key'], raw, body })
+    const gone = () => response.destroyed
+    const [status, answer, headers] = await routes[request.url]({
+      key: request.headers['idempotency-key'],
+      raw,
+      body,
+      gone,
+    })
     response.writeHead(status, headers).end(JSON.stringify(answer))
   } catch {
     response.writeHead(500).end()
   }
-})
+}
+
+const server = createServer((request, response) => void handle(request, response))
 server.listen(Number(process.env.PORT ?? 0), '127.0.0.1', () => console.log(server.address().port))

@@ -1,0 +1,21 @@
+/** Mutants of the probe: where it may send requests, and which answers it calls different. */
+import { inFile, type Mutant } from './mutant.ts'
+
+export const probeMutants: readonly Mutant[] = [
+  ...inFile('src/tools/probe/safety.ts', {
+    'probe-reaches-any-service': [
+      "refuseHost(template.origin, 'The service', permissions)",
+      '',
+      'test/probe/refusals.test.ts',
+      'a service on another host is refused',
+    ],
+  }),
+  ...inFile('src/tools/probe/answers.ts', {
+    'probe-compares-times': [
+      '!TIME.test(String(value))',
+      'value !== undefined',
+      'test/probe/answers.test.ts',
+      'only members that tell operations apart are an outcome',
+    ],
+  }),
+]
