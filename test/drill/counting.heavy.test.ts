@@ -83,3 +83,17 @@ test.skipIf(amqpUrl === null)(
   },
   DRILL_MS,
 )
+
+test.skipIf(amqpUrl === null).each(['deadlock', 'kill'] as const)(
+  'drill: a consumer keeps the dead letters that it declares, and its message survives a %s',
+  async (fault) => {
+    const result = await drillWindow(
+      'dead-letters',
+      { fault, at: statement('insert into refunds', 'before') },
+      onServers(),
+    )
+    expect(failed(result)).toEqual([])
+    expect(result.windows[0]?.run?.counts).toEqual({ effects: 1 })
+  },
+  DRILL_MS,
+)

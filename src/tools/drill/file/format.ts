@@ -101,7 +101,7 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
   readonly name?: string | undefined
   /** Creates the tables: SQL or a function. Runs once; each run gets a copy of the database. */
   readonly setUp?: string | ((place: Omit<DrillPlace, 'provider'>) => unknown) | undefined
-  /** Durable queues that exist, and are empty, when a run starts. */
+  /** Durable queues that exist, and are empty, when a run starts. `start` may declare them with its own arguments. */
   readonly queues?: readonly string[] | undefined
   /**
    * Gives each run a Redis of its own, as `redisUrl` and REDIS_URL. It holds only the keys that `setUp` wrote. Needs

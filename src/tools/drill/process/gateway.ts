@@ -12,6 +12,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { bounded } from '../../../shared/waiting.ts'
+import type { HandOver } from '../resources/queue-handover.ts'
 import { DrillRefused, hasLiveKey } from '../resources/refuse.ts'
 import { amqpCodec } from '../wire/amqp.ts'
 import type { Codec } from '../wire/codec.ts'
@@ -41,6 +42,7 @@ export interface Route {
   readonly database: string
   readonly amqp?: Address | undefined
   readonly vhost: string
+  readonly handOver?: HandOver | undefined
   /** The Redis of the run. @param insteadOf - The port that the handler wanted to reach. */
   readonly redis: (insteadOf?: number) => Promise<Address>
   /** Whether the drill file or the environment names this port as that of a Redis. */
@@ -177,7 +179,7 @@ export async function openGateway(): Promise<Gateway> {
       if (route === undefined) return client.destroy()
       if (!isBroker) return join(client, dial(route.postgres), postgresCodec(route.database), first)
       if (route.amqp === undefined) return client.destroy()
-      return brokerLinks.add(join(client, dial(route.amqp), amqpCodec(route.vhost), first))
+      return brokerLinks.add(join(client, dial(route.amqp), amqpCodec(route.vhost, route.handOver), first))
     })
   })
   const outgoing = await listening((client) => {

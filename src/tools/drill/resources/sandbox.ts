@@ -57,6 +57,7 @@ export async function openSandbox(servers: Servers, database: string): Promise<S
       database,
       amqp: broker?.address,
       vhost: vhost?.name ?? '/',
+      handOver: vhost?.handOver,
       ...otherRoutes(redis, provider?.url ?? ''),
     },
     world: { databaseUrl: '', amqpUrl: '', redisUrl: redis.url, providerUrl: provider?.url ?? '' },

@@ -9,12 +9,14 @@
 import { pause } from '../../../shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
 import { type Identity, identityOf } from './message-identity.ts'
+import { createQueueHandover, type HandOver } from './queue-handover.ts'
 import { type Amqp, type AmqpChannel, type AmqpConnection, reach } from './vendors.ts'
 
 /** The virtual host of one run. */
 export interface Vhost {
   readonly name: string
   readonly url: string
+  readonly handOver: HandOver
   publish(message: MessageDelivery): Promise<void>
   /** How many were published in this run. */
   readonly published: number
@@ -85,21 +87,27 @@ export class OpenVhost {
     })
     let published = 0
     const drained = new Map<string, Set<Identity>>()
+    const handover = createQueueHandover(this.#queues)
+    const onQueue = async <T>(queue: string, work: (channel: AmqpChannel) => Promise<T>): Promise<T> => {
+      await handover.use(queue)
+      return this.#use(work)
+    }
     return {
       name,
       url,
+      handOver: handover.handOver,
       get published() {
         return published
       },
       publish: (message) => {
         published += 1
-        return this.#use((channel) => publish(channel, message))
+        return onQueue(message.queue, (channel) => publish(channel, message))
       },
-      ready: (queue) => this.#use(async (channel) => (await channel.checkQueue(queue)).messageCount),
+      ready: (queue) => onQueue(queue, async (channel) => (await channel.checkQueue(queue)).messageCount),
       drain: async (queue) => {
         const different = drained.get(queue) ?? new Set()
         drained.set(queue, different)
-        await this.#use((channel) => drain(channel, queue, different))
+        await onQueue(queue, (channel) => drain(channel, queue, different))
         return different.size
       },
       async release() {

@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { HandOver } from '../resources/queue-handover.ts'
 import type { Codec, Piece, Step } from './codec.ts'
 import { messageFacts } from './facts.ts'
 
@@ -16,6 +17,8 @@ const FRAME_END = 0xce
 const id = (major: number, minor: number): number => major * 1_000 + minor
 const CONNECTION_OPEN = id(10, 40)
 const CHANNEL_CLOSE = id(20, 40)
+const QUEUE_DECLARE = id(50, 10)
+const QUEUE_DECLARE_OK = id(50, 11)
 const CONFIRM_SELECT = id(85, 10)
 const CONSUME = id(60, 20)
 const PUBLISH = id(60, 40)
@@ -27,6 +30,10 @@ const NACK = id(60, 120)
 const TX_COMMIT = id(90, 20)
 /** Headers, bodies and heartbeats. */
 const NO_METHOD = 0
+/** The flags of a declaration that is only durable: such a queue outlives a killed process and a restart. */
+const DURABLE = 2
+/** The flag of a deletion that the broker does not answer. */
+const NO_WAIT = 4
 
 interface Channel {
   /** Next delivery tag of a publish; undefined = not in confirm mode. */
@@ -35,10 +42,15 @@ interface Channel {
   readonly delivered: Set<number>
   /** Consumers that acknowledge nothing. */
   readonly silent: Set<string>
+  /** Called after the answer to the declaration of a queue that was handed over. */
+  declared?: (() => void) | undefined
 }
 
-/** @param vhost - The virtual host of this run. It replaces the one that the client names. */
-export function amqpCodec(vhost: string): Codec {
+/**
+ * @param vhost - The virtual host of this run. It replaces the one that the client names.
+ * @param handOver - Decides whether a queue is deleted before the client declares it with arguments.
+ */
+export function amqpCodec(vhost: string, handOver?: HandOver): Codec {
   let toServer: Buffer = Buffer.alloc(0)
   let toClient: Buffer = Buffer.alloc(0)
   let greeted = false
@@ -70,6 +82,15 @@ export function amqpCodec(vhost: string): Codec {
       case CONNECTION_OPEN:
         yield { bytes: openFrame(vhost) }
         return
+      case QUEUE_DECLARE: {
+        const [queue, flagsAt] = shortString(frame, 13)
+        const hasArguments = frame.readUInt32BE(flagsAt + 1) > 0
+        channel.declared = frame[flagsAt] === DURABLE && hasArguments ? handOver?.(queue) : undefined
+        if (channel.declared === undefined) break
+        // One write, so that a kill cannot leave the queue deleted.
+        yield { bytes: Buffer.concat([deleteFrame(number, queue), frame]) }
+        return
+      }
       case CONFIRM_SELECT:
         channel.nextTag = 1
         break
@@ -117,7 +138,9 @@ export function amqpCodec(vhost: string): Codec {
   function* serverFrame(frame: Buffer): Generator<Piece> {
     const channel = channelOf(frame.readUInt16BE(1))
     const method = methodOf(frame)
-    if (method === DELIVER) {
+    if (method === QUEUE_DECLARE_OK) {
+      channel.declared?.()
+    } else if (method === DELIVER) {
       const [consumer, afterTag] = shortString(frame, 11)
       if (!channel.silent.has(consumer)) channel.delivered.add(Number(frame.readBigUInt64BE(afterTag)))
     } else if (method === GET_OK) {
@@ -184,9 +207,18 @@ function shortString(bytes: Buffer, at: number): readonly [string, number] {
 
 function openFrame(vhost: string): Buffer {
   const name = Buffer.from(vhost)
-  const payload = Buffer.concat([Buffer.from([0, 10, 0, 40, name.length]), name, Buffer.from([0, 0])])
+  return methodFrame(0, Buffer.from([0, 10, 0, 40, name.length, ...name, 0, 0]))
+}
+
+function deleteFrame(channel: number, queue: string): Buffer {
+  const name = Buffer.from(queue)
+  return methodFrame(channel, Buffer.from([0, 50, 0, 40, 0, 0, name.length, ...name, NO_WAIT]))
+}
+
+function methodFrame(channel: number, payload: Buffer): Buffer {
   const head = Buffer.alloc(7)
   head[0] = METHOD
+  head.writeUInt16BE(channel, 1)
   head.writeUInt32BE(payload.length, 3)
   return Buffer.concat([head, payload, Buffer.from([FRAME_END])])
 }
