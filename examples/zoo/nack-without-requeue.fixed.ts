@@ -1,4 +1,4 @@
-/** Only a message that can never succeed is rejected (give its queue dead letters). After other errors it comes again. */
+/** Only a message that can never succeed becomes a dead letter. After other errors it comes again. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConsumeMessage } from 'amqplib'
 import { defineDrill } from 'effectively-once/testing'
@@ -12,9 +12,11 @@ const isBroken = (error: unknown): boolean =>
 
 export default defineDrill({
   setUp: 'create table refunds (id text primary key, cents int not null)',
+  queues: ['refunds.dead'],
   async start({ databaseUrl, amqpUrl }) {
     const pool = poolOf(databaseUrl)
     const channel = await channelOf(amqpUrl)
+    await channel.assertQueue('refunds', { deadLetterExchange: '', deadLetterRoutingKey: 'refunds.dead' })
     async function handle(message: ConsumeMessage): Promise<void> {
       try {
         const { id, cents } = JSON.parse(message.content.toString())
