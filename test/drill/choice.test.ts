@@ -39,8 +39,8 @@ test('quick: of forty statements it tries the claim, the counted write and the c
   expect(found.length).toBeGreaterThan(250)
   expect(everyday).toEqual([
     'delivered again',
-    'delivered three times at once',
     'delivered twice before sql:2:insert into keys',
+    'delivered three times at once',
     'other payload under the same key',
     'kill after sql:40:COMMIT',
     'kill after sql:2:insert into keys',

@@ -17,7 +17,7 @@ import { execute, plainRun, type RunResult } from './run/execute.ts'
 import type { FoundWindow } from './run/find-windows.ts'
 import { stepsAtWork } from './run/polls.ts'
 import { Tally } from './run/tally.ts'
-import { readToken, tokenOf, windowName } from './run/window.ts'
+import { readToken, tokenOf, type Window, windowName } from './run/window.ts'
 
 export type { DrillResult }
 
@@ -68,7 +68,14 @@ export interface DrillWatcher {
   /** The instant of performance.now() from which times and limits are counted. Default: now. */
   readonly beganAt?: number | undefined
   /** Called at the start, after each change, and synchronously when the drill ends, before anything is removed. */
-  readonly onChange?: ((result: DrillResult, latest?: WindowResult) => void) | undefined
+  readonly onChange?: ((change: DrillChange) => void) | undefined
+}
+
+export interface DrillChange {
+  readonly result: DrillResult
+  /** The window that has just got its verdict. */
+  readonly latest?: WindowResult | undefined
+  readonly running: readonly Window[]
 }
 
 /** `quick` promises 30 seconds. Its runs are cancelled earlier, because servers take time to stop. */
@@ -148,7 +155,7 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
   let done = 0
   const tally: Tally = new Tally({ name: nameOfFile(path), path, chosenBy }, beganAt, (latest) => {
     const result = tally.result()
-    onChange?.(result, latest)
+    onChange?.({ result, latest, running: tally.running })
     if (latest === undefined) return
     done += 1
     onProgress?.({ done, of: result.windows.filter(({ leftOut }) => !leftOut).length, latest })

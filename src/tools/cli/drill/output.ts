@@ -4,19 +4,22 @@
  * @module
  */
 
+import type { DrillChange } from '../../drill/drill.ts'
 import { certificate } from '../../drill/report/certificate.ts'
 import { exits, findings } from '../../drill/report/findings.ts'
 import { oneLine, printable } from '../../drill/report/printable.ts'
-import { againLine, exitLines, findingLines, tokenLines, verdictText } from '../../drill/report/story.ts'
+import { exitLines, tokenLines, verdictText } from '../../drill/report/story.ts'
 import { incompleteText, lastLine, wasSlow } from '../../drill/report/summary.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../../drill/result.ts'
 import type { CliIo } from '../io.ts'
 import type { SavedReports } from './saved-reports.ts'
+import { Stories } from './stories.ts'
 
 const BAR_WIDTH = 24
 /** Most names of windows in one line of the summary. The reports have all. */
 const NAMES_MAX = 3
-const NOT_REACHED = '   The handler took this step in the first run and not in this one, so the window proves nothing.'
+/** The longest time for which a finding waits for a more everyday window. */
+const HOLD_MS = 4_000
 
 export interface OutputFlags {
   readonly json?: boolean
@@ -28,8 +31,8 @@ export class DrillOutput {
   readonly #json: boolean
   readonly #tokens: boolean
   readonly #reports: SavedReports
-  /** The findings, windows and errors whose story is printed. */
-  readonly #told = new Set<string>()
+  readonly #stories: Stories
+  #release: NodeJS.Timeout | undefined
   #known: DrillResult | undefined
   #hasEnded = false
 
@@ -38,16 +41,19 @@ export class DrillOutput {
     this.#json = json
     this.#tokens = tokens
     this.#reports = reports
+    this.#stories = new Stories(io.cwd)
   }
 
-  change(result: DrillResult, latest?: WindowResult): void {
+  change({ result, latest, running }: DrillChange): void {
     if (this.#hasEnded) return
     this.#known = result
-    const news = latest?.passed === true ? [] : this.#newStories(result)
     // Saved before it is printed, so that a user who kills the drill on seeing a failure has it in the files.
+    const news = latest?.passed === true && !this.#stories.isHolding ? [] : this.#stories.take(result, running)
     if (latest === undefined || news.length > 0) this.#reports.now(result)
     else this.#reports.soon(result)
     for (const story of news) this.#print(story)
+    if (!this.#stories.isHolding) this.#stopHolding()
+    else this.#release ??= setTimeout(() => this.change({ result: this.#known ?? result, running: [] }), HOLD_MS)
     if (latest !== undefined && !this.#json) this.#io.progress?.(progressText(result, latest))
   }
 
@@ -55,37 +61,21 @@ export class DrillOutput {
   end(result: DrillResult | undefined = this.#known): void {
     if (this.#hasEnded || result === undefined) return
     this.#hasEnded = true
+    this.#stopHolding()
     this.#reports.now(result, true)
     // The command prints such an error itself, with --json as the one value.
     const isThrown = result.endedEarly === 'error' && !this.#io.signal.aborted
     if (this.#json && !isThrown) this.#io.out(JSON.stringify(certificate(result, this.#io.cwd)))
     if ((isThrown && result.run === 0) || (this.#json && result.passed)) return
-    for (const story of this.#newStories(result)) this.#print(story)
+    for (const story of this.#stories.take(result)) this.#print(story)
     for (const exit of exits(result)) this.#print(`${exitLines(exit, result, this.#io.cwd).join('\n')}\n`)
     if (this.#tokens) this.#print(`${tokenLines(result, this.#io.cwd).join('\n')}\n`)
     this.#print(summaryLines(result, this.#reports.paths).join('\n'))
   }
 
-  #newStories(result: DrillResult): readonly string[] {
-    const { cwd } = this.#io
-    const stories: (readonly string[])[] = []
-    const isNew = (...keys: readonly string[]): boolean => {
-      const isTold = keys.some((key) => this.#told.has(key))
-      for (const key of keys) this.#told.add(key)
-      return !isTold
-    }
-    for (const finding of findings(result)) {
-      // The id of a finding may change as more windows are known. Its other windows are named in the summary.
-      const names = [finding.window, ...finding.also].map(({ name }) => `window ${name}`)
-      if (isNew(`finding ${finding.id}`, ...names)) stories.push(findingLines(finding, result, cwd))
-    }
-    for (const window of result.windows) {
-      const { name, status, error } = window
-      const again = (): string => againLine(result, window, cwd)
-      if (status === 'not reached' && isNew(status)) stories.push([`NOT REACHED: ${name}`, NOT_REACHED, again()])
-      if (error !== undefined && isNew(`error ${error}`)) stories.push([`ERROR: ${name}`, `   ${error}`, again()])
-    }
-    return stories.map((lines) => `${lines.join('\n')}\n`)
+  #stopHolding(): void {
+    clearTimeout(this.#release)
+    this.#release = undefined
   }
 
   #print(text: string): void {
@@ -96,6 +86,8 @@ export class DrillOutput {
 
 /** On a terminal one line that grows. */
 function progressText({ windows }: DrillResult, latest: WindowResult): string {
+  // The other windows are not known yet, and a full bar would mislead.
+  if (windows.length === 1) return `${latest.name}: ${verdictText(latest)}`
   const of = windows.filter(({ leftOut }) => !leftOut).length
   const done = windows.filter(({ status }) => status !== 'not run').length
   const bar = '#'.repeat(Math.round((done / of) * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')

@@ -8,7 +8,7 @@ import { type Advice, adviceOf, advise, type KnownWindows } from '../advice/advi
 import { diagnoseDeath } from '../advice/deaths.ts'
 import type { WindowResult } from '../run/campaign.ts'
 import { isGood, type Verdict } from '../run/judge.ts'
-import type { Fault } from '../run/window.ts'
+import type { Fault, Window } from '../run/window.ts'
 
 /** One cause, and the windows that fail because of it. */
 export interface Finding extends Advice {
@@ -32,8 +32,9 @@ const EVERYDAY: readonly Fault[] = [
   'alone',
   'behind',
   'again',
-  'at-once',
+  // Before 'at-once', whose deliveries overlap by chance, so that its token may not repeat the failure.
   'during',
+  'at-once',
   'other-payload',
   'reorder',
   'retention',
@@ -81,6 +82,9 @@ export function adviceFor(window: WindowResult, known: KnownWindows): Advice | u
   const executed = window.run === undefined ? known.windows.find(({ name }) => name === window.equalTo) : window
   return executed?.run === undefined ? undefined : advise(executed.window, executed.run, known)
 }
+
+export const isMoreEveryday = (a: Window, b: Window): boolean =>
+  a.second === undefined && EVERYDAY.indexOf(a.fault) < EVERYDAY.indexOf(b.fault)
 
 function everydayFirst(a: WindowResult, b: WindowResult): number {
   const ranks = ({ window, run }: WindowResult): readonly number[] => [

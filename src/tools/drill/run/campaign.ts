@@ -101,6 +101,7 @@ async function runAll(
     isOverBudget ||= tally.elapsedMs > budgetMs
     if (tally.ended.aborted || isOverBudget) return
     if (next === phases.at(-1)?.at(-1) && !pairs) resources.processes.stopRefilling()
+    tally.begin(next)
     const run = await untilReached(resources, next.window).catch((error: unknown) => {
       tally.addError(next, error)
       errors += 1

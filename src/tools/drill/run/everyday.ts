@@ -46,9 +46,9 @@ export function everydayWindows(
     of('serialization', step) ?? of('deadlock', step) ?? of('reset', step)
   const wishes = [
     of('again'),
-    of('at-once'),
     // Both deliveries have looked, and neither has written.
     of('during', writes[0]),
+    of('at-once'),
     of('other-payload'),
     of('retention'),
     // The effect is there, and the sender does not know it.

@@ -7,6 +7,7 @@
 
 import { type DrillResult, type EndedEarly, isFailure, notRun, type WindowResult } from '../result.ts'
 import type { FoundWindow } from './find-windows.ts'
+import type { Window } from './window.ts'
 
 type Facts = Pick<
   DrillResult,
@@ -15,6 +16,7 @@ type Facts = Pick<
 
 export class Tally {
   readonly #windows = new Map<string, WindowResult>()
+  readonly #running = new Map<string, Window>()
   readonly #startedAt: string
   readonly #beganAt: number
   readonly #onChange: (latest?: WindowResult) => void
@@ -49,6 +51,10 @@ export class Tally {
     return this.#failure
   }
 
+  get running(): readonly Window[] {
+    return this.ended.aborted ? [] : [...this.#running.values()]
+  }
+
   get hasFailedWindow(): boolean {
     return [...this.#windows.values()].some(isFailure)
   }
@@ -69,11 +75,18 @@ export class Tally {
     this.#onChange()
   }
 
+  begin({ name, window }: FoundWindow): void {
+    this.#running.set(name, window)
+  }
+
   /** Records a run, and its verdict for the windows that are equal to it. */
   add(results: readonly WindowResult[]): void {
     if (this.ended.aborted) return
     // All before the first callback, which may end the drill.
-    for (const result of results) this.#windows.set(result.name, result)
+    for (const result of results) {
+      this.#windows.set(result.name, result)
+      this.#running.delete(result.name)
+    }
     for (const result of results) this.#onChange(result)
   }
 
@@ -88,6 +101,7 @@ export class Tally {
   addError(found: FoundWindow, error: unknown): void {
     if (this.ended.aborted) return
     this.#failure ??= { error }
+    this.#running.delete(found.name)
     this.#windows.set(found.name, { ...notRun(found), error: messageOf(error) })
     this.#onChange()
   }
