@@ -40,13 +40,13 @@ test('quick: of forty statements it tries the claim, the counted write and the c
   expect(everyday).toEqual([
     'delivered again',
     'delivered twice before sql:2:insert into keys',
-    'delivered three times at once',
     'other payload under the same key',
     'kill after sql:40:COMMIT',
     'kill after sql:2:insert into keys',
     'kill after http:POST /charges',
     'serialization failure before sql:21:insert into orders',
     'paused beyond the lease before sql:4:update a0',
+    'delivered three times at once',
   ])
 })
 

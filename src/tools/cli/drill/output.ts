@@ -18,8 +18,8 @@ import { Stories } from './stories.ts'
 const BAR_WIDTH = 24
 /** Most names of windows in one line of the summary. The reports have all. */
 const NAMES_MAX = 3
-/** The longest time for which a finding waits for a more everyday window. */
-const HOLD_MS = 4_000
+/** The longest time for which a finding waits for a more everyday window. It grows on a slow machine. */
+const holdMs = ({ firstVerdictMs }: DrillResult): number => Math.max(4_000, 2 * firstVerdictMs)
 
 export interface OutputFlags {
   readonly json?: boolean
@@ -53,7 +53,7 @@ export class DrillOutput {
     else this.#reports.soon(result)
     for (const story of news) this.#print(story)
     if (!this.#stories.isHolding) this.#stopHolding()
-    else this.#release ??= setTimeout(() => this.change({ result: this.#known ?? result, running: [] }), HOLD_MS)
+    else this.#release ??= setTimeout(() => this.change({ result: this.#known ?? result, running: [] }), holdMs(result))
     if (latest !== undefined && !this.#json) this.#io.progress?.(progressText(result, latest))
   }
 

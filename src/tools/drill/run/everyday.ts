@@ -74,7 +74,9 @@ export function everydayWindows(
     // A restart takes seconds, and other runs have to wait for it.
     ...found.filter(({ window, equalTo }) => equalTo === undefined && !window.fault.endsWith('restart')),
   ]
-  return [...new Set(wishes)].filter((one) => one !== undefined).slice(0, EVERYDAY_WINDOWS)
+  const chosen = [...new Set(wishes)].filter((one) => one !== undefined).slice(0, EVERYDAY_WINDOWS)
+  // Deliveries at once overlap by chance. A window that always repeats its failure is the better story.
+  return chosen.toSorted((a, b) => Number(a.window.fault === 'at-once') - Number(b.window.fault === 'at-once'))
 }
 
 /** Whether the step writes to a table, or publishes to a queue, that `effects` names. */
