@@ -80,6 +80,10 @@ test(
       reached: true,
       passed: false,
       counts: { effects: 2 },
+      status: 'failed',
+      fix: expect.stringContaining('unique index'),
+      docs: expect.stringContaining('drill-findings.md#missing-unique-index'),
+      token: `d2:${HANDLER}:during:before:sql:2:insert+into+orders`,
     })
 
     const xml = await readFile(file('drill.xml'), 'utf8')
