@@ -390,6 +390,23 @@ const cases: Readonly<Record<string, Case>> = {
     cause: 'call-with-a-new-key',
     says: 'a new Idempotency-Key on each try',
   },
+  'the call for a token is not blamed for a second charge': {
+    ...duplicate('kill', ['http POST /oauth/token -> 200', CHARGE]),
+    effects: 'function',
+    cause: 'call-without-a-key',
+    says: '`POST /charges`',
+  },
+  'a statement for MySQL is not taken for a call': {
+    ...duplicate('again', ['socket MySQL insert into orders -> OK']),
+    effects: 'function',
+    cause: 'repeat-not-recognized',
+    says: 'had its effect again',
+  },
+  'a time-out is caught': {
+    ...lost('timeout', [CHARGE, ORDER], ['ARRIVES', CHARGE, 'FAULT', 'ANSWERS 200']),
+    cause: 'swallowed-error',
+    says: '`POST /charges` failed, and the handler reported success',
+  },
   'a mail': {
     ...duplicate('kill', ['socket send mail -> 250']),
     effects: 'function',

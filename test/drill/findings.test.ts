@@ -44,6 +44,13 @@ test('failures with one verdict and two causes are two findings', () => {
   ])
 })
 
+test('the advice on a window changes when the verdict on a plain repeat becomes known', () => {
+  const usual = [LOOK, ORDER]
+  const during = doubled('during', usual)
+  const causeWith = (...others: readonly WindowResult[]) => adviceFor(during, { windows: [during, ...others], trace: traceOf(usual) })?.cause
+  expect([causeWith(), causeWith(doubled('again', usual))]).toEqual(['missing-unique-index', 'repeat-not-recognized'])
+})
+
 test('a window that passed, was not reached or was not run gets no advice', () => {
   const missed = { ...doubled('kill', [ORDER]), reached: false }
   for (const window of [passed('again'), missed, windowNotRun('kill')]) {

@@ -6,7 +6,7 @@
 
 import { oneLine } from '../report/printable.ts'
 import { type Boundary, stepName } from '../run/boundary.ts'
-import type { WindowResult } from '../run/campaign.ts'
+import type { WindowResult } from '../result.ts'
 import type { RunResult } from '../run/execute.ts'
 import type { Fault, Window } from '../run/window.ts'
 import { countsOff, type Diagnosis, failureOf } from './failure.ts'
@@ -33,6 +33,9 @@ export interface KnownWindows {
 
 const GUIDE = 'effectively-once/docs/guides/drill-findings.md'
 
+/** The reports ask again after every window, on the thread that forwards the bytes of the other runs. */
+const given = new WeakMap<RunResult, { again: RunResult | undefined; steps: number; advice: Advice }>()
+
 export function advise({ fault }: Window, run: RunResult, known: KnownWindows): Advice {
   const ofFault = (wanted: Fault): RunResult | undefined =>
     known.windows.find(({ window }) => window.fault === wanted)?.run
@@ -40,7 +43,11 @@ export function advise({ fault }: Window, run: RunResult, known: KnownWindows): 
   // If a plain repeat fails, so does every fault that leads to a repeat.
   if (again !== undefined && again !== run && failsLike(again, run)) return advise({ fault: 'again' }, again, known)
   const trace = known.trace ?? ofFault('none')?.traces[0]?.boundaries ?? []
-  return adviceOf(diagnose(failureOf(fault, run, trace, again)))
+  const earlier = given.get(run)
+  if (earlier !== undefined && earlier.again === again && earlier.steps === trace.length) return earlier.advice
+  const advice = adviceOf(diagnose(failureOf(fault, run, trace, again)))
+  given.set(run, { again, steps: trace.length, advice })
+  return advice
 }
 
 export function adviceOf({ cause, about = [], sentence }: Diagnosis): Advice {

@@ -174,16 +174,12 @@ export const readThenWrite: Rule = ({ usual, doubled, fault, skipsRepeats }) => 
 
 export const repeatNotRecognized: Rule = (failure) => {
   const { doubled, fault } = failure
-  if (
-    doubled === undefined ||
-    fault === 'none' ||
-    (fault !== 'again' && looksForRepeats(failure)) ||
-    !isRecord(doubled)
-  )
-    return undefined
-  const where = isWrite(doubled) ? 'under a unique index in the same transaction' : 'in the same atomic step'
+  if (fault !== 'again' && (doubled === undefined || !isRecord(doubled) || looksForRepeats(failure))) return undefined
+  const repeated = doubled === undefined ? 'had its effect' : `ran ${named(doubled)}`
+  const where =
+    doubled?.kind === 'redis' ? 'in one script with that command' : 'under a unique index in the same transaction'
   return {
     cause: 'repeat-not-recognized',
-    sentence: `A repeat of the delivery ran ${named(doubled)} again: store the delivery's key or id ${where}, and skip the work if it is already there.`,
+    sentence: `A repeat of the delivery ${repeated} again: store the delivery's key or id ${where}, and skip the work if it is already there.`,
   }
 }

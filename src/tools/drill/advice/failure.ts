@@ -8,7 +8,18 @@ import type { Boundary } from '../run/boundary.ts'
 import type { Counted } from '../run/counted.ts'
 import type { RunResult } from '../run/execute.ts'
 import type { Fault } from '../run/window.ts'
-import { isPublish, isWrite, lasted, stepsOfRun, stepsOfTrace, type TakenStep, timesLasted } from './steps.ts'
+import {
+  isCall,
+  isMySql,
+  isPublish,
+  isWrite,
+  keysOf,
+  lasted,
+  stepsOfRun,
+  stepsOfTrace,
+  type TakenStep,
+  timesLasted,
+} from './steps.ts'
 
 export interface Failure {
   readonly fault: Fault
@@ -84,17 +95,17 @@ export function failureOf(
 ): Failure {
   const steps = stepsOfRun(run.events)
   const usual = stepsOfTrace(trace)
-
   // If the run without faults fails, it is no measure.
   const usualTimes = (step: TakenStep): number => (fault === 'none' ? run.ended.length : timesLasted(usual, step))
   // An effect that every repeat doubles says nothing about this fault.
   const always = again === undefined || fault === 'again' ? [] : countsOff(again, 1)
   const tooMany = effectSteps(
     run,
+    steps,
     countsOff(run, 1).filter((name) => !always.includes(name)),
     usual,
   )
-  const tooFew = effectSteps(run, countsOff(run, -1), usual)
+  const tooFew = effectSteps(run, steps, countsOff(run, -1), usual)
   const hit = run.events.find(({ kind, boundary }) => kind === 'fault' && boundary !== undefined)?.boundary
   return {
     fault,
@@ -121,7 +132,8 @@ const ADDS = /\b([HZ]?INCR|DECR|[LR]PUSH|XADD|APPEND)/
 
 /** The steps that may make the effects of these counts, the likeliest first. */
 function effectSteps(
-  { counted }: RunResult,
+  { counted, events }: RunResult,
+  steps: readonly TakenStep[],
   names: readonly string[],
   usual: readonly TakenStep[],
 ): readonly TakenStep[] {
@@ -130,9 +142,18 @@ function effectSteps(
   const tables = counts.flatMap((count) => (count.kind === 'sql' ? count.tables : []))
   const effects = usual.filter((step) => lasted(step) && step.facts.own !== true)
   const ofTables = effects.filter((step) => isWrite(step) && tables.includes(step.table ?? ''))
-  // The last write is likelier the effect than the first, which often claims the work.
-  const writes = effects.filter(isWrite).toReversed()
-  const calls = effects.filter(({ kind }) => kind === 'http' || kind === 'socket')
+  // The last write is likelier the effect than the first, which often claims the work. Neither is if MySQL is counted.
+  const writes = usual.some(isMySql) ? [] : effects.filter(isWrite).toReversed()
+  const toProvider = new Set(
+    events.flatMap(({ service, boundary }) => (service === 'provider' ? [boundary?.label] : [])),
+  )
+  const unlikely = (call: TakenStep): number =>
+    (toProvider.has(call.label) ? 0 : 2) + (keysOf(steps, usual, call) === 'same' ? 1 : 0)
+  // Earlier calls often prepare the last one: they fetch a token, or create a customer.
+  const calls = effects
+    .filter(isCall)
+    .toReversed()
+    .toSorted((a, b) => unlikely(a) - unlikely(b))
   const inRedis = effects.filter(({ kind, label }) => kind === 'redis' && ADDS.test(label))
   const publishes = usual.filter(isPublish)
   return [

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Fault } from '../run/window.ts'
 import { type Failure, named, type Rule } from './failure.ts'
 import {
   alike,
@@ -68,7 +69,7 @@ export const nackWithoutRequeue: Rule = ({ steps, struck, fault }) => {
   const nack = steps.find(({ facts }) => facts.requeue === false)
   if (nack === undefined) return undefined
   const failed =
-    struck !== undefined && struck.sentAt < nack.sentAt && (hasFailed(struck) || fault === 'lost')
+    struck !== undefined && struck.sentAt < nack.sentAt && sawError(struck, fault)
       ? `After ${named(struck)} failed, the`
       : 'The'
   return {
@@ -136,9 +137,18 @@ function done(step: TakenStep): string {
   return `${named(step)} ${isWrite(step) ? 'was committed' : isPublish(step) ? 'was confirmed' : 'was done'}`
 }
 
+/** A step whose answer is lost has succeeded, but the handler gets an error. */
+const sawError = (struck: TakenStep, fault: Fault): boolean =>
+  hasFailed(struck) || fault === 'lost' || fault === 'timeout'
+
 /** The steps that the process took after a failed one, up to its report of success. Undefined if it reported a failure. */
 function stepsUntilSuccess({ run, steps, struck, fault }: Failure): readonly TakenStep[] | undefined {
-  if (struck === undefined || !hasFailed(struck) || fault === 'kill' || struck.boundary.toldBefore >= run.ended.length)
+  if (
+    struck === undefined ||
+    !sawError(struck, fault) ||
+    fault === 'kill' ||
+    struck.boundary.toldBefore >= run.ended.length
+  )
     return undefined
   const later = steps.filter(({ actor, sentAt }) => actor === struck.actor && sentAt > struck.sentAt)
   const answerAt = run.events.findIndex(

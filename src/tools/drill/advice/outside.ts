@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Failure, named, type Rule } from './failure.ts'
+import { named, type Rule } from './failure.ts'
 import {
   alike,
   isAck,
@@ -12,24 +12,13 @@ import {
   isPublish,
   isRelease,
   isWrite,
+  keysOf,
   lasted,
   lastedAt,
   samePlace,
   type TakenStep,
   timesLasted,
 } from './steps.ts'
-
-/** How the tries of a step are identified, compared with the run without faults. */
-function keysOf({ steps, usual }: Failure, step: TakenStep): 'none' | 'new' | 'same' {
-  const keys = (among: readonly TakenStep[]) =>
-    new Set(
-      alike(among, step)
-        .filter(lasted)
-        .map(({ facts }) => facts.key),
-    )
-  if (keys(steps).has(undefined)) return 'none'
-  return keys(steps).size > keys(usual).size ? 'new' : 'same'
-}
 
 /** An insert whose transaction is open during `step`. */
 const uncommittedAt = (usual: readonly TakenStep[], { sentAt }: TakenStep): TakenStep | undefined =>
@@ -40,7 +29,7 @@ const uncommittedAt = (usual: readonly TakenStep[], { sentAt }: TakenStep): Take
 
 export const callWithoutKey: Rule = (failure) => {
   const { doubled } = failure
-  if (doubled?.kind !== 'http' || keysOf(failure, doubled) !== 'none') return undefined
+  if (doubled?.kind !== 'http' || keysOf(failure.steps, failure.usual, doubled) !== 'none') return undefined
   return {
     cause: 'call-without-a-key',
     about: [doubled],
@@ -50,7 +39,7 @@ export const callWithoutKey: Rule = (failure) => {
 
 export const callWithNewKey: Rule = (failure) => {
   const { doubled, usual } = failure
-  if (doubled?.kind !== 'http' || keysOf(failure, doubled) !== 'new') return undefined
+  if (doubled?.kind !== 'http' || keysOf(failure.steps, failure.usual, doubled) !== 'new') return undefined
   const open = uncommittedAt(usual, doubled)
   const source =
     open === undefined
@@ -86,7 +75,7 @@ export const publishBeforeCommit: Rule = ({ doubled, usual, steps }) => {
 export const messageWithoutStableId: Rule = (failure) => {
   const { doubled } = failure
   if (doubled === undefined || !isPublish(doubled)) return undefined
-  const keys = keysOf(failure, doubled)
+  const keys = keysOf(failure.steps, failure.usual, doubled)
   if (keys === 'same') return undefined
   return {
     cause: 'message-without-a-stable-id',

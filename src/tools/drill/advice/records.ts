@@ -7,6 +7,7 @@
 import { type Diagnosis, type Failure, named, type Rule } from './failure.ts'
 import {
   alike,
+  isCall,
   isLookUp,
   isRecord,
   isRedisLock,
@@ -82,7 +83,7 @@ export const recordWithoutWork: Rule = (failure) => {
   const { missing, usual } = failure
   const record = believedRecord(failure)
   if (record === undefined || missing === undefined) return undefined
-  const isCall = ({ kind }: TakenStep): boolean => kind === 'http' || kind === 'socket'
+
   const callsOut = usual.some(
     (step) => isCall(step) && lasted(step) && step.sentAt > record.sentAt && step.sentAt <= missing.sentAt,
   )

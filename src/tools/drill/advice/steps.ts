@@ -115,6 +115,10 @@ export const isLookUp = ({ kind, label }: TakenStep): boolean => kind === 'sql' 
 export const mayFindNothing = (step: TakenStep): boolean =>
   isLookUp(step) && (step.rows === 0 || step.facts.counts === true)
 
+export const isMySql = ({ kind, label }: TakenStep): boolean => kind === 'socket' && label.startsWith('MySQL')
+
+export const isCall = (step: TakenStep): boolean => step.kind === 'http' || (step.kind === 'socket' && !isMySql(step))
+
 export const isPublish = ({ kind, label }: TakenStep): boolean => kind === 'amqp' && label.startsWith('publish')
 
 export const isAck = ({ kind, label }: TakenStep): boolean => kind === 'amqp' && label === 'ack'
@@ -150,3 +154,19 @@ export const samePlace = (a: TakenStep, b: TakenStep): boolean =>
   a.kind === 'redis'
     ? b.kind === 'redis' && (a.facts.key ?? b.facts.key) === (b.facts.key ?? a.facts.key)
     : a.table !== undefined && a.table === b.table
+
+/** How the tries of a call or a publish are identified, compared with the run without faults. */
+export function keysOf(
+  steps: readonly TakenStep[],
+  usual: readonly TakenStep[],
+  step: TakenStep,
+): 'none' | 'new' | 'same' {
+  const keys = (among: readonly TakenStep[]) =>
+    new Set(
+      alike(among, step)
+        .filter(lasted)
+        .map(({ facts }) => facts.key),
+    )
+  if (keys(steps).has(undefined)) return 'none'
+  return keys(steps).size > keys(usual).size ? 'new' : 'same'
+}

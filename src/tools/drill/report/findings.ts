@@ -6,7 +6,7 @@
 
 import { type Advice, adviceOf, advise, type KnownWindows } from '../advice/advise.ts'
 import { diagnoseDeath } from '../advice/deaths.ts'
-import type { WindowResult } from '../run/campaign.ts'
+import type { WindowResult } from '../result.ts'
 import { isGood, type Verdict } from '../run/judge.ts'
 import type { Fault, Window } from '../run/window.ts'
 

@@ -6,7 +6,7 @@
 
 import type { Advice, KnownWindows } from '../advice/advise.ts'
 import { type DrillResult, drillToken } from '../drill.ts'
-import type { WindowResult } from '../run/campaign.ts'
+import type { WindowResult } from '../result.ts'
 import type { RunResult } from '../run/execute.ts'
 import { eventLines } from './event-text.ts'
 import { adviceFor, type Exit, exits, type Finding } from './findings.ts'
