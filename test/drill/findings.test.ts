@@ -6,7 +6,7 @@ import { anchorsOf, fencesOf } from '../../scripts/docs/markdown.ts'
 import { adviceOf } from '../../src/tools/drill/advice/advise.ts'
 import { CAUSES } from '../../src/tools/drill/advice/failure.ts'
 import { adviceFor, exits, findings } from '../../src/tools/drill/report/findings.ts'
-import { exitLines, findingLines, steps, tokenLines } from '../../src/tools/drill/report/story.ts'
+import { exitLines, findingLines, replayLines, steps, tokenLines } from '../../src/tools/drill/report/story.ts'
 import type { WindowResult } from '../../src/tools/drill/result.ts'
 import type { RunResult } from '../../src/tools/drill/run/execute.ts'
 import type { Fault } from '../../src/tools/drill/run/window.ts'
@@ -47,7 +47,8 @@ test('failures with one verdict and two causes are two findings', () => {
 test('the advice on a window changes when the verdict on a plain repeat becomes known', () => {
   const usual = [LOOK, ORDER]
   const during = doubled('during', usual)
-  const causeWith = (...others: readonly WindowResult[]) => adviceFor(during, { windows: [during, ...others], trace: traceOf(usual) })?.cause
+  const causeWith = (...others: readonly WindowResult[]) =>
+    adviceFor(during, { windows: [during, ...others], trace: traceOf(usual) })?.cause
   expect([causeWith(), causeWith(doubled('again', usual))]).toEqual(['missing-unique-index', 'repeat-not-recognized'])
 })
 
@@ -73,6 +74,12 @@ test('a finding shows its steps, the fix, the guide and a token', () => {
     '   guide: effectively-once/docs/guides/drill-findings.md#repeat-not-recognized',
     '   again: npx --no effectively-once drill replay d2:orders.drill.ts:again',
   ])
+})
+
+test('a replay of deliveries at once that passes says that this can be chance', () => {
+  const text = (window: WindowResult) => replayLines(window, { windows: [window] }).join('\n')
+  expect(text(passed('at-once'))).toContain('do not always overlap')
+  expect(text(passed('again'))).not.toContain('overlap')
 })
 
 test('every window has a line with its token, also one that passed or was not run', () => {

@@ -50,12 +50,11 @@ test(
   async () => {
     const file = (name: string) => join(folder, 'not/there/yet', name)
     const reports = ['--html', file('map.html'), '--junit', file('drill.xml'), '--certificate', file('drill.json')]
-    const { code, out, err } = await cli([HANDLER, '--throw-away', 'postgres', ...reports])
+    const { code, out, err } = await cli([HANDLER, '--throw-away', 'postgres', '--tokens', ...reports])
     expect(code, err).toBe(1)
-    expect(out).toMatch(
-      /^DUPLICATE: delivered twice before sql:2:insert into orders\n +1\. process 1: POST \/orders arrives\n/m,
-    )
-    expect(out).toMatch(/^ +12\. effects: 2, promised 1$/m)
+    // The windows share their cause, so only the first one that fails is told.
+    expect(out.match(/^DUPLICATE: .+\n +1\. process 1: POST \/orders arrives\n/gm)).toHaveLength(1)
+    expect(out).toMatch(/^ +\d+\. effects: [23], promised 1\n {3}fix: .*unique index on `orders \(ref\)`/m)
     expect(out.trim().split('\n').at(-1)).toMatch(
       /^drill check-then-insert: 15 windows found, 13 run, 15 reached, [23] failed; first verdict [\d.]+ s \(limit 30 s\), [\d.]+ s in all \(limit 117 s\)$/,
     )
@@ -95,10 +94,11 @@ test(
     expect(page).toContain('<th scope="row">sql:2:insert into orders')
     expect(page).not.toMatch(/<script|https?:\/\//)
 
-    const [, token = ''] = /drill replay (\S+)/.exec(out) ?? []
+    const [, token = ''] = /^DUPLICATE +(\S+:during:\S+)$/m.exec(out) ?? []
     const again = await cli(['replay', token, '--throw-away', 'postgres'])
     expect(again.code, again.err).toBe(1)
     expect(again.out).toContain('FAIL delivered twice before sql:2:insert into orders')
+    expect(again.out).toMatch(/^ +12\. effects: 2, promised 1$/m)
     expect(again.out).toContain('1 windows found, 1 run, 1 reached, 1 failed')
   },
   DRILL_MS,

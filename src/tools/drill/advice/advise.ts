@@ -5,8 +5,8 @@
  */
 
 import { oneLine } from '../report/printable.ts'
-import { type Boundary, stepName } from '../run/boundary.ts'
 import type { WindowResult } from '../result.ts'
+import { type Boundary, stepName } from '../run/boundary.ts'
 import type { RunResult } from '../run/execute.ts'
 import type { Fault, Window } from '../run/window.ts'
 import { countsOff, type Diagnosis, failureOf } from './failure.ts'

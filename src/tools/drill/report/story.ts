@@ -16,11 +16,15 @@ const WIDTH = 60
 const VERDICT_WIDTH = 'RESPONSE DIFFERS'.length
 const PRINTED_LINES = 8
 const LINE_CHARS = 200
+const BY_CHANCE =
+  '   Deliveries at once do not always overlap. To be sure, run the drill with --only "delivered twice".'
 
 /** A window that was run again: its verdict, its steps, and what to fix. */
 export function replayLines(window: WindowResult, known: KnownWindows): readonly string[] {
   const advice = [adviceFor(window, known) ?? [], exits({ windows: [window] })].flat()
-  return [headline(window), ...(window.run === undefined ? [] : steps(window.run)), ...advice.flatMap(adviceLines)]
+  const byChance = window.passed && window.window.fault === 'at-once' ? [BY_CHANCE] : []
+  const told = window.run === undefined ? [] : steps(window.run)
+  return [headline(window), ...told, ...advice.flatMap(adviceLines), ...byChance]
 }
 
 function headline(window: WindowResult): string {
