@@ -2,26 +2,41 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
+import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
 import { openGateway } from '../../src/tools/drill/process/gateway.ts'
+import { otherRoutes } from '../../src/tools/drill/resources/other-routes.ts'
+import { openRedisServers } from '../../src/tools/drill/resources/redis.ts'
+import { commandBytes } from '../../src/tools/drill/wire/resp.ts'
+
+const DRILL = { start() {}, effects: 'select 1' }
 
 async function connection() {
   const listener = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
   const [gateway] = await Promise.all([openGateway(), once(listener, 'listening')])
   const steps: string[] = []
+  const address = { host: '127.0.0.1', port: (listener.address() as AddressInfo).port }
+  const redis = await (await openRedisServers(checkedDrill({ default: DRILL }, 'a.ts'), '')).open()
+  // The server is the run's provider, so a Redis is not replaced.
+  gateway.lead({
+    postgres: address,
+    database: '',
+    vhost: '/',
+    ...otherRoutes(redis, `tcp://127.0.0.1:${address.port}`),
+  })
   gateway.decide = ({ kind, label, answer }, side) => {
     if (side === 'after') steps.push(`${kind}:${label} -> ${answer?.text}`)
     return 'pass'
   }
   const client = connect({ host: '127.0.0.1', port: gateway.outgoingPort, allowHalfOpen: true })
   await once(client, 'connect')
-  gateway.expect(client.localPort ?? 0, { host: '127.0.0.1', port: (listener.address() as AddressInfo).port })
+  gateway.expect(client.localPort ?? 0, address)
   const [server] = (await once(listener, 'connection')) as [Socket]
   onTestFinished(async () => {
     for (const socket of [client, server]) socket.destroy()
     listener.close()
     await gateway.close()
   })
-  return { client, server, steps }
+  return { client, server, steps, gateway }
 }
 
 /** Resolves when every byte has arrived. */
@@ -106,4 +121,26 @@ test('R48: of a mail conversation only the mail is a step, and after STARTTLS ea
     await passes(server, client, answer)
   }
   expect(steps).toEqual(['socket:send mail -> 250', EXCHANGE, EXCHANGE])
+})
+
+const command = (text: string): string => commandBytes(text.split(' ')).toString()
+
+test('R48: the second command of a Redis pipeline reaches the server only after the first is answered', async () => {
+  const { client, server, gateway } = await connection()
+  gateway.decide = (_step, side) => (side === 'after' ? 'reset' : 'pass')
+  let arrived = ''
+  server.on('data', (bytes: Buffer) => {
+    arrived += bytes.toString()
+    server.write(':1\r\n')
+  })
+  client.on('error', () => {}).write(`${command('SETNX lock 1')}${command('EXPIRE lock 9')}`)
+  await once(server, 'end')
+  expect(arrived).toBe(command('SETNX lock 1'))
+})
+
+test('R48: a blocking Redis command ends with its client, although a step waits after it', async () => {
+  const { client, server } = await connection()
+  await passes(client, server, `${command('BRPOP jobs 0')}${command('GET a')}`)
+  client.destroy()
+  await expect(once(server, 'end')).resolves.toEqual([])
 })

@@ -1,5 +1,8 @@
 /** The steps of Redis and of unknown protocols, and the windows at them. */
-import { expect, test } from 'vitest'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { checkedDrill } from '../../src/tools/drill/file/checked.ts'
 import { openRedisServers } from '../../src/tools/drill/resources/redis.ts'
 import { locksAmong } from '../../src/tools/drill/resources/redis-locks.ts'
@@ -9,6 +12,7 @@ import { exchangesCodec } from '../../src/tools/drill/wire/exchanges.ts'
 import { protocolOf } from '../../src/tools/drill/wire/protocols.ts'
 import { redisCodec } from '../../src/tools/drill/wire/redis.ts'
 import { commandBytes } from '../../src/tools/drill/wire/resp.ts'
+import { findRedis } from '../../src/tools/testing/services/redis.ts'
 
 /** Sends each command and its reply byte by byte. Returns the steps; `!` marks a durable one. */
 function redisSteps(...talk: readonly (readonly [command: string, reply: string])[]): readonly string[] {
@@ -103,6 +107,17 @@ test('R48: without an installed Redis the drill says what to install, at once or
   )
   const redis = await (await openRedisServers(drill, '', none)).open()
   await expect(redis.address()).rejects.toThrow('Install redis-server or valkey-server')
+})
+
+test('R48: valkey-server counts as an installed Redis', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'effectively-once-path-'))
+  onTestFinished(async () => {
+    vi.unstubAllEnvs()
+    await rm(folder, { recursive: true })
+  })
+  await writeFile(join(folder, 'valkey-server'), '', { mode: 0o755 })
+  vi.stubEnv('PATH', folder)
+  expect(await findRedis()).toBe(join(folder, 'valkey-server'))
 })
 
 const answer = { text: 'SELECT 1', failed: false, durable: false, inTransaction: false }

@@ -1,6 +1,7 @@
 /** Handlers that use Redis, mail, MySQL and unknown protocols, and the examples of docs/guides/drill-services.md. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type DrillOptions, type DrillResult, drill } from '../../src/tools/drill/drill.ts'
+import { findings } from '../../src/tools/drill/report/findings.ts'
 import { askRedis } from '../../src/tools/drill/resources/redis-client.ts'
 import { type PostgresService, startPostgres } from '../../src/tools/testing/services/postgres.ts'
 import { type RedisService, startRedis } from '../../src/tools/testing/services/redis.ts'
@@ -101,10 +102,11 @@ test
           'kill after socket:2:MySQL insert into orders': 'one effect',
           'delivered twice before socket:2:MySQL insert into orders': 'DUPLICATE',
         })
-        expect(result.trace.map(({ label, answer }) => [label, answer?.durable])).toEqual([
-          ['MySQL select from orders', false],
-          ['MySQL insert into orders', true],
+        expect(result.trace.map(({ label, answer }) => [label, answer?.text, answer?.durable])).toEqual([
+          ['MySQL select from orders', 'SELECT 0', false],
+          ['MySQL insert into orders', 'INSERT 1', true],
         ])
+        expect(findings(result)[0]?.sentence).toContain('create a unique index on `orders (ref)`')
       } finally {
         await server.stop()
       }

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Boundary } from '../run/boundary.ts'
+import { asStatement, type Boundary } from '../run/boundary.ts'
 import type { RunEvent } from '../run/event.ts'
 import type { Facts } from '../wire/facts.ts'
 
@@ -59,11 +59,11 @@ type Sent = Pick<TakenStep, 'boundary' | 'actor' | 'sentAt' | 'answeredAt'>
 function withTransactions(all: readonly Sent[]): readonly TakenStep[] {
   const open = new Map<string, Transaction>()
   return all.map((sent) => {
-    const { kind, label, facts = {}, answer, connection } = sent.boundary
+    const { kind, label, facts = {}, answer, connection } = asStatement(sent.boundary)
     const place = kind === 'sql' ? `${sent.actor} ${connection}` : undefined
     const transaction = open.get(place ?? '') ?? { steps: [] }
     const count =
-      kind === 'sql' ? /(?:SELECT|INSERT 0|UPDATE|DELETE|MERGE) (\d+)/.exec(answer?.text ?? '')?.[1] : undefined
+      kind === 'sql' ? /(?:SELECT|INSERT(?: 0)?|UPDATE|DELETE|MERGE) (\d+)/.exec(answer?.text ?? '')?.[1] : undefined
     const rows = count === undefined ? undefined : Number(count)
     const table = kind === 'sql' ? TABLE.exec(label)?.[1] : undefined
     const step: TakenStep = {
@@ -74,7 +74,7 @@ function withTransactions(all: readonly Sent[]): readonly TakenStep[] {
       table,
       rows,
       transaction,
-      changes: changes(sent.boundary, rows),
+      changes: changes(asStatement(sent.boundary), rows),
     }
     if (label === 'rollback to') undoSinceSavepoint(transaction)
     transaction.steps.push(step)
@@ -134,7 +134,8 @@ export const isRedisLock = ({ kind, label }: TakenStep): boolean =>
 /** Whether a step is in a database or in Redis, where a handler can keep a record of its work. */
 export const isRecord = (step: TakenStep): boolean => isWrite(step) || step.kind === 'redis'
 
-export const violatesUnique = ({ boundary }: TakenStep): boolean => boundary.answer?.text === '23505'
+export const violatesUnique = ({ boundary }: TakenStep): boolean =>
+  ['23505', 'error 1062'].includes(boundary.answer?.text ?? '')
 
 /** Whether a write met the row or the key of an earlier one, and changed nothing. */
 export function wasRefused(step: TakenStep): boolean {

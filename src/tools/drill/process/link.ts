@@ -38,7 +38,7 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
   let abandoned = false
   /** Lets the client's bytes go on after a step that is forwarded alone. */
   let goOn = (): void => {}
-  let isServerGone = false
+  let isEnding = false
   const reset = (): void => {
     over = true
     goOn()
@@ -65,8 +65,7 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
       // A write to a peer that has closed the connection causes a reset.
       if (decision === 'reset' || abandoned) return reset()
       const out = typeof decision === 'object' ? codec.refuse?.(asks, decision.refuse) : piece.bytes
-      const answered =
-        piece.alone === true && !isServerGone ? new Promise<void>((resolve) => (goOn = resolve)) : undefined
+      const answered = piece.alone === true && !isEnding ? new Promise<void>((resolve) => (goOn = resolve)) : undefined
       await write(server, out ?? piece.bytes)
       await answered
       if (piece.oneWay === true) {
@@ -100,13 +99,16 @@ export function link(client: Socket, server: Socket, codec: Codec, decide: Decid
     serverQueue = serverQueue.then(() => fromServer(bytes)).catch(reset)
   })
   // The end of a connection is forwarded after the bytes that are queued.
-  const clientGone = (): void => void clientQueue.then(() => server.end())
-  const serverGone = (): void =>
-    void serverQueue.then(() => {
-      isServerGone = true
-      goOn()
-      return abandoned || client.end()
-    })
+  const stopWaiting = (): void => {
+    isEnding = true
+    goOn()
+  }
+  const clientGone = (): void => {
+    // A step may be queued after a blocking command, which must not outlive its client and take a message.
+    void serverQueue.then(stopWaiting)
+    void clientQueue.then(() => server.end())
+  }
+  const serverGone = (): void => void serverQueue.then(stopWaiting).then(() => abandoned || client.end())
   client
     .on('end', clientGone)
     .on('close', clientGone)

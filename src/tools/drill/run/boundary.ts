@@ -7,6 +7,7 @@
 import type { Answer, Step } from '../wire/codec.ts'
 import { EXCHANGE } from '../wire/exchanges.ts'
 import type { Facts } from '../wire/facts.ts'
+import { MYSQL } from '../wire/mysql.ts'
 
 /** The n-th step of this kind and label that one process takes. */
 export interface BoundaryName {
@@ -48,6 +49,12 @@ export interface Trace {
 /** Whether the step belongs to an unknown protocol. It may be a ping, which another run does not have. */
 export const isExchange = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): boolean =>
   kind === 'socket' && label === EXCHANGE
+
+/** A statement for MySQL as a step of the kind `sql`, for the rules that hold for every database. Others stay unchanged. */
+export function asStatement<T extends Pick<Boundary, 'kind' | 'label'>>(step: T): T {
+  const isMysql = step.kind === 'socket' && step.label.startsWith(MYSQL)
+  return isMysql ? { ...step, kind: 'sql', label: step.label.slice(MYSQL.length) } : step
+}
 
 /** The name of a step, without its number. */
 export const stepName = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): string => `${kind}:${label}`

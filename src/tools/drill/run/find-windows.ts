@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Drill, isRequest } from '../file/checked.ts'
 import type { RequestDelivery } from '../file/format.ts'
 import type { Side } from '../process/link.ts'
-import { type Boundary, isExchange, type Trace } from './boundary.ts'
+import { asStatement, type Boundary, isExchange, type Trace } from './boundary.ts'
 import { type Placed, withoutEmptyPolls } from './polls.ts'
 import { type BoundaryFault, type Fault, type Injection, type Window, windowName } from './window.ts'
 
@@ -130,7 +130,7 @@ function injectionsOf(trace: readonly Placed[]): readonly FoundInjection[] {
         state,
       })
     }
-    const nothing = kind !== 'http' && kind !== 'amqp' && NOTHING.test(label.replace(/^MySQL /, ''))
+    const nothing = asStatement(boundary).kind === 'sql' && NOTHING.test(asStatement(boundary).label)
     // After an exchange that was answered last, this kill would repeat the one before it.
     if (!isUnknown || unreadBefore !== unreadAtKill)
       add('kill', 'before', `dead ${lasting} ${toldBefore} ${unreadBefore}`)

@@ -9,7 +9,7 @@
 
 import type { Side } from '../process/link.ts'
 import type { Step } from '../wire/codec.ts'
-import { type Boundary, stepName } from './boundary.ts'
+import { asStatement, type Boundary, stepName } from './boundary.ts'
 import type { At, Busy } from './window.ts'
 
 /** A statement that can look for work. */
@@ -17,10 +17,10 @@ const LOOKS = /^(select from|update|delete from) /
 /** Statements whose answer does not show whether there was work. */
 const NEUTRAL = /^(BEGIN|COMMIT|ROLLBACK|set\b|select (pg_|set_config)|savepoint\b|release\b|rollback to\b)/
 
-/** Answers of Redis and MySQL that show no work. The rows of a MySQL select are not counted. */
-const NOTHING_FOUND = /^(nil|rows|(.* )?0)$/
+/** Answers of Redis and MySQL that show no work. */
+const NOTHING_FOUND = /^(nil|(.* )?0)$/
 
-const canPoll = ({ kind, label }: Boundary): boolean => kind === 'sql' || kind === 'redis' || label.startsWith('MySQL ')
+const canPoll = (boundary: Boundary): boolean => ['sql', 'redis'].includes(asStatement(boundary).kind)
 
 /** Returns an observer of the steps of one process, which sets `Boundary.busyFrom`. */
 export function noticingWork(): (step: Step, boundary: Boundary, side: Side) => void {
