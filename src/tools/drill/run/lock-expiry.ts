@@ -23,7 +23,7 @@ export async function withLocksExpiring<T>(run: Run, work: Promise<T>): Promise<
   const over = new AbortController()
   const watch = async (): Promise<void> => {
     for (let expiries = 0; expiries < EXPIRIES_MAX && !over.signal.aborted; await pause(WATCH_MS, over.signal)) {
-      if (!run.stall.isNearlyStalled || !(await expireLocks(run))) continue
+      if (!run.stall.isNearlyStalled || !(await run.stall.withClockStopped(expireLocks(run)))) continue
       run.stall.progress()
       expiries += 1
     }
