@@ -48,6 +48,7 @@ test(
     const page = html(result, process.cwd())
     expect(page).toContain('process ended by itself in 1 run')
     expect(page).toContain("Process 1 ends by itself: unhandled 'error' event of Client")
+    expect(page).toContain('drill-findings.md#process-ends-by-itself')
     // The output has a stack trace.
     expect(page).not.toContain(process.cwd())
   },

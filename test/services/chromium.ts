@@ -24,8 +24,8 @@ export interface Page {
   start(expression: string): Promise<void>
   /** Lays the page out for a screen. */
   emulate(screen: Screen): Promise<void>
-  /** A picture of the page from `top` to `bottom`, in CSS pixels. */
-  screenshot(format: 'png' | 'webp', top: number, bottom: number): Promise<Buffer>
+  /** A PNG of the page from `top` to `bottom`, in CSS pixels. */
+  screenshot(top: number, bottom: number): Promise<Buffer>
   /** Kills the process of the page, as a crash does. */
   crash(): Promise<void>
   close(): Promise<void>
@@ -135,10 +135,10 @@ function pageOf(protocol: Protocol, session: string, targetId: string): Page {
       const features = [{ name: 'prefers-color-scheme', value: scheme }]
       await protocol.call('Emulation.setEmulatedMedia', { media, features }, session)
     },
-    async screenshot(format, top, bottom) {
+    async screenshot(top, bottom) {
       const width = await this.evaluate('innerWidth')
       const clip = { x: 0, y: top, width, height: bottom - top, scale: 1 }
-      const options = { format, clip, captureBeyondViewport: true }
+      const options = { format: 'png', clip, captureBeyondViewport: true }
       const { data } = await protocol.call('Page.captureScreenshot', options, session)
       return Buffer.from(String(data), 'base64')
     },

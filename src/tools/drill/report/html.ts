@@ -8,7 +8,7 @@ import { homedir } from 'node:os'
 import { dirname } from 'node:path'
 import type { DrillResult } from '../result.ts'
 import { findings } from './findings.ts'
-import { exitSection, findingSections, withstoodSection } from './page/examples.ts'
+import { exitSections, findingSections, withstoodSection } from './page/examples.ts'
 import { map } from './page/map.ts'
 import { type Content, markup, render } from './page/markup.ts'
 import { headline, overview } from './page/overview.ts'
@@ -28,7 +28,7 @@ export function html(result: DrillResult, folder: string): string {
 <title>${result.name}: ${headline(result, found)}</title>
 <style>${STYLE}</style>
 <main>${overview(result, found)}
-${found.length > 0 ? findingSections(result, found, folder) : withstoodSection(result, folder)}${exitSection(result, folder)}
+${found.length > 0 ? findingSections(result, found, folder) : withstoodSection(result, folder)}${exitSections(result, folder)}
 ${map(result)}
 ${windowStories(result, folder)}</main>
 ${footer(result)}

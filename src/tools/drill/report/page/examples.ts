@@ -6,44 +6,34 @@
  */
 
 import type { DrillResult, WindowResult } from '../../result.ts'
-import type { Finding } from '../findings.ts'
+import { exits, type Finding } from '../findings.ts'
 import { type Content, markup, withCode } from './markup.ts'
 import { picture } from './picture.ts'
 import { badge, linkTo } from './status.ts'
-import { printed, replay } from './window-story.ts'
-import { counted, title } from './words.ts'
+import { fix, printed, replay } from './window-story.ts'
+import { situation, title } from './words.ts'
 
 /** The map has the other windows. */
 const LINKS_MAX = 5
-/** Messages with ids in them make a cause of each run. */
-const CAUSES_MAX = 5
 
 export function findingSections(result: DrillResult, found: readonly Finding[], folder: string): Content {
   return found.map(
-    ({ verdict, window, also, sentence, docs }, index) =>
+    ({ verdict, window, also, ...advice }, index) =>
       markup`<section class="card" id="f${index + 1}"><p class="eyebrow">${badge(window)} <span>Finding ${index + 1} of ${found.length}: ${window.name}</span></p>
 <h2>${withCode(title(verdict, window.window))}</h2>
-${run(result, window)}<p class="fix"><b>What to fix</b> ${withCode(sentence)} <small>Guide: <code>node_modules/${docs}</code></small></p>
+${run(result, window)}${fix(advice)}
 ${replay(result, window, folder)}${also.length > 0 && links(result, 'The same mistake also fails', also)}</section>\n`,
   )
 }
 
-export function exitSection(result: DrillResult, folder: string): Content {
-  const byCause = new Map<string, Set<WindowResult>>()
-  for (const window of result.windows) {
-    for (const { cause } of window.run?.deaths ?? []) byCause.set(cause, (byCause.get(cause) ?? new Set()).add(window))
-  }
-  const example = result.windows.find((window) => (window.run?.deaths.length ?? 0) > 0)
-  if (example === undefined) return undefined
-  const causes = [...byCause]
-    .slice(0, CAUSES_MAX)
-    .map(([cause, windows]) =>
-      links(result, markup`<code>${cause}</code> in ${counted(windows.size, 'run')}`, [...windows]),
-    )
-  return markup`<section class="card" id="exits"><p class="eyebrow"><span class="badge warning">! exit</span> <span>Does not change a verdict</span></p>
-<h2>The process ended by itself</h2><p>The drill did not end it, and started a new one when needed, as a supervisor does.</p>
-${causes}${byCause.size > CAUSES_MAX && markup`<p>The map marks the runs of ${counted(byCause.size - CAUSES_MAX, 'more cause')} with “exit”.</p>`}
-<h3>For example: ${example.name}</h3>${run(result, example)}${replay(result, example, folder)}</section>\n`
+export function exitSections(result: DrillResult, folder: string): Content {
+  return exits(result).map(
+    ({ window, also, ...advice }, index) =>
+      markup`<section class="card" id="e${index + 1}"><p class="eyebrow"><span class="badge warning">! exit</span> <span>Changes no verdict: ${window.name}</span></p>
+<h2>${withCode(`The process ends by itself ${situation(window.window)}`)}</h2>
+<p>The drill did not end it. It starts a new one when needed, as a supervisor does.</p>
+${run(result, window)}${fix(advice)}${replay(result, window, folder)}${also.length > 0 && links(result, 'It also ends in', also)}</section>\n`,
+  )
 }
 
 /** The hardest everyday fault is a kill after the last lasting change: the work is done, and the sender does not know. */
@@ -63,7 +53,7 @@ export function withstoodSection(result: DrillResult, folder: string): Content {
 const run = ({ trace }: DrillResult, one: WindowResult): Content =>
   one.run !== undefined && [picture(one.window, one.run, trace), printed(one.run)]
 
-function links(result: DrillResult, heading: Content, windows: readonly WindowResult[]): Content {
+function links(result: DrillResult, heading: string, windows: readonly WindowResult[]): Content {
   const more = windows.length - LINKS_MAX
   return markup`<p class="also">${heading}:</p><ul class="also">${windows.slice(0, LINKS_MAX).map((one) => markup`<li>${linkTo(result, one)}</li>`)}${
     more > 0 && markup`<li><a href="#map">and ${more} more in the map</a></li>`

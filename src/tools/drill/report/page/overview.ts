@@ -69,7 +69,7 @@ function notices(result: DrillResult): Content {
     notReached > 0 &&
       markup`<div class="notice not-reached"><p><b>${counted(notReached, 'fault')} never happened.</b> The handler took other steps than in its first run. Such a run proves nothing, so the drill does not pass.</p></div>`,
     exits > 0 &&
-      markup`<div class="notice warning"><p><b>The handler’s process ended by itself in ${counted(exits, 'run')}.</b> That does not fail the drill, but in production it also ends the process’s other work. <a href="#exits">See why</a></p></div>`,
+      markup`<div class="notice warning"><p><b>The handler’s process ended by itself in ${counted(exits, 'run')}.</b> That does not fail the drill, but in production it also ends the process’s other work. <a href="#e1">See why</a></p></div>`,
   ]
 }
 

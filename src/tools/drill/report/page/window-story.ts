@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Advice } from '../../advice/advise.ts'
 import { drillToken } from '../../drill.ts'
 import type { DrillResult, WindowResult } from '../../result.ts'
 import type { RunResult } from '../../run/execute.ts'
@@ -33,7 +34,7 @@ export function windowStories(result: DrillResult, folder: string): Content {
         ? [picture(window.window, run, result.trace), printed(run)]
         : stepList(window.window, run, listedMax))
     return markup`<article class="story" id="w${number}"><p>${badge(window)} <a href="#m${number}">Back to the map</a></p><h2>${name}</h2><p>${meaning(result, window)}</p>${
-      advice !== undefined && markup`<p class="fix"><b>What to fix</b> ${withCode(advice.sentence)}</p>`
+      advice !== undefined && fix(advice)
     }${steps}${replay(result, window, folder)}</article>\n`
   })
 }
@@ -70,6 +71,10 @@ function meaning(result: DrillResult, window: WindowResult): Content {
     death !== undefined && markup` A process ended by itself: <code>${death.cause}</code>.`,
   ]
 }
+
+/** The guide is named by its place in an installed package, which is the same for every reader. */
+export const fix = ({ sentence, docs }: Advice): Content =>
+  markup`<p class="fix"><b>What to fix</b> ${withCode(sentence)} <small>Guide: <code>node_modules/${docs}</code></small></p>`
 
 export function replay(result: DrillResult, window: WindowResult, folder: string): Content {
   return markup`<p class="replay">Run it again <code>npx --no effectively-once drill replay ${verbatim(drillToken(result, window, folder))}</code></p>`

@@ -39,10 +39,13 @@ const SITUATIONS: Readonly<Record<Fault, string>> = {
   'broker-restart': 'when the broker restarts',
 }
 
-/** `The work is done once when the process is killed after COMMIT`, with the step in backticks. */
-export function title(verdict: Verdict, { fault, at, second }: Window): string {
+/** The verdict and the fault in one phrase. */
+export const title = (verdict: Verdict, window: Window): string => `${VERDICTS[verdict]} ${situation(window)}`
+
+/** `when the process is killed after COMMIT`, with the step in backticks. */
+export function situation({ fault, at, second }: Window): string {
   const place = at === undefined ? '' : ` ${at.side} ${quoted(at.label)}`
-  return `${VERDICTS[verdict]} ${SITUATIONS[fault]}${place}${second === undefined ? '' : ', and a second fault follows'}`
+  return `${SITUATIONS[fault]}${place}${second === undefined ? '' : ', and a second fault follows'}`
 }
 
 const quoted = (label = ''): string => `\`${label.replaceAll('`', "'")}\``

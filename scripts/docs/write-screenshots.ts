@@ -1,0 +1,60 @@
+/**
+ * Writes the pictures of the drill's page into the guide, from a real drill of the guide's first example. It needs Chromium
+ * and a build.
+ */
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { drill } from '../../src/tools/drill/drill.ts'
+import { html } from '../../src/tools/drill/report/html.ts'
+import { type Page, type Screen, startChromium } from '../../test/services/chromium.ts'
+import { palettePng } from './palette-png.ts'
+
+const IMAGES = 'docs/guides/images'
+/** The pictures are in the package. */
+const BYTES_MAX = 60_000
+const MARGIN = 4
+
+const PICTURES: readonly (readonly [name: string, screen: Screen, from: string, to: string])[] = [
+  ['drill-page-desktop', { width: 860, scheme: 'light' }, 'html', '#f1 figure'],
+  ['drill-page-phone', { width: 360, scheme: 'dark' }, '#f2', '#f2 figure'],
+]
+
+const result = await drill('examples/drills/orders.drill.ts', { databaseUrl: '' })
+const folder = await mkdtemp(join(tmpdir(), 'effectively-once-screenshots-'))
+const browser = await startChromium(join(folder, 'profile'))
+try {
+  const path = join(folder, 'drill.html')
+  await writeFile(path, html(result, process.cwd()))
+  const page = await browser.open(pathToFileURL(path).href)
+  const edge = async (selector: string, side: 'top' | 'bottom'): Promise<number> =>
+    Math.round(Number(await page.evaluate(`document.querySelector('${selector}').getBoundingClientRect().${side}`)))
+  await mkdir(IMAGES, { recursive: true })
+  let bytes = 0
+  for (const [name, screen, from, to] of PICTURES) {
+    await page.emulate(screen)
+    const shot = await page.screenshot(await edge(from, 'top'), (await edge(to, 'bottom')) + MARGIN)
+    const image = palettePng(await pixelsOf(shot, page), screen.width)
+    await writeFile(join(IMAGES, `${name}.png`), image)
+    bytes += image.length
+  }
+  if (bytes > BYTES_MAX) throw new Error(`the pictures have ${bytes} bytes, limit ${BYTES_MAX}`)
+  console.log(`${PICTURES.length} pictures in ${IMAGES}, ${bytes} bytes`)
+} finally {
+  await browser.kill()
+  await rm(folder, { recursive: true, force: true, maxRetries: 5 })
+}
+
+/** Node.js cannot decode a PNG, but the browser can. */
+async function pixelsOf(png: Buffer, page: Page): Promise<Buffer> {
+  const base64 = await page.evaluate(`(async () => {
+    const bytes = Uint8Array.from(atob('${png.toString('base64')}'), (char) => char.charCodeAt(0))
+    const bitmap = await createImageBitmap(new Blob([bytes]))
+    const context = new OffscreenCanvas(bitmap.width, bitmap.height).getContext('2d')
+    context.drawImage(bitmap, 0, 0)
+    const { data } = context.getImageData(0, 0, bitmap.width, bitmap.height)
+    return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(''))
+  })()`)
+  return Buffer.from(String(base64), 'base64')
+}
