@@ -87,6 +87,7 @@ describe.skipIf(!canStartChromium)('the page of a drill', { timeout: 90_000 }, (
     expect(await texts(page, 'h1')).toEqual(['This handler can do its work twice'])
     expect(await texts(page, 'header .fixes p')).toEqual([finding?.sentence.replaceAll('`', '')])
     expect(await texts(page, '#f1 .fix small')).toEqual([expect.stringContaining(finding?.docs ?? '?')])
+    expect(await texts(page, '#f1 .guide')).toEqual([expect.stringContaining('create unique index on')])
     expect(await texts(page, '#f1 .lanes b')).toEqual(['Sender', 'Process 1', 'Process 2', 'Database'])
     expect(await texts(page, '#f1 .steps li')).toEqual([
       'Sender to Process 1: POST /orders',

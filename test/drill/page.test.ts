@@ -1,6 +1,9 @@
 /** The parts of the drill's page that need no browser. */
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { anchorsOf } from '../../scripts/docs/markdown.ts'
 import { folded } from '../../src/tools/drill/report/page/fold.ts'
+import { guideSection } from '../../src/tools/drill/report/page/guide.ts'
 import { clipped, markup, render } from '../../src/tools/drill/report/page/markup.ts'
 import { isArrow, type Sequence, sequenceOf } from '../../src/tools/drill/report/page/sequence.ts'
 import { shareable } from '../../src/tools/drill/report/page/shareable.ts'
@@ -58,6 +61,19 @@ test('picture: a step that a fault holds back reaches its server after the other
     'Process 2 > Database: insert into orders, 1 row, committed',
     'note: Process 1 goes on.',
     'Process 1 > Database: insert into orders, 1 row, committed',
+  ])
+})
+
+test('picture: equal calls at the same time keep their answers, and a call that waits for a lock gets its own arrow', () => {
+  const read = () => step(1, 'sql:select from orders', { text: 'SELECT 0' })
+  const [one, two, blocked] = [read(), read(), insert(2)]
+  const together = [one[0], two[0], one[1], two[1], blocked[0], ...commit(1), blocked[1]] as RunEvent[]
+  expect(lines(sequenceOf(together, 'none'))).toEqual([
+    'Process 1 > Database: select from orders, 0 rows',
+    'Process 1 > Database: select from orders, 0 rows',
+    'Process 2 > Database: insert into orders',
+    'Process 1 > Database: COMMIT, committed',
+    'Database > Process 2: insert into orders, 1 row, not committed yet',
   ])
 })
 
@@ -140,4 +156,15 @@ test('page: inserted strings are text, and are cleaned before they are shortened
   expect(render(page, (text) => shareable(text, []))).toBe(
     '<p title="&quot;&gt;&lt;b&gt;">&lt;i&gt;postgres://ann:***@1…</p>',
   )
+})
+
+test('page: every section of the guide can be shown, and no Markdown is left in it', () => {
+  const guide = 'docs/guides/drill-findings.md'
+  const [, ...anchors] = anchorsOf(readFileSync(guide, 'utf8'))
+  for (const anchor of anchors) {
+    const section = render(guideSection(`effectively-once/${guide}#${anchor}`), (text) => text)
+    expect(section, anchor).toContain('Read the guide')
+    expect(section.replaceAll(/<pre>[^<]*<\/pre>/g, ''), anchor).not.toMatch(/`|\]\(|\*\*| \| /)
+  }
+  expect(guideSection('effectively-once/docs/missing.md#a')).toBeUndefined()
 })

@@ -92,6 +92,7 @@ test(
 
     const page = await readFile(file('map.html'), 'utf8')
     expect(page).toContain('<th scope="row">sql:2:insert into orders')
+    expect(page).toContain('Read the guide: Missing unique index')
     expect(page).not.toMatch(/<script|https?:\/\//)
 
     const [, token = ''] = /^DUPLICATE +(\S+:during:\S+)$/m.exec(out) ?? []

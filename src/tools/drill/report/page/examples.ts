@@ -7,6 +7,7 @@
 
 import type { DrillResult, WindowResult } from '../../result.ts'
 import { exits, type Finding } from '../findings.ts'
+import { guideSection } from './guide.ts'
 import { type Content, markup, withCode } from './markup.ts'
 import { picture } from './picture.ts'
 import { badge, linkTo } from './status.ts'
@@ -21,7 +22,7 @@ export function findingSections(result: DrillResult, found: readonly Finding[], 
     ({ verdict, window, also, ...advice }, index) =>
       markup`<section class="card" id="f${index + 1}"><p class="eyebrow">${badge(window)} <span>Finding ${index + 1} of ${found.length}: ${window.name}</span></p>
 <h2>${withCode(title(verdict, window.window))}</h2>
-${run(result, window)}${fix(advice)}
+${run(result, window)}${fix(advice, guideSection(advice.docs))}
 ${replay(result, window, folder)}${also.length > 0 && links(result, 'The same mistake also fails', also)}</section>\n`,
   )
 }
@@ -32,15 +33,17 @@ export function exitSections(result: DrillResult, folder: string): Content {
       markup`<section class="card" id="e${index + 1}"><p class="eyebrow"><span class="badge warning">! exit</span> <span>Changes no verdict: ${window.name}</span></p>
 <h2>${withCode(`The process ends by itself ${situation(window.window)}`)}</h2>
 <p>The drill did not end it. It starts a new one when needed, as a supervisor does.</p>
-${run(result, window)}${fix(advice)}${replay(result, window, folder)}${also.length > 0 && links(result, 'It also ends in', also)}</section>\n`,
+${run(result, window)}${fix(advice, guideSection(advice.docs))}${replay(result, window, folder)}${also.length > 0 && links(result, 'It also ends in', also)}</section>\n`,
   )
 }
 
 /** The hardest everyday fault is a kill after the last lasting change: the work is done, and the sender does not know. */
 export function withstoodSection(result: DrillResult, folder: string): Content {
   const passed = result.windows.filter((one) => one.passed && one.run !== undefined && one.window.second === undefined)
+  const kills = passed.filter(({ window: { fault, at } }) => fault === 'kill' && at?.side === 'after')
   const window =
-    passed.findLast(({ window: { fault, at } }) => fault === 'kill' && at?.side === 'after' && at.label !== 'ack') ??
+    kills.findLast(({ window: { at } }) => at?.kind === 'sql' || at?.kind === 'http') ??
+    kills[0] ??
     passed.find(({ window: { fault } }) => fault !== 'none') ??
     passed[0]
   return (

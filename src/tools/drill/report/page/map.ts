@@ -14,8 +14,8 @@ import { classOf, executedFor, numberOf, SIGNS, statusWord } from './status.ts'
 
 export function map(result: DrillResult): Content {
   const deliveries = result.windows.filter(({ window }) => window.at === undefined)
-  return markup`<section id="map"><h2>Everything that was tried</h2>
-<p>Each cell is a <i>window</i>: one fault at one moment. It leads to the story of its run, and to the command that repeats it.</p>
+  return markup`<section id="map"><h2>Map of all cases</h2>
+<p>Each case is one fault at one moment, called a <i>window</i>. Its cell leads to the story of its run, and to the command that repeats it.</p>
 <h3>How deliveries arrive</h3><div class="cells">${deliveries.map((one) => cell(result, one, one.name))}</div>
 ${stepTable(result)}${pairTable(result)}${
   result.notTried.length > 0 &&
@@ -64,7 +64,7 @@ function pairTable(result: DrillResult): Content {
 function cell(result: DrillResult, window: WindowResult, label: string): Content {
   const { status } = window
   const number = numberOf(result, window)
-  const word = status === 'passed' ? markup`<span class="sr">passed</span>` : markup`<b>${statusWord(window)}</b>`
+  const word = status === 'passed' ? markup`<span class="sr">: passed</span>` : markup`: <b>${statusWord(window)}</b>`
   const exits = (executedFor(result, window)?.run?.deaths.length ?? 0) > 0 && markup` <em>exit</em>`
-  return markup`<a id="m${number}" href="#w${number}" class="cell ${classOf(status)}">${SIGNS[status]} ${label} ${word}${exits}</a>`
+  return markup`<a id="m${number}" href="#w${number}" class="cell ${classOf(status)}">${SIGNS[status]} ${label}${word}${exits}</a>`
 }

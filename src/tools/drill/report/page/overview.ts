@@ -61,6 +61,7 @@ function notices(result: DrillResult): Content {
   const incomplete = incompleteText(result)
   const notReached = windows.filter(({ status }) => status === 'not reached').length
   const exits = windows.filter(({ run }) => (run?.deaths.length ?? 0) > 0).length
+  const [death] = windows.flatMap(({ run }) => run?.deaths ?? [])
   return [
     incomplete !== undefined &&
       markup`<div class="notice ${error === undefined ? 'not-run' : 'warning'}"><p><b>${incomplete}</b> This page says nothing about faults that were not tried.</p>${
@@ -68,8 +69,8 @@ function notices(result: DrillResult): Content {
       }</div>`,
     notReached > 0 &&
       markup`<div class="notice not-reached"><p><b>${counted(notReached, 'fault')} never happened.</b> The handler took other steps than in its first run. Such a run proves nothing, so the drill does not pass.</p></div>`,
-    exits > 0 &&
-      markup`<div class="notice warning"><p><b>The handler’s process ended by itself in ${counted(exits, 'run')}.</b> That does not fail the drill, but in production it also ends the process’s other work. <a href="#e1">See why</a></p></div>`,
+    death !== undefined &&
+      markup`<div class="notice warning"><p><b>The handler’s process ended by itself in ${counted(exits, 'run')}.</b> That does not fail the drill, but in production it also ends the process’s other work. First cause: <code>${death.cause}</code>. <a href="#e1">See the run</a></p></div>`,
   ]
 }
 

@@ -9,10 +9,12 @@
 
 import { type Boundary, stepName } from '../../run/boundary.ts'
 import type { RunResult } from '../../run/execute.ts'
+import { isGood } from '../../run/judge.ts'
 import type { Window } from '../../run/window.ts'
 import { folded } from './fold.ts'
 import { type Content, clipped, markup, withCode } from './markup.ts'
 import { type Arrow, changeOf, isArrow, type Remark, type Row, type Span, sequenceOf } from './sequence.ts'
+import { VERDICTS } from './words.ts'
 
 export const PICTURE_STEPS_MAX = 48
 const LABEL_CHARS = 140
@@ -99,7 +101,13 @@ function counts(run: RunResult): Content {
     const words = more === 0 ? '✓ as promised' : more > 0 ? `✕ ${more} too many` : missing
     return markup`<li class="${more === 0 || pending ? 'passed' : 'failed'}"><b>${count}</b> <span>${name} (promised: ${promised}) <strong>${words}</strong></span></li>`
   })
-  return markup`<div class="counts"><p>Counted at the end</p><ul>${items}</ul></div>`
+  // Correct counts alone would make such a run look as if it had passed.
+  const isExact = Object.entries(run.counts).every(([name, count]) => count === run.expected[name])
+  const other =
+    isExact &&
+    !isGood(run.verdict) &&
+    markup`<li class="failed"><b>✕</b> <strong>${VERDICTS[run.verdict]}</strong></li>`
+  return markup`<div class="counts"><p>Counted at the end</p><ul>${items}${other}</ul></div>`
 }
 
 function legend(rows: readonly Row[], spans: readonly Span[]): Content {

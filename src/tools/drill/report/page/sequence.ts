@@ -15,7 +15,7 @@ export interface Arrow {
   readonly from: string
   readonly to: string
   readonly text: string
-  /** The answer to a call, if nothing happened in between. */
+  /** The answer to a call, if nothing else happened in between. */
   result?: string | undefined
   failed?: boolean | undefined
   /** The change that the step made on its server. */
@@ -84,6 +84,7 @@ class Drawing implements Sequence {
   readonly #transactions = new Map<string, Transaction>()
   readonly #lives = new Map<number, Span>()
   readonly #delivered = new Set<number | undefined>()
+  readonly #isNumbered: boolean
   #repeat: string | undefined
   /** Processes that acknowledge a message, and have not been shown to receive one. */
   readonly #consumers: Set<number>
@@ -97,6 +98,7 @@ class Drawing implements Sequence {
       ({ boundary }) => boundary?.kind === 'amqp' && boundary.label.endsWith('ack'),
     )
     this.#consumers = new Set(acknowledgements.map(({ actor }) => actor))
+    this.#isNumbered = events.some(({ delivery = 0 }) => delivery > 0)
     this.#repeat = REPEATS[fault]
     if (fault === 'reorder') this.rows.push({ kind: 'fault', text: 'The deliveries come in the opposite order.' })
   }
@@ -127,10 +129,11 @@ class Drawing implements Sequence {
     this.#delivered.add(delivery)
   }
 
-  #delivery({ text }: RunEvent, lane: string | undefined): void {
+  #delivery({ text, delivery = -1 }: RunEvent, lane: string | undefined): void {
     const short = text.replace(/ arrives$/, '').replace('a message is published to', 'message to')
+    const number = this.#isNumbered && delivery >= 0 ? ` (delivery ${delivery + 1})` : ''
     if (lane === undefined) this.#queued += 1
-    this.rows.push({ kind: 'call', from: SENDER, to: lane ?? BROKER, text: short })
+    this.rows.push({ kind: 'call', from: SENDER, to: lane ?? BROKER, text: `${short}${number}` })
   }
 
   #answerToSender({ actor, text, outcome }: RunEvent): void {
@@ -174,15 +177,19 @@ class Drawing implements Sequence {
     // The COMMIT of a transaction that only read must not look like one more effect.
     const change = open?.hasWritten === false && boundary.label === 'COMMIT' ? undefined : changeOf(boundary)
     const ending = { result: answerWords(boundary), failed, change }
-    if (this.rows.at(-1) === arrow) Object.assign(arrow, ending)
+    // Equal calls that are on their way together read better with their answers than with one more arrow each.
+    const isAlike = (row: Row): boolean => row.kind === 'call' && row.from === arrow.from && row.text === arrow.text
+    const asked = this.rows.lastIndexOf(arrow)
+    const isPrompt = asked >= 0 && this.rows.slice(asked).every(isAlike)
+    if (isPrompt) Object.assign(arrow, ending)
     else {
       arrow.result = ''
       this.rows.push({ kind: 'reply', from: arrow.to, to: arrow.from, text: arrow.text, ...ending })
     }
     if (boundary.kind !== 'sql') return
-    if (!inTransaction) this.#endTransaction(connection, durable ? 'committed' : 'rolled back')
+    const last = isPrompt ? asked : this.rows.length - 1
+    if (!inTransaction) this.#endTransaction(connection, durable ? 'committed' : 'rolled back', last)
     else if (this.#lives.get(event.actor)?.last === undefined) {
-      const last = this.rows.length - 1
       const span = open?.span ?? this.#begin(DATABASE, 'open', last)
       span.last = last
       const hasWritten = open?.hasWritten === true || change !== undefined
@@ -241,13 +248,13 @@ class Drawing implements Sequence {
       const commits = step.label.includes('COMMIT') && this.#calls.get(step)?.arrow.cut !== true
       if (!isHit(transaction) || commits) continue
       this.rows.push({ kind: 'note', lane: DATABASE, text: 'The open transaction is rolled back.' })
-      this.#endTransaction(connection, 'rolled back')
+      this.#endTransaction(connection, 'rolled back', this.rows.length - 1)
     }
   }
 
-  #endTransaction(connection: string, kind: Span['kind']): void {
+  #endTransaction(connection: string, kind: Span['kind'], last: number): void {
     const span = this.#transactions.get(connection)?.span
-    if (span !== undefined) Object.assign(span, { kind, last: this.rows.length - 1 })
+    if (span !== undefined) Object.assign(span, { kind, last })
     this.#transactions.delete(connection)
   }
 }

@@ -25,7 +25,7 @@ h1{font-size:2.1rem;line-height:1.15;letter-spacing:-.02em;margin:.9rem 0 .7rem}
 h2{font-size:1.25rem;line-height:1.3;margin:1.8rem 0 .6rem}h3{font-size:1rem;margin:1.6rem 0 .5rem}
 p{margin:.6rem 0}a{color:var(--link);text-underline-offset:.15em}
 code,pre,tbody th{font-family:ui-monospace,Menlo,Consolas,monospace;font-size:.8125rem}
-h2 code,.fixes a code{font-size:.9em}p>code{background:var(--soft);padding:.1em .3em;border-radius:4px}
+h2 code,.fixes a code{font-size:.9em}p>code,.fix>code,.guide li code{background:var(--soft);padding:.1em .3em;border-radius:4px}
 pre{white-space:pre-wrap;background:var(--soft);color:var(--ink);padding:.7rem;border-radius:6px;margin:.5rem 0}
 small{font-size:.8125rem}summary{cursor:pointer;font-size:.875rem}
 .lead,.muted,.eyebrow,footer,summary,#map>p{color:var(--muted)}.muted,.also{font-size:.875rem}
@@ -42,6 +42,7 @@ small{font-size:.8125rem}summary{cursor:pointer;font-size:.875rem}
 .story>p:first-child{display:flex;gap:1rem;justify-content:space-between;margin:0}
 .fix{margin:1.1rem 0;padding:.7rem 1rem;border-left:4px solid var(--link);border-radius:0 8px 8px 0;background:var(--page)}
 .fix>b,.fix small{display:block}.fix small{margin-top:.4rem;color:var(--muted)}.fix small code{font-size:.75rem}
+.guide{margin-top:.5rem;font-size:.875rem}.guide summary{color:var(--link);font-weight:700}.guide ul{padding-left:1.2rem}
 .replay{color:var(--muted);font-size:.875rem}.replay code{display:block;margin-top:.25rem;padding:.5rem .7rem;color:var(--ink);font-size:.75rem;word-break:break-all;user-select:all;-webkit-user-select:all}
 p.also{margin:1rem 0 .2rem}ul.also,ul.muted,.plain{margin:0;padding-left:1.2rem}.plain{font-size:.875rem}
 footer{margin-top:2.5rem;border-top:1px solid var(--rule);font-size:.8125rem}`
@@ -51,7 +52,7 @@ const MAP = markup`
 th,td{padding:.45rem .5rem .2rem 0;border-top:1px solid var(--rule);text-align:left;vertical-align:top}
 thead th{border:0;color:var(--muted);font-size:.8125rem}thead th:first-child{width:27%}thead th:nth-child(3){width:29%}tbody th{padding-top:.7rem;font-weight:400}
 .cell{position:relative;display:inline-block;margin:0 .3rem .3rem 0;padding:.2rem .55rem;border:1px var(--e,solid) var(--c);border-radius:6px;background:var(--b);color:var(--c);font-size:.8125rem;text-decoration:none;scroll-margin:40vh}
-.cell.passed{border-color:transparent}.cell.failed{background:var(--bad);color:var(--card)}
+.cell.not-run{border-color:var(--line)}.cell.not-run b{font-weight:400}.cell.passed{border-color:transparent}.cell.failed{background:var(--bad);color:var(--card)}
 .cell:hover{text-decoration:underline}.cell:target{outline:2px solid var(--link);outline-offset:1px}
 .cell em{padding:0 .3rem;border:1px solid;border-radius:4px;background:var(--warn-soft);color:var(--warn);font-size:.75rem;font-style:normal;white-space:nowrap}`
 
@@ -72,7 +73,7 @@ const PICTURE = markup`
 .call::before,.reply::before,.note::before{content:"";flex:0 1 calc(var(--x) + 7px)}
 .call p,.reply p,.note p{flex:none;max-width:100%;padding:0 3px;border-radius:3px;background:var(--card)}
 .steps .cut p{margin-bottom:3px}.call code,.reply code{padding:0;background:none}.steps small,.reply code,.note p{color:var(--muted)}
-.steps small::before{content:"→ "}.steps em{font-style:normal;font-size:.75rem;white-space:nowrap}
+.steps small{display:inline-block;max-width:100%}.steps small::before{content:"→ "}.steps em{font-style:normal;font-size:.75rem;white-space:nowrap}
 .lasting{padding:0 .4em;border-radius:1em;background:var(--good-soft);color:var(--good);font-weight:700}.lasting::before{content:"● "}
 .pending{color:var(--muted)}.pending::before{content:"○ "}
 .steps .call,.steps .reply{padding-bottom:.7rem}

@@ -72,9 +72,8 @@ function meaning(result: DrillResult, window: WindowResult): Content {
   ]
 }
 
-/** The guide is named by its place in an installed package, which is the same for every reader. */
-export const fix = ({ sentence, docs }: Advice): Content =>
-  markup`<p class="fix"><b>What to fix</b> ${withCode(sentence)} <small>Guide: <code>node_modules/${docs}</code></small></p>`
+export const fix = ({ sentence, docs }: Advice, guide?: Content): Content =>
+  markup`<div class="fix"><b>What to fix</b> ${withCode(sentence)}${guide} <small>Guide: <code>node_modules/${docs}</code></small></div>`
 
 export function replay(result: DrillResult, window: WindowResult, folder: string): Content {
   return markup`<p class="replay">Run it again <code>npx --no effectively-once drill replay ${verbatim(drillToken(result, window, folder))}</code></p>`
