@@ -15,7 +15,7 @@ export interface Arrow {
   readonly from: string
   readonly to: string
   readonly text: string
-  /** The answer to a call, if nothing else happened in between. */
+  /** The answer to a call, unless it has an arrow of its own. */
   result?: string | undefined
   failed?: boolean | undefined
   /** The change that the step made on its server. */
@@ -177,10 +177,8 @@ class Drawing implements Sequence {
     // The COMMIT of a transaction that only read must not look like one more effect.
     const change = open?.hasWritten === false && boundary.label === 'COMMIT' ? undefined : changeOf(boundary)
     const ending = { result: answerWords(boundary), failed, change }
-    // Equal calls that are on their way together read better with their answers than with one more arrow each.
-    const isAlike = (row: Row): boolean => row.kind === 'call' && row.from === arrow.from && row.text === arrow.text
     const asked = this.rows.lastIndexOf(arrow)
-    const isPrompt = asked >= 0 && this.rows.slice(asked).every(isAlike)
+    const isPrompt = asked >= 0 && this.rows.slice(asked + 1).every((row) => canOvertake(arrow, change, row))
     if (isPrompt) Object.assign(arrow, ending)
     else {
       arrow.result = ''
@@ -257,6 +255,16 @@ class Drawing implements Sequence {
     if (span !== undefined) Object.assign(span, { kind, last })
     this.#transactions.delete(connection)
   }
+}
+
+/**
+ * Whether the answer to `call` may be drawn with it, before a row that came in between. That saves an arrow, but must not
+ * hide a wait for a lock, or show a change before a read that missed it.
+ */
+function canOvertake(call: Arrow, change: Arrow['change'], row: Row): boolean {
+  if (row.kind !== 'call') return false
+  if (row.from === call.from && row.text === call.text) return true
+  return change === undefined && row.change === undefined && !/COMMIT|ROLLBACK/.test(row.text)
 }
 
 const connectionOf = ({ actor, boundary }: RunEvent): string => `${actor} ${boundary?.connection}`

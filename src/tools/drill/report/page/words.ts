@@ -53,38 +53,26 @@ const quoted = (label = ''): string => `\`${label.replaceAll('`', "'")}\``
 export const counted = (count: number, one: string, many = `${one}s`): string => `${count} ${count === 1 ? one : many}`
 
 /** The fault as a sentence. @param process - The name of the process that it hits. */
-export function faultSentence({ fault, side, boundary, text, actor }: RunEvent, process: string): string {
+export function faultSentence({ fault, side, boundary, text }: RunEvent, process: string): string {
   const step = quoted(boundary?.label)
-  switch (fault) {
-    case 'kill':
-      return side === 'before'
+  const sentences: Partial<Record<Fault, string>> = {
+    kill:
+      side === 'before'
         ? `${process} is killed just before it sends ${step}.`
-        : `${process} is killed right after ${step}.`
-    case 'reset':
-      return `The connection breaks before ${step} arrives.`
-    case 'lost':
-      return `${step} is done, but the connection breaks before the answer arrives.`
-    case 'timeout':
-      return `${step} is done, but no answer comes in time.`
-    case 'serialization':
-      return `The database refuses ${step}: it conflicts with another transaction.`
-    case 'deadlock':
-      return `The database refuses ${step}: a deadlock.`
-    case 'during':
-      return `${process} is slow just before ${step}, so another process gets the same delivery.`
-    case 'pause':
-      return `${process} freezes just before ${step}, for longer than its lease. Another process gets the same delivery.`
-    case 'restart':
-      return `The database restarts ${side} ${step}.`
-    case 'broker-restart':
-      return `The broker restarts ${side} ${step}.`
-    case 'retention':
-      return 'So much time passes that the records of repeats expire. Then the same delivery comes again.'
-    case 'other-payload':
-      return 'A delivery with other content comes under the same key.'
-    default:
-      return actor === 0 ? text : `${process} ${text}`
+        : `${process} is killed right after ${step}.`,
+    reset: `The connection breaks before ${step} arrives.`,
+    lost: `${step} is done, but the connection breaks before the answer arrives.`,
+    timeout: `${step} is done, but no answer comes in time.`,
+    serialization: `The database refuses ${step}: it conflicts with another transaction.`,
+    deadlock: `The database refuses ${step}: a deadlock.`,
+    during: `${process} is slow just before ${step}, so another process gets the same delivery.`,
+    pause: `${process} freezes just before ${step}, for longer than its lease. Another process gets the same delivery.`,
+    restart: `The database restarts ${side} ${step}.`,
+    'broker-restart': `The broker restarts ${side} ${step}.`,
+    retention: 'So much time passes that the records of repeats expire. Then the same delivery comes again.',
+    'other-payload': 'A delivery with other content comes under the same key.',
   }
+  return sentences[fault ?? 'none'] ?? text
 }
 
 const SQL_STATES: Readonly<Record<string, string>> = {
