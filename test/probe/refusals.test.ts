@@ -9,6 +9,7 @@ const DATABASE_URL = 'postgres://app:hunter2@127.0.0.1:1/shop_test'
 // biome-ignore format: one case for each line
 test.for<readonly [string, readonly string[], string]>([
   ['no URL', [], 'as in: http://127.0.0.1:3000/orders --data'],
+  ['options that npm has taken', [SERVICE, '{}', 'select 1'], 'npm run probe -- http://'],
   ['no count', [SERVICE], "Add --count 'select count(*) from orders'"],
   ['no database', [SERVICE, ...COUNT, '--database', ''], 'Add --database postgres://'],
   ['a service on another host', ['http://0.0.0.0:1/orders', ...COUNT], 'use --allow-host 0.0.0.0'],

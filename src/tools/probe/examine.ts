@@ -62,7 +62,9 @@ export class Examiner {
     const { trial, evidence } = round
     const advice = isDoubtful(round) ? await this.#confirmed(round, play, startedAt) : await this.#advise(round)
     if (evidence.unresolved?.status === 'refused') this.ended = 'The service is down. Start it again'
-    const answers = trial.attempts.map((attempt) => (attempt === evidence.dropped ? 'lost' : attempt.status))
+    const answers = trial.attempts.map((attempt) =>
+      attempt === evidence.dropped && typeof attempt.status === 'number' ? 'lost' : attempt.status,
+    )
     return { ...advice, effects: evidence.effects, answers }
   }
 

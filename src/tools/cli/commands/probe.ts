@@ -39,6 +39,7 @@ export function probe(program: Command, io: CliIo): void {
     .description('repeat a request to a running service, in any language, and check that it has exactly one effect')
     .usage('<url> --data <body> --count <sql> [options]')
     .argument('[url]', 'where the service takes the request')
+    .allowExcessArguments()
     .option('-d, --data <body>', 'the body: JSON, a form such as a=1&b=2, or @FILE')
     .option('--count <sql>', 'a query whose number changes with each effect; may be repeated', collect)
     .option('--database <url>', "the service's PostgreSQL database (default: DATABASE_URL)")
@@ -60,7 +61,11 @@ export function probe(program: Command, io: CliIo): void {
         'The probe makes real effects, locks tables and ends sessions of the service.\n' +
         'The exit code is 1 if a test failed, and 2 if the probe could not start or cannot trust the count.',
     )
-    .action(async (url: string | undefined, flags: ProbeFlags) => {
+    .action(async (url: string | undefined, flags: ProbeFlags, { args }: Command) => {
+      if (args.length > 1)
+        throw new UsageError(
+          `The probe takes one URL. Put quotes around the body and the query, and with npm write "--" first: npm run probe -- ${EXAMPLE}`,
+        )
       try {
         const result = await probeService(await optionsOf(url, flags, io))
         io.out(flags.json === true ? jsonLine(result) : endText(result))
@@ -74,13 +79,8 @@ export function probe(program: Command, io: CliIo): void {
 
 async function optionsOf(url: string | undefined, flags: ProbeFlags, io: CliIo): Promise<ProbeOptions> {
   if (url === undefined) throw new UsageError(`The probe needs the URL of a running service, as in: ${EXAMPLE}`)
-  if (flags.count === undefined) {
-    const lostFlags =
-      io.env['npm_config_count'] === undefined ? '' : '. With npm, write "--" first: npm run probe -- URL'
-    throw new UsageError(
-      `The probe needs a query that counts the effects. Add --count 'select count(*) from orders'${lostFlags}`,
-    )
-  }
+  if (flags.count === undefined)
+    throw new UsageError("The probe needs a query that counts the effects. Add --count 'select count(*) from orders'")
   if (io.env['NODE_ENV'] === 'production')
     throw new UsageError(
       'NODE_ENV is production. The probe makes real effects and ends sessions, so run it with NODE_ENV=test',
