@@ -52,7 +52,7 @@ const CASES: readonly Case[] = [
   { claim: 'a claim that never expires is stuck', path: '/claim', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'STUCK' }, advice: 'still got 409' },
   { claim: 'a key that is stored after the effect makes a duplicate', path: '/key-last', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'DUPLICATE' }, advice: 'one transaction' },
   { claim: 'a key that is stored only for a client that still waits makes a duplicate', path: '/forgets', words: [...FIXED, ...COUNT, '--only', 'lost-answer'], found: { 'lost-answer': 'DUPLICATE' }, advice: 'hangs up' },
-  { claim: 'work after the answer is lost', path: '/answer-first', words: [...WITH_ID, ...COUNT, ...CUT], found: { cut: 'LOST' }, advice: 'answer only after the commit' },
+  { claim: 'work after the answer is lost', path: '/answer-first', words: [...WITH_ID, ...COUNT, ...CUT], found: { cut: 'LOST' }, advice: 'report success only after the commit' },
   { claim: 'the second of two counts is lost', path: '/halves', words: [...WITH_ID, ...COUNT, ...UNIQUE, ...CUT], found: { cut: 'LOST' }, advice: 'the write to unique_orders' },
 ]
 

@@ -99,7 +99,7 @@ export function adviceFor(cause: Cause, evidence: Evidence, waitedMs: number): A
     case 'answer-before-effect':
       return said(
         'LOST',
-        `The service reported success, but ${write} failed and was not made later: answer only after the commit, or commit a job that a worker retries (if it retries late, add --wait 60).`,
+        `The service reported success, but ${write} failed and was not made later: report success only after the commit, or commit a job that a worker retries (if it retries late, add --wait 60).`,
       )
     case 'half-done':
       return said(

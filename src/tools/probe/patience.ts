@@ -28,7 +28,8 @@ export interface Situation {
 export function patienceMs(last: Attempt, situation: Situation): number {
   const { hasEffect, replays, wasStuck, waitMs } = situation
   if (last.status === 'refused') return waitMs ?? RESTART_MS
-  if (isDuplicateNotice(last, situation)) return replays ? (waitMs ?? RESTART_MS) : 0
+  // If repeats usually succeed, this 409 may be a lease, after which the effect is made again.
+  if (isDuplicateNotice(last, situation) && !replays) return 0
   if (hasEffect && wasStuck) return BRIEF_MS
   if (last.retryAfterMs !== undefined) return asksTooMuch(last, waitMs) ? RESTART_MS : (waitMs ?? PROMISED_MS)
   if (hasEffect && last.status === 500 && !replays) return BRIEF_MS
