@@ -45,6 +45,8 @@ const config: KnipConfig = {
     // Fetched by scripts/check/module-systems.ts.
     '@jest/globals',
   ],
+  // From Debian; it compiles a service for the probe's tests.
+  ignoreBinaries: ['go'],
   ignoreExportsUsedInFile: true,
   exclude: ['types'],
 }
