@@ -10,7 +10,7 @@ import { windowsOf } from '../../src/tools/drill/run/find-windows.ts'
 /** A star marks a step whose result lasts. */
 function handler(steps: readonly string[], file: object = {}) {
   const trace = steps.map((step, index): Boundary => {
-    const [kind, label = ''] = step.replace('*', '').split(':') as [Boundary['kind'], string]
+    const [kind, label] = step.replace('*', '').split(':') as [Boundary['kind'], string]
     const answer = {
       text: 'ok',
       failed: false,

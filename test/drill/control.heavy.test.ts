@@ -109,6 +109,20 @@ test.concurrent(
 )
 
 test.concurrent(
+  'R48: --quick passes a right handler after ten runs, and --budget cuts a drill short without a failure',
+  async () => {
+    const quick = await start([RIGHT, '--quick', '--budget', '300'])
+    expect(await quick.code, quick.printed.err).toBe(0)
+    expect(await quick.certificate('job')).toMatchObject({ chosenBy: 'quick', complete: false, windows: { run: 10 } })
+    const short = await start([RIGHT, '--pairs', '--budget', '1'])
+    expect(await short.code).toBe(1)
+    expect(short.printed.out).toMatch(/ 0 failed, \d+ not run; /)
+    expect(short.printed.err).toBe('error: no window failed, but the time of --budget was used up\n')
+  },
+  DRILL_MS,
+)
+
+test.concurrent(
   'R48: a default folder that cannot be written is a warning, and a named one is an error',
   async () => {
     const cwd = await mkdtemp(join(root, 'project-'))

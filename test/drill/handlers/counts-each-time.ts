@@ -11,8 +11,8 @@ const file: DrillFile = {
     // Forever, so that the drill is still running when a test ends it.
     return () => pool.query('insert into credits values (1)').catch(() => new Promise(() => {}))
   },
-  async effects({ query }) {
-    const [row] = await query('select count(*) from credits')
+  async effects(place) {
+    const [row] = await place.query('select count(*) from credits')
     const count = Number(row?.['count'])
     if (count === Number(process.env['COUNT_FAILS_AT'])) throw new Error('the count is broken')
     return count

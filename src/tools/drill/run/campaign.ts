@@ -102,11 +102,14 @@ async function runAll(
     if (tally.ended.aborted || isOverBudget) return
     if (next === phases.at(-1)?.at(-1) && !pairs) resources.processes.stopRefilling()
     tally.begin(next)
-    const run = await untilReached(resources, next.window).catch((error: unknown) => {
+    let run: RunResult | undefined
+    try {
+      run = await untilReached(resources, next.window)
+    } catch (error) {
       tally.addError(next, error)
       errors += 1
       if (errors >= ERRORS_MAX || error instanceof DrillRefused) tally.end('error')
-    })
+    }
     open -= 1
     if (run === undefined) return
     // An exchange that no further run has was a ping.
@@ -120,7 +123,7 @@ async function runAll(
   if (isOverBudget) tally.end('budget')
 }
 
-async function untilReached(resources: Resources, window: Window): Promise<RunResult | undefined> {
+async function untilReached(resources: Resources, window: Window): Promise<RunResult> {
   let run = await execute(resources, window)
   for (let tries = 1; tries < TRIES && !run.reached; tries += 1) run = await execute(resources, window)
   return run
