@@ -208,6 +208,7 @@ async function withResources(path: string, options: DrillOptions, tally: Tally, 
     await use(resources, plain, tally)
     tally.end()
   } catch (error) {
+    await tally.awaitSignal()
     tally.fail(error)
   } finally {
     try {

@@ -106,6 +106,7 @@ async function runAll(
     try {
       run = await untilReached(resources, next.window)
     } catch (error) {
+      await tally.awaitSignal()
       tally.addError(next, error)
       errors += 1
       if (errors >= ERRORS_MAX || error instanceof DrillRefused) tally.end('error')

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { pause } from '../../../shared/waiting.ts'
 import { type DrillResult, type EndedEarly, isFailure, notRun, type WindowResult } from '../result.ts'
 import type { FoundWindow } from './find-windows.ts'
 import type { Window } from './window.ts'
@@ -13,6 +14,8 @@ type Facts = Pick<
   DrillResult,
   'name' | 'path' | 'codeHash' | 'chosenBy' | 'notTried' | 'trace' | 'firstVerdictMs' | 'versions'
 >
+
+const SIGNAL_MS = 200
 
 export class Tally {
   readonly #windows = new Map<string, WindowResult>()
@@ -95,6 +98,14 @@ export class Tally {
     if (this.ended.aborted) return
     this.#windows.delete(name)
     this.#onChange()
+  }
+
+  /**
+   * Call this before an error is recorded. Ctrl+C stops a private PostgreSQL, and Node.js may read its last message
+   * before it handles the same signal.
+   */
+  awaitSignal(): Promise<void> {
+    return pause(SIGNAL_MS, this.ended)
   }
 
   /** Records the error that ended the run of one window. */
