@@ -7,7 +7,7 @@ const config: KnipConfig = {
     ...doors().map(({ source }) => source),
     // Started as processes of their own.
     'src/tools/cli/demo/*-child.ts',
-    'src/tools/drill/process/child.ts',
+    'src/tools/drill/{process,runner}/child.ts',
     'test/drill/handlers/*.ts',
     'scripts/*/main.ts',
     'scripts/check/*.ts',

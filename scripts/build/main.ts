@@ -28,6 +28,7 @@ const CHILDREN = [
   'src/tools/cli/demo/consumer-child.ts',
   'src/tools/cli/demo/relay-child.ts',
   'src/tools/drill/process/child.ts',
+  'src/tools/drill/runner/child.ts',
 ]
 /** Its chunk also holds the static imports of the main door. Modules loaded at first use get chunks of their own. */
 const CORE = /\/src\/index\.ts$/

@@ -39,9 +39,7 @@ declare const harness: BrokerHarness`,
   'src/client/operation.ts': `
 import { createOperation, memoryStorage } from 'effectively-once/client'
 const storage = memoryStorage()`,
-  'src/tools/drill/drill.ts': `
-import assert from 'node:assert/strict'
-import { drill } from 'effectively-once/testing'`,
+  'src/tools/drill/runner/in-tests.ts': `import { assertPassed, drill } from 'effectively-once/testing'`,
   'src/fingerprint/canonical-value.ts': `import { canonicalJson } from 'effectively-once'`,
   'src/fingerprint/fingerprint.ts': `import { fingerprint } from 'effectively-once'`,
   'src/fingerprint/request.ts': `

@@ -81,18 +81,7 @@ export interface DrillChange {
 /** `quick` promises 30 seconds. Its runs are cancelled earlier, because servers take time to stop. */
 const QUICK_MS = { runs: 26_000, all: 28_500 }
 
-/**
- * Runs the handler of a file once without faults, and then again with a fault in each window that it found.
- *
- * The member `result` of an error is the {@link DrillResult} with everything that was found before.
- *
- * @throws {TypeError} The file is not a drill, something is missing, or `only` matches no window.
- * @throws {DrillRefused} Data could be lost.
- * @throws {Error} The handler cannot be started, or a function of the drill file fails.
- * @example
- * const result = await drill('./orders.drill.ts')
- * assert.ok(result.passed)
- */
+/** Runs a drill in this process. ./runner/in-tests.ts has the public function, with its errors. */
 export function drill(file: string, options: DrillOptions = {}): Promise<DrillResult> {
   return watchedDrill(file, options, {})
 }

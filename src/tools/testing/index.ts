@@ -28,9 +28,7 @@ export {
   type DrillOptions,
   type DrillProgress,
   type DrillResult,
-  drill,
   drillToken,
-  replayDrill,
 } from '../drill/drill.ts'
 export {
   type Count,
@@ -49,6 +47,7 @@ export { writeReports as writeDrillReports } from '../drill/report/files.ts'
 export { DrillRefused } from '../drill/resources/refuse.ts'
 export type { EndedEarly, WindowResult, WindowStatus } from '../drill/result.ts'
 export type { Verdict } from '../drill/run/judge.ts'
+export { assertPassed, drill, replayDrill } from '../drill/runner/in-tests.ts'
 export {
   type FakeProvider,
   type FakeProviderOptions,

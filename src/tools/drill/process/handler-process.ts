@@ -12,6 +12,7 @@ import { watchStopped } from '../../testing/services/watchdog.ts'
 import { esbuildOf } from '../file/compile.ts'
 import { openFolder } from '../file/folder.ts'
 import type { DrillWorld } from '../file/format.ts'
+import { builtFile } from './built-file.ts'
 import { type Gateway, openGateway, type Route } from './gateway.ts'
 import type { FromProcess, ProcessArguments, ToProcess } from './protocol.ts'
 
@@ -306,9 +307,8 @@ export interface ProcessEntry {
 /** The entry module of the processes. If the package runs from its sources, the module is compiled first. */
 export async function processEntry(): Promise<ProcessEntry> {
   const { path: folder, remove } = await openFolder()
-  if (!import.meta.url.endsWith('.ts')) {
-    return { path: fileURLToPath(new URL('../../drill/process/child.js', import.meta.url)), folder, remove }
-  }
+  const built = builtFile('drill/process/child.js')
+  if (built !== undefined) return { path: built, folder, remove }
   const source = fileURLToPath(new URL('../../drill/process/child.ts', import.meta.url))
   const path = join(folder, 'child.mjs')
   try {

@@ -1,0 +1,62 @@
+/**
+ * Child: runs one drill for a test. If the process of the test ends first, it ends the drill and removes everything.
+ *
+ * @module
+ */
+
+import { type DrillOptions, replayDrill, watchedDrill } from '../drill.ts'
+import type { DrillResult } from '../result.ts'
+import { interruptedText } from './lines.ts'
+import type { FromDrill, Task, ToDrill } from './protocol.ts'
+
+/** A function of the drill file that hangs cannot be cancelled. The watchdogs then stop the private servers. */
+const CLEAN_UP_MS = 30_000
+
+const ending = new AbortController()
+let found = ''
+
+// The runner that reads the output may be gone.
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+
+// The test may have ended while this file was loading.
+if (!process.connected) process.exit(0)
+process.on('message', (message: ToDrill) => {
+  if (message.kind === 'abort') ending.abort()
+  else void run(message.task, message.options)
+})
+process.on('disconnect', () => {
+  if (!ending.signal.aborted && found !== '') process.stderr.write(`${found}\n`)
+  ending.abort()
+})
+ending.signal.addEventListener('abort', () => setTimeout(() => process.exit(1), CLEAN_UP_MS).unref())
+
+async function run(task: Task, given: DrillOptions): Promise<void> {
+  const options: DrillOptions = {
+    ...given,
+    signal: ending.signal,
+    onProgress: (progress) => void send({ kind: 'progress', progress }),
+  }
+  try {
+    const result = await ('file' in task
+      ? watchedDrill(task.file, options, { onChange })
+      : replayDrill(task.token, task.folder, options))
+    await send({ kind: 'result', result })
+  } catch (thrown) {
+    const error: Error & { readonly result?: DrillResult } =
+      thrown instanceof Error ? thrown : new Error(String(thrown))
+    const cause = error.cause instanceof Error ? error.cause.stack : undefined
+    await send({ kind: 'error', name: error.name, message: error.message, cause, result: error.result })
+  }
+  // Functions of the drill file may have left connections or timers.
+  process.exit(0)
+}
+
+function onChange(result: DrillResult): void {
+  found = result.endedEarly === 'running' ? interruptedText(result) : ''
+  void send({ kind: 'found', text: found })
+}
+
+/** A message for a test that has ended is dropped. */
+function send(message: FromDrill): Promise<void> {
+  return new Promise((resolve) => process.send?.(message, undefined, undefined, () => resolve()))
+}
