@@ -8,12 +8,17 @@
  * @module
  */
 
+import { bounded } from '../../../shared/waiting.ts'
+
+/** A count may wait for a table that the handler has locked, while the fault holds the handler. */
+const WAIT_MS = 10_000
+
 type Work<T> = () => Promise<T>
 
 export interface Uptime {
   /** Runs `work` after the restart that is under way, if any. The next restart waits for it. */
   whileUp<T>(work: Work<T>): Promise<T>
-  /** Runs `restart` after all work that has begun. */
+  /** Runs `restart` after all work that has begun, within a bound. */
   down(restart: Work<void>): Promise<void>
 }
 
@@ -31,7 +36,7 @@ export function createUptime(): Uptime {
       }
     },
     down(restart) {
-      const done = Promise.allSettled([up, ...working]).then(restart)
+      const done = Promise.all([up, bounded(Promise.allSettled(working), WAIT_MS)]).then(restart)
       // A failed restart is reported by its fault.
       up = done.catch(() => {})
       return done

@@ -65,8 +65,9 @@ async function steadyCounts(run: Run): Promise<Counts> {
   for (;;) {
     const before = upsets(run)
     await run.quiet()
-    const counts = await run.sandbox.counts()
-    if (upsets(run) === before) return counts
+    const counting = run.sandbox.counts()
+    await counting.catch(() => {})
+    if (upsets(run) === before) return counting
   }
 }
 
