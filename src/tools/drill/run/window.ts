@@ -131,8 +131,12 @@ export function windowName({ fault, at, second, deliveries = [] }: Window): stri
     : `${first}, then ${injectionName(WORDS[second.fault], second.at)} in process ${second.actor}`
 }
 
-const injectionName = (words: string, at: At | undefined): string =>
-  at === undefined ? words : `${words} ${at.side} ${boundaryText(at)}`
+function injectionName(words: string, at: At | undefined): string {
+  if (at === undefined) return words
+  // Results are kept by name, and the text of an HTTP call has no position.
+  const call = at.kind === 'http' && at.nth > 1 ? ` (call ${at.nth})` : ''
+  return `${words} ${at.side} ${boundaryText(at)}${call}`
+}
 
 /** Tokens of earlier releases: the path and the window as JSON. */
 const FORMER = /^d1\.([\w-]+)$/
