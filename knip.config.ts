@@ -42,6 +42,8 @@ const config: KnipConfig = {
     'express4',
     // Used in examples/existing.
     '@nestjs/typeorm',
+    // Started by name in test/drill/in-tests.heavy.test.ts.
+    'jest',
     // Fetched by scripts/check/module-systems.ts.
     '@jest/globals',
   ],

@@ -45,13 +45,12 @@ const file: DrillFile = {
       listener.on('notification', () => void relay())
       void listener.query('listen outbox')
     }
-    return createServer(async ({ url }, response) => {
-      await inTransaction(async (client) => {
+    return createServer(({ url }, response) => {
+      void inTransaction(async (client) => {
         const { rowCount } = await client.query('insert into orders values ($1) on conflict do nothing', [url])
         if (rowCount === 1) await client.query('insert into outbox values ($1)', [url])
         await client.query('notify outbox')
-      })
-      response.writeHead(201).end()
+      }).then(() => response.writeHead(201).end())
     })
   },
   deliver: { path: '/1' },
