@@ -94,6 +94,8 @@ test.concurrent.for(RUNNERS)('R48: a time-out of $runner leaves no process and n
   })
   const { code, output } = await shell(line, project, onServer())
   expect(output).toMatch(/timed out|Exceeded timeout/)
+  // Vitest stops reading the output of its worker before it ends it.
+  if (runner !== 'Vitest') expect(output).toContain('give the test a few minutes')
   expect(code).toBe(1)
   const { pid, prefix } = JSON.parse(await readFile(join(project, 'drill.json'), 'utf8'))
   await eventually('the drill has ended', () => !isThere(pid))
@@ -116,7 +118,7 @@ test.concurrent('R48: under a runner errors keep their kind, and a test that onl
         assert.deepEqual([passed, done], [false, windows.length])
       })`,
   })
-  const { code, output } = await shell('node --test --test-reporter spec', project, onServer())
+  const { code, output } = await shell('node --test-reporter spec orders.test.mjs', project, onServer())
   expect(windowsIn(output).toSorted(), output).toEqual(FAILING.toSorted())
   expect(code).toBe(0)
 })

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { type DrillOptions, replayDrill, watchedDrill } from '../drill.ts'
-import type { DrillResult } from '../result.ts'
+import { type DrillChange, type DrillOptions, replayDrill, watchedDrill } from '../drill.ts'
+import { type DrillResult, isFailure } from '../result.ts'
 import { interruptedText } from './lines.ts'
 import type { FromDrill, Task, ToDrill } from './protocol.ts'
 
@@ -14,6 +14,7 @@ const CLEAN_UP_MS = 30_000
 
 const ending = new AbortController()
 let found = ''
+let foundIn = ''
 
 // The runner that reads the output may be gone.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
@@ -51,7 +52,11 @@ async function run(task: Task, given: DrillOptions): Promise<void> {
   process.exit(0)
 }
 
-function onChange(result: DrillResult): void {
+function onChange({ result }: DrillChange): void {
+  // Finding the advice blocks the gateways of all runs, so it is done only if the text changes.
+  const state = [result.windows.length, result.windows.filter(isFailure).length, result.endedEarly].join()
+  if (state === foundIn) return
+  foundIn = state
   found = result.endedEarly === 'running' ? interruptedText(result) : ''
   void send({ kind: 'found', text: found })
 }
