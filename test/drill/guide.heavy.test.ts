@@ -1,6 +1,6 @@
 /** The application of docs/guides/drill.md: it fails, and a few lines correct it. */
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, inject, test } from 'vitest'
 import { drill } from '../../src/tools/drill/drill.ts'
 import { DRILL_MS, failed } from './verdicts.ts'
 
@@ -30,6 +30,23 @@ test.concurrent(
     const result = await drill(GUARDED, { databaseUrl: '' })
     expect(failed(result)).toEqual([])
     expect(result.passed).toBe(true)
+  },
+  DRILL_MS,
+)
+
+test(
+  'R48: the job of the guide that sends a key to its provider charges once, also if it is killed after the call',
+  async () => {
+    const window = 'kill after http:POST /v1/charges'
+    const result = await drill('examples/drills/charge.drill.ts', {
+      databaseUrl: inject('postgresUrl'),
+      throwAway: 'postgres',
+      only: [window],
+    })
+    expect(result.windows.find(({ name }) => name === window)).toMatchObject({
+      status: 'passed',
+      verdict: 'one effect',
+    })
   },
   DRILL_MS,
 )
