@@ -4,6 +4,8 @@
  * @module
  */
 
+import { isDeepStrictEqual } from 'node:util'
+
 export type Verdict = 'one effect' | 'retry pending' | 'DUPLICATE' | 'LOST' | 'STUCK' | 'RESPONSE DIFFERS'
 
 /** The end of one delivery for one of its senders. */
@@ -57,8 +59,23 @@ function agree(ended: readonly Ended[], usually: Evidence['usually']): boolean {
   const first = new Map<number, string | undefined>()
   return ended.every(({ delivery, kind, answer }) => {
     if (!first.has(delivery)) first.set(delivery, answer)
-    return first.get(delivery) === answer && (usually(delivery) ?? kind) === kind
+    return isDeepStrictEqual(contentOf(first.get(delivery)), contentOf(answer)) && (usually(delivery) ?? kind) === kind
   })
+}
+
+const TEXT_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g
+/** `JSON.parse` would round it, and two ids could become equal. */
+const LONG_INTEGER = /^-?\d{16,}$/
+
+/** An answer as its client reads it. A replay from a `jsonb` column has its members in another order. */
+function contentOf(answer = ''): unknown {
+  const [, status, body = ''] = /^(\d{3}) (.*)$/s.exec(answer) ?? []
+  try {
+    const exact = body.replaceAll(TEXT_OR_NUMBER, (token) => (LONG_INTEGER.test(token) ? `["${token}"]` : token))
+    return [status, JSON.parse(exact)]
+  } catch {
+    return answer
+  }
 }
 
 /** Whether the verdict passes. */
