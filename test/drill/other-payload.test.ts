@@ -19,7 +19,18 @@ test('R48: another payload differs in every number and text of the JSON, however
   expect(other([{ sku: 'b' }])).toEqual([{ sku: 'b-other' }])
 })
 
+test('another payload keeps the members that name an owner, because the key may be unique for each owner', () => {
+  const owners = { customerId: 'c', tenant_id: 1, from: 'a', fromAccountId: 2, user: 'u' }
+  expect(other({ ...owners, to: 'b', account: { name: 'n' }, users: 3 })).toEqual({
+    ...owners,
+    to: 'b-other',
+    account: { name: 'n-other' },
+    users: 4,
+  })
+})
+
 test.each([
+  ['only an owner', { customerId: 'c' }],
   ['an empty object', {}],
   ['only booleans', { gift: true, lines: [] }],
   ['text that may be anything', '{"ref":"a"}'],

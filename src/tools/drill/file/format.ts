@@ -125,7 +125,7 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
   readonly expire?: string | ((place: DrillPlace<P>) => unknown) | undefined
   /**
    * The first delivery with another payload but the same key. Default: for requests with an `Idempotency-Key`, the same
-   * request with every number and text of its JSON changed.
+   * request with every number and text of its JSON changed, except for an owner such as `customerId`.
    */
   readonly otherPayload?: Delivery | undefined
   /** Whether all responses to the same request must be equal. Default: true for requests with an `Idempotency-Key`. */

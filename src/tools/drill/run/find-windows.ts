@@ -30,6 +30,9 @@ const LOCKING = /^(insert into|update|delete from|merge into)\b|for update$/
 /** A client that polls has any number of exchanges. Later ones get no windows. */
 const EXCHANGES_MAX = 30
 const KEY_HEADER = /^idempotency-key$/i
+/** A member that may be the scope of the key. The same key of another owner is rightly another operation. */
+const OWNER =
+  /^(from|(from_?|source_?)?(account|client|company|customer|merchant|org|organization|owner|payer|sender|shop|team|tenant|user|wallet|workspace))(_?id)?$/i
 
 /** The faults that find most mistakes come first, in case the time runs out. */
 const ORDER: readonly Fault[] = [
@@ -186,11 +189,12 @@ export function hasKey({ headers = {} }: RequestDelivery): boolean {
   return Object.keys(headers).some((name) => KEY_HEADER.test(name))
 }
 
-/** The same JSON with every number and text in it changed, however deep. */
-function otherThan(value: unknown): unknown {
+/** The same JSON with every number and text in it changed, however deep, except for its owner. */
+function otherThan(value: unknown, name = ''): unknown {
+  if (typeof value !== 'object' && OWNER.test(name)) return value
   if (typeof value === 'number') return value + 1
   if (typeof value === 'string') return `${value}-other`
-  if (Array.isArray(value)) return value.map(otherThan)
+  if (Array.isArray(value)) return value.map((one) => otherThan(one))
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([name, one]): [string, unknown] => [name, otherThan(one)]))
+  return Object.fromEntries(Object.entries(value).map(([key, one]): [string, unknown] => [key, otherThan(one, key)]))
 }
