@@ -52,3 +52,12 @@ test('a row lock inside `with` does not name the statement, and its earlier labe
   expect(statementLabel(text)).toBe('update jobs')
   expect(formerLabels(text)).toEqual(['update skip'])
 })
+
+test("the function around Sequelize's `findOrCreate` is named by its insert, and its earlier label still names it", () => {
+  const text = `CREATE OR REPLACE FUNCTION pg_temp.testfunc(OUT response "events", OUT caught text) RETURNS RECORD AS $func_1a$
+    BEGIN INSERT INTO "events" ("id") VALUES ('e') RETURNING * INTO response;
+    EXCEPTION WHEN unique_violation THEN GET STACKED DIAGNOSTICS caught = PG_EXCEPTION_DETAIL; END $func_1a$ LANGUAGE plpgsql;
+    SELECT (testfunc.response)."id" FROM pg_temp.testfunc(); DROP FUNCTION IF EXISTS pg_temp.testfunc();`
+  expect(statementLabel(text)).toBe('insert into events')
+  expect(formerLabels(text)).toEqual(['insert into events; exception when unique_violation then; CO'])
+})

@@ -7,6 +7,8 @@ test.each([
   ['commit', 'COMMIT'],
   ['rollback', 'ROLLBACK'],
   ['savepoint "s1"', 'savepoint s1'],
+  ['SAVEPOINT "562b5892-1f32-4fcc-a208-69574cb52a6f-sp-1";', 'savepoint'],
+  ['do $$ begin update a set b = 1; delete from c; end $$', 'update a'],
   ['rollback to savepoint s1', 'rollback to'],
   ['/* a note */ INSERT INTO "public"."orders" (a) VALUES (\'x; y\')', 'insert into public.orders'],
   ['select * from users where id = 7 for update', 'select from users for update'],

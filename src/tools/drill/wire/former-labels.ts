@@ -7,7 +7,7 @@
  * @module
  */
 
-import { ownName, statementLabel } from './statement.ts'
+import { labelOfParts, ownName, statementLabel } from './statement.ts'
 
 const PREFIX = 'effectively-once:'
 
@@ -30,8 +30,10 @@ const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\s+(of|skip|nowait)\b/i
 export function formerLabels(text: string): readonly string[] {
   // Earlier releases took the lock in `with due as (select ... for update skip locked) ...` for the statement's verb.
   const word = /\bwith\b/i.test(text) ? ROW_LOCK.exec(text)?.[1]?.toLowerCase() : undefined
+  // They also split a block of code at its semicolons.
+  const split = [labelOfParts(text)].filter((label) => label !== statementLabel(text))
   // sql-built: a label for people, never sent.
-  return [...(word === undefined ? [] : [`update ${word}`]), ...formerOwnLabels(text)]
+  return [...(word === undefined ? [] : [`update ${word}`]), ...split, ...formerOwnLabels(text)]
 }
 
 function formerOwnLabels(text: string): readonly string[] {

@@ -6,9 +6,20 @@
 
 const LABEL_CHARS = 60
 const OUR_NAME = /^effectively-once:(.+)/
+/** Sequelize names each savepoint with a random id, which no other run has. */
+const RANDOM_SAVEPOINT = /^savepoint [\da-f]{8}-\S+/
+const CODE_BLOCK = /^\s*(?:do|create (?:or replace )?function\b[^$]*)\s*\$\w*\$/i
+const WRITE = /(?<!\bfor (?:no key )?)\b(insert into|delete from|update|merge into)(?: only)? ([\w$.]+)/
 
 /** The statement without its values: `insert into orders`, `select from users for update`, `COMMIT`. */
 export function statementLabel(text: string): string {
+  const label = labelOfParts(text)
+  // The semicolons in a block of code do not end statements. Sequelize's `findOrCreate` sends its insert in one.
+  return (CODE_BLOCK.test(text) ? label.split('; ').find((part) => WRITE.test(part)) : undefined) ?? label
+}
+
+/** The labels of the first statements between the semicolons of a text. */
+export function labelOfParts(text: string): string {
   const statements = withoutComments(text)
     // Literals must not appear in a name, and a semicolon in one does not end the statement.
     .replaceAll(/'(?:[^']|'')*'/g, '?')
@@ -41,11 +52,11 @@ const NO_TABLE = /\((?![^()]*\bselect\b)[^()]*\bfrom\b|\bdistinct from\b/g
 
 /** @param ours - The name of a statement of this package; used for a select that shows neither a table nor a function. */
 function oneLabel(statement: string, ours: string | undefined): string {
-  const lower = statement.toLowerCase()
+  const lower = statement.toLowerCase().replace(RANDOM_SAVEPOINT, 'savepoint')
   for (const [pattern, label] of VERBS) {
     if (pattern.test(lower)) return label === '' ? lower.split(' ').slice(0, 2).join(' ') : label
   }
-  const writes = /(?<!\bfor (?:no key )?)\b(insert into|delete from|update|merge into)(?: only)? ([\w$.]+)/.exec(lower)
+  const writes = WRITE.exec(lower)
   if (writes !== null && !/^select\b/.test(lower)) return `${writes[1]} ${writes[2]}`
   const from = /^(?:select|with)\b[\s\S]*?\bfrom ([\w$.]+)/.exec(lower.replaceAll(NO_TABLE, ''))
   if (from !== null)
