@@ -22,6 +22,9 @@ const OUTCOME =
 const FINISH = "/* effectively-once:job.finish */ update effectively_once.job set state = 'done' -> UPDATE 1"
 const POLL = '/* effectively-once:job.take_over */ update effectively_once.operation set x = 1 -> SELECT 1'
 const TAKE = "update seen set state = 'taken' where state = 'new'"
+const SESSION = "select name from sessions where token = 't' -> SELECT 1"
+const TOUCH = "update sessions set seen = now() where token = 't' -> UPDATE 1"
+const STATE = "select state from seen where id = 'e' -> SELECT 1"
 
 const failing = (line: string, code?: string): string => line.replace(/ -> .*/, code === undefined ? '' : ` -> ${code}`)
 const second = (...lines: readonly string[]): readonly string[] => lines.map((line) => `2: ${line}`)
@@ -33,6 +36,8 @@ interface Case extends Written {
   readonly usual: readonly string[]
   /** Whether "delivered again" is known to pass. */
   readonly againPasses?: true
+  /** The steps of the repeat in that window. */
+  readonly repeat?: readonly string[]
 }
 
 const duplicate = (fault: Written['fault'], usual: readonly string[], lines = [...usual, ...second(...usual)]) =>
@@ -77,6 +82,37 @@ const cases: Readonly<Record<string, Case>> = {
     againPasses: true,
     cause: 'read-then-write',
     says: '`select from seen` before either had committed `update seen`',
+  },
+  'a session that every try reads and updates is not taken for the state': {
+    ...duplicate('during', [SESSION, TOUCH, BEGIN, STATE, ORDER, DONE, COMMIT]),
+    againPasses: true,
+    repeat: [SESSION, TOUCH, BEGIN, STATE, COMMIT],
+    cause: 'read-then-write',
+    says: '`select from seen` before either had committed `update seen`',
+  },
+  'a session that every try reads and updates is not taken for the record of the delivery': {
+    ...duplicate(
+      'kill',
+      [SESSION, STATE, ORDER, TOUCH, DONE],
+      [SESSION, STATE, ORDER, 'FAULT', ...second(SESSION, STATE, ORDER, TOUCH, DONE)],
+    ),
+    againPasses: true,
+    repeat: [SESSION, STATE, TOUCH],
+    cause: 'separate-commits',
+    says: '`insert into orders` was committed before `update seen`',
+  },
+  'a session that is extended while it is valid is not taken for a lease': {
+    ...duplicate('during', [TOUCH.replace(' ->', ' and expires_at > now() ->'), LOOK, ORDER]),
+    cause: 'missing-unique-index',
+    says: '`orders (tenant, ref)`',
+  },
+  'another status for a repeat may be intended': {
+    fault: 'again',
+    verdict: 'RESPONSE DIFFERS',
+    usual: [ORDER],
+    lines: [ORDER],
+    cause: 'answer-not-replayed',
+    says: 'set `sameResponse: false`',
   },
   'the conflict of the mark is ignored': {
     ...duplicate(
@@ -463,9 +499,10 @@ const cases: Readonly<Record<string, Case>> = {
   },
 }
 
-test.each(Object.entries(cases))('advice: %s', (_name, { cause, says, usual, againPasses, ...written }) => {
+test.each(Object.entries(cases))('advice: %s', (_name, { cause, says, usual, againPasses, repeat, ...written }) => {
   const window = windowOf(written)
-  const again = againPasses ? [windowOf({ fault: 'again', verdict: 'one effect', lines: [] })] : []
+  const lines = repeat === undefined ? [] : [...usual, ...repeat]
+  const again = againPasses ? [windowOf({ fault: 'again', verdict: 'one effect', lines })] : []
   const advice = adviceFor(window, { windows: [window, ...again], trace: traceOf(usual) })
   expect({ cause: advice?.cause, sentence: advice?.sentence }).toEqual({
     cause,

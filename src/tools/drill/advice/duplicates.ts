@@ -156,13 +156,12 @@ export const ignoredConflict: Rule = ({ steps, usual, doubled, skipsRepeats }) =
   }
 }
 
-export const readThenWrite: Rule = ({ usual, doubled, fault, skipsRepeats }) => {
+export const readThenWrite: Rule = ({ usual, likelyRecords, doubled, fault, skipsRepeats }) => {
   if (doubled === undefined || !CONCURRENT.includes(fault) || skipsRepeats !== true) return undefined
-  for (const read of usual.filter((step) => isLookUp(step) && step.sentAt < doubled.sentAt)) {
-    const write = usual.find(
-      (step) => samePlace(step, read) && step.label.startsWith('update') && step.sentAt > read.sentAt,
-    )
-    if (write === undefined) continue
+  const reads = usual.filter((step) => isLookUp(step) && step.sentAt < doubled.sentAt)
+  for (const write of likelyRecords.filter(({ label }) => label.startsWith('update'))) {
+    const read = reads.find((step) => samePlace(step, write) && step.sentAt < write.sentAt)
+    if (read === undefined) continue
     return {
       cause: 'read-then-write',
       about: [write],

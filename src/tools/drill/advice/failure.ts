@@ -35,6 +35,8 @@ export interface Failure {
   readonly struck: TakenStep | undefined
   /** Whether a plain repeat leaves the doubled effect alone. Undefined until that window has run. */
   readonly skipsRepeats: boolean | undefined
+  /** `usual` in another order. Writes that a plain repeat also makes come last: they probably update a session. */
+  readonly likelyRecords: readonly TakenStep[]
 }
 
 /** The result of a rule. */
@@ -106,6 +108,8 @@ export function failureOf(
     usual,
   )
   const tooFew = effectSteps(run, steps, countsOff(run, -1), usual)
+  const repeated = stepsOfRun(again?.events ?? [])
+  const isRoutine = (step: TakenStep): boolean => timesLasted(repeated, step) > timesLasted(usual, step)
   const hit = run.events.find(({ kind, boundary }) => kind === 'fault' && boundary !== undefined)?.boundary
   return {
     fault,
@@ -119,6 +123,7 @@ export function failureOf(
       ({ actor, boundary }) => actor === 1 && boundary.kind === hit?.kind && boundary.position === hit.position,
     ),
     skipsRepeats: again === undefined ? undefined : fault !== 'again',
+    likelyRecords: usual.toSorted((a, b) => Number(isRoutine(a)) - Number(isRoutine(b))),
   }
 }
 

@@ -58,9 +58,11 @@ function encloses(outer: TakenStep, inner: TakenStep): boolean {
 
 /** The work was done twice, because its record was not there yet or was removed. */
 export const workWithoutRecord: Rule = (failure) => {
-  const { usual, steps, doubled, skipsRepeats } = failure
+  const { usual, likelyRecords, steps, doubled, skipsRepeats } = failure
   if (doubled === undefined || !isRecord(doubled) || skipsRepeats === false) return undefined
-  const apart = usual.filter((step) => isRecord(step) && lasted(step) && step.transaction !== doubled.transaction)
+  const apart = likelyRecords.filter(
+    (step) => isRecord(step) && lasted(step) && step.transaction !== doubled.transaction,
+  )
   const isReleased = (record: TakenStep): boolean =>
     steps.some((step) => samePlace(step, record) && isRelease(step) && lasted(step) && alike(usual, step).length === 0)
   const released = apart.find((step) => step.sentAt < doubled.sentAt && isReleased(step))

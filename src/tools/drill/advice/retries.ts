@@ -165,6 +165,6 @@ export const answerNotReplayed: Rule = ({ run }) => {
   const statuses = [...new Set(run.ended.flatMap(({ answer }) => statusOf(answer) ?? []))]
   return {
     cause: 'answer-not-replayed',
-    sentence: `A repeat did not get the answer of the first try${statuses.length > 1 ? ` (${statuses.join(', then ')})` : ''}: store status and body in the transaction of the effect, and send them again to every repeat.`,
+    sentence: `A repeat did not get the answer of the first try${statuses.length > 1 ? ` (${statuses.join(', then ')})` : ''}: store status and body in the transaction of the effect, and send them again to every repeat (if the difference is intended, set \`sameResponse: false\` in the drill file).`,
   }
 }

@@ -16,6 +16,8 @@ const VALUE = String.raw`[$#]?\d+`
 const EQUALITY = new RegExp(String.raw`(?<![\w$#:])([a-z_]\w*) ?(?:= ?|\bin ?\( ?)(${VALUE})`, 'gi')
 const CLOCK = /\b(now|clock_timestamp|current_timestamp|statement_timestamp|localtimestamp)\b/i
 const TIME_COLUMN = /(until|expir\w*|deadline|_at|[a-z]At) ?<=? ?[$#]/
+/** An update under this condition extends something that is still valid, such as a session, and claims nothing. */
+const STILL_VALID = /\w ?>=? ?(?:now\(\)|clock_timestamp\(\)|current_timestamp\b)/gi
 
 /** @param parameters - Digests of the bound values. */
 export function statementFacts(text: string, parameters: readonly string[] = []): Facts {
@@ -41,7 +43,7 @@ export function statementFacts(text: string, parameters: readonly string[] = [])
     values: digests(inserted(sql)),
     conflict: conflict === null ? undefined : listOf(conflict[1] ?? ''),
     counts: /^ ?select (count|exists) ?\(/i.test(sql),
-    timed: conditions.some(comparesTime),
+    timed: conditions.some((one) => comparesTime(/^ ?update\b/i.test(sql) ? one.replaceAll(STILL_VALID, '') : one)),
   }
 }
 
