@@ -436,7 +436,7 @@ const cases: Readonly<Record<string, Case>> = {
     ...duplicate('again', ['socket MySQL insert into orders -> OK']),
     effects: 'function',
     cause: 'repeat-not-recognized',
-    says: 'had its effect again',
+    says: 'ran `insert into orders` again',
   },
   'a time-out is caught': {
     ...lost('timeout', [CHARGE, ORDER], ['ARRIVES', CHARGE, 'FAULT', 'ANSWERS 200']),
