@@ -487,6 +487,12 @@ const cases: Readonly<Record<string, Case>> = {
     cause: 'message-without-a-stable-id',
     says: 'without a `messageId`',
   },
+  'a message whose id may be at an unknown place': {
+    ...duplicate('kill', [PUBLISH]),
+    effects: 'queue',
+    cause: 'message-without-a-stable-id',
+    says: "`{ queue, id: 'body.ref' }`",
+  },
   'a missing table': {
     ...stuck('none', [failing(ORDER, '42P01')], [failing(ORDER, '42P01')]),
     cause: 'fails-without-a-fault',

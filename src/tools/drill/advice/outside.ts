@@ -80,7 +80,7 @@ export const messageWithoutStableId: Rule = (failure) => {
   return {
     cause: 'message-without-a-stable-id',
     about: [doubled],
-    sentence: `${named(doubled)} was sent again ${keys === 'none' ? 'without a' : 'with a new'} \`messageId\`, so consumers cannot recognize the copy: give the message an id that is the same on every try.`,
+    sentence: `${named(doubled)} was sent again ${keys === 'none' ? 'without a' : 'with a new'} \`messageId\`, so consumers cannot recognize the copy: give the message an id that is the same on every try, or, if it has one elsewhere, name that place in \`effects\`, as in \`{ queue, id: 'body.ref' }\`.`,
   }
 }
 

@@ -52,6 +52,7 @@ const KNOWN: readonly (keyof DrillFile)[] = [
 ]
 const REQUEST: readonly (keyof RequestDelivery)[] = ['path', 'method', 'headers', 'body']
 const MESSAGE: readonly (keyof MessageDelivery)[] = ['queue', 'body', 'messageId', 'headers']
+const ID_PLACE = /^(messageId|correlationId|(headers|body)\..+)$/
 const EFFECTS_MAX = 1_000_000
 
 /** @throws {TypeError} The module's default export is not a valid drill. */
@@ -80,6 +81,9 @@ export function checkedDrill(module: unknown, path: string): Drill {
   if (counts.length === 0) wrong('`effects` must say what is counted')
   for (const [which, count] of counts) {
     if (!isCount(count)) wrong(`\`effects\` (${which}) must be SQL, a function or { queue }`)
+    if (typeof count === 'object' && count.id !== undefined && !ID_PLACE.test(count.id)) {
+      wrong(`\`effects\` (${which}): \`id\` must be "messageId", "correlationId", "headers.NAME" or "body.NAME"`)
+    }
   }
   const lease = milliseconds(file.leaseMs, LEASE_MS, '`leaseMs`', wrong)
   const named = [

@@ -88,12 +88,16 @@ export type Started =
 /**
  * How to count the effects: SQL whose first value is the number; a function; or a queue, whose messages are counted.
  * Copies with the same id count as one: the `messageId`, or a header or a member of equal JSON bodies with a name such
- * as `eventId`. Equal messages without an id count as several.
+ * as `eventId` or `id`. Equal messages without an id count as several.
  */
 export type Count<P extends DrillProvider = DrillProvider> =
   | string
   | ((place: DrillPlace<P>) => number | Promise<number>)
-  | { readonly queue: string }
+  | {
+      readonly queue: string
+      /** The only place of a message's id: `messageId`, `correlationId`, `headers.NAME` or `body.NAME.NAME`. */
+      readonly id?: string | undefined
+    }
 
 /** The default export of a drill file. */
 export interface DrillFile<P extends DrillProvider = DrillProvider> {

@@ -90,7 +90,7 @@ async function providerOf({ provider }: Drill): Promise<DrillProvider | undefine
 async function numberOf(name: string, count: Count, place: DrillPlace, vhost: Vhost | undefined): Promise<number> {
   const value = await callHook(`\`effects\` (${name})`, async (): Promise<unknown> => {
     if (typeof count === 'function') return count(place)
-    if (typeof count === 'object') return vhost?.drain(count.queue)
+    if (typeof count === 'object') return vhost?.drain(count.queue, count.id)
     return Object.values((await place.query(count))[0] ?? {})[0]
   })
   const number = Number(value)

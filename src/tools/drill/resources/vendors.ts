@@ -20,7 +20,11 @@ export interface Pg {
 
 export interface AmqpMessage {
   readonly content: Buffer
-  readonly properties: { readonly messageId?: string; readonly headers?: Readonly<Record<string, unknown>> }
+  readonly properties: {
+    readonly messageId?: string
+    readonly correlationId?: string
+    readonly headers?: Readonly<Record<string, unknown>>
+  }
 }
 
 export interface AmqpChannel {

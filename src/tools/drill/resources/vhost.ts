@@ -8,9 +8,9 @@
 
 import { pause } from '../../../shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
-import { type Identity, identityOf } from './message-identity.ts'
+import { identityOf } from './message-identity.ts'
 import { createQueueHandover, type HandOver } from './queue-handover.ts'
-import { type Amqp, type AmqpChannel, type AmqpConnection, reach } from './vendors.ts'
+import { type Amqp, type AmqpChannel, type AmqpConnection, type AmqpMessage, reach } from './vendors.ts'
 
 /** The virtual host of one run. */
 export interface Vhost {
@@ -23,7 +23,7 @@ export interface Vhost {
   /** Messages that wait to be delivered. */
   ready(queue: string): Promise<number>
   /** Empties a queue, and returns how many messages it has held in this run. Copies with the same id count as one. */
-  drain(queue: string): Promise<number>
+  drain(queue: string, idPlace?: string): Promise<number>
   /** Gives it back. */
   release(): Promise<void>
 }
@@ -86,7 +86,7 @@ export class OpenVhost {
       }
     })
     let published = 0
-    const drained = new Map<string, Set<Identity>>()
+    const drained = new Map<string, AmqpMessage[]>()
     const handover = createQueueHandover(this.#queues)
     const onQueue = async <T>(queue: string, work: (channel: AmqpChannel) => Promise<T>): Promise<T> => {
       await handover.use(queue)
@@ -104,11 +104,11 @@ export class OpenVhost {
         return onQueue(message.queue, (channel) => publish(channel, message))
       },
       ready: (queue) => onQueue(queue, async (channel) => (await channel.checkQueue(queue)).messageCount),
-      drain: async (queue) => {
-        const different = drained.get(queue) ?? new Set()
-        drained.set(queue, different)
-        await onQueue(queue, (channel) => drain(channel, queue, different))
-        return different.size
+      drain: async (queue, idPlace) => {
+        const messages = drained.get(queue) ?? []
+        drained.set(queue, messages)
+        await onQueue(queue, (channel) => drain(channel, queue, messages))
+        return new Set(messages.map((message) => identityOf(message, idPlace))).size
       },
       async release() {
         release()
@@ -187,10 +187,10 @@ function publish(channel: AmqpChannel, { queue, body, messageId, headers }: Mess
   })
 }
 
-async function drain(channel: AmqpChannel, queue: string, into: Set<Identity>): Promise<void> {
+async function drain(channel: AmqpChannel, queue: string, into: AmqpMessage[]): Promise<void> {
   for (;;) {
     const message = await channel.get(queue, { noAck: true })
     if (message === false) return
-    into.add(identityOf(message))
+    into.push(message)
   }
 }
