@@ -181,7 +181,7 @@ const cases: Readonly<Record<string, Case>> = {
       [ORDER, 'FAULT', ...second('redis GET -> nil', ORDER, 'redis SET -> OK')],
     ),
     cause: 'record-in-redis',
-    says: '`insert into orders` and `SET` in Redis do not commit together',
+    says: '`insert into orders` and `SET` in Redis do not commit together: keep the record of the delivery in PostgreSQL, under a unique index',
   },
   'a random key': {
     ...duplicate('again', [NEW, ORDER], [NEW, ORDER, NEW.replace("'e'", "'f'"), ORDER]),

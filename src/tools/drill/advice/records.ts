@@ -133,7 +133,7 @@ function notTogether(record: TakenStep, work: TakenStep): Diagnosis {
     }
   }
   const cure = isWrite(work)
-    ? 'keep the record of the delivery in PostgreSQL, in the transaction of the work'
+    ? 'keep the record of the delivery in PostgreSQL, under a unique index and in the transaction of the work'
     : 'write the record of the delivery to Redis, in one script with the effect'
   return { cause: 'record-in-redis', sentence: `${named(first)} and ${named(second)} do not commit together: ${cure}.` }
 }
