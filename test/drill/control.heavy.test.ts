@@ -189,3 +189,14 @@ test.concurrent(
   },
   DRILL_MS,
 )
+
+test(
+  'drill: a count that leaves its connection open ends the drill with reports, and the error says what to do',
+  async () => {
+    const drill = await start([resolve('test/drill/handlers/count-stays-connected.ts'), '--only', 'delivered again'])
+    expect(await drill.code).toBe(1)
+    expect(drill.printed.err).toContain('must close it before it returns')
+    expect(await drill.certificate('count-stays-connected')).toMatchObject({ outcome: 'error', endedEarly: 'error' })
+  },
+  DRILL_MS,
+)

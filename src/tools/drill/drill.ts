@@ -9,6 +9,7 @@ import { relative, resolve } from 'node:path'
 import { bounded } from '../../shared/waiting.ts'
 import { checkedDrill, nameOfFile } from './file/checked.ts'
 import { compile, load } from './file/compile.ts'
+import { uncaughtError } from './file/hook.ts'
 import { refuseLiveKeys, refuseProduction } from './resources/refuse.ts'
 import { openResources, type Resources } from './resources/resources.ts'
 import { type DrillResult, resultOf, type WindowResult } from './result.ts'
@@ -174,6 +175,9 @@ async function withResources(path: string, options: DrillOptions, tally: Tally, 
   const { env = process.env } = options
   const compiled = await compile(path)
   let resources: Resources | undefined
+  // A crash of this process would leave no error in the reports, and the databases of the runs behind.
+  const onUncaught = (error: unknown): void => void tally.awaitSignal().then(() => tally.fail(uncaughtError(error)))
+  process.on('uncaughtException', onUncaught)
   try {
     refuseProduction(env)
     refuseLiveKeys(env, compiled.code)
@@ -203,7 +207,7 @@ async function withResources(path: string, options: DrillOptions, tally: Tally, 
     try {
       await resources?.close()
     } finally {
-      await compiled.remove()
+      await compiled.remove().finally(() => process.off('uncaughtException', onUncaught))
     }
   }
 }

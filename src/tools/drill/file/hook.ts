@@ -17,9 +17,20 @@ export async function callHook<T>(name: string, work: () => T | Promise<T>, hook
     new Promise<T>((resolve) => resolve(work())),
     hookMs,
   ).catch((error: unknown) => {
-    const [reason = ''] = (error instanceof Error ? error.message : String(error)).split('\n', 1)
-    throw new Error(`${name} failed: ${reason}`, { cause: error })
+    throw new Error(`${name} failed: ${reasonOf(error)}`, { cause: error })
   })
   if (result.kind === 'timeout') throw new Error(`${name} is not done after ${hookMs / 1_000} s`)
   return result.value
 }
+
+/** For an error that a hook causes after it has returned, as an open connection does when its database is dropped. */
+export function uncaughtError(error: unknown): Error {
+  return new Error(
+    `uncaught error outside of the handler: ${reasonOf(error)}. If \`effects\`, \`setUp\` or \`expire\` opens a connection ` +
+      'or a pool, it must close it before it returns, or use its `query` instead',
+    { cause: error },
+  )
+}
+
+const reasonOf = (error: unknown): string =>
+  (error instanceof Error ? error.message : String(error)).split('\n', 1)[0] ?? ''
