@@ -97,3 +97,15 @@ test.skipIf(amqpUrl === null).each(['deadlock', 'kill'] as const)(
   },
   DRILL_MS,
 )
+
+test.skipIf(amqpUrl === null)(
+  'drill: a queue that the handler declares is empty in each run, also if the drill file does not name it',
+  async () => {
+    const throwAway = decodeURIComponent(new URL(amqpUrl ?? '').pathname.slice(1)) || '/'
+    const options = { ...onServers(), databaseUrl: '', throwAway }
+    const at: At = { ...publish, label: 'publish unnamed', side: 'before' }
+    const result = await drillWindow('leaves-messages', { fault: 'kill', at }, options)
+    expect(result.windows[0]?.run?.counts).toEqual({ effects: 1 })
+  },
+  DRILL_MS,
+)

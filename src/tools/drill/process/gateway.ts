@@ -43,6 +43,7 @@ export interface Route {
   readonly amqp?: Address | undefined
   readonly vhost: string
   readonly handOver?: HandOver | undefined
+  readonly onDeclare?: ((queue: string) => void) | undefined
   /** The Redis of the run. @param insteadOf - The port that the handler wanted to reach. */
   readonly redis: (insteadOf?: number) => Promise<Address>
   /** Whether the drill file or the environment names this port as that of a Redis. */
@@ -179,7 +180,9 @@ export async function openGateway(): Promise<Gateway> {
       if (route === undefined) return client.destroy()
       if (!isBroker) return join(client, dial(route.postgres), postgresCodec(route.database), first)
       if (route.amqp === undefined) return client.destroy()
-      return brokerLinks.add(join(client, dial(route.amqp), amqpCodec(route.vhost, route.handOver), first))
+      return brokerLinks.add(
+        join(client, dial(route.amqp), amqpCodec(route.vhost, route.handOver, route.onDeclare), first),
+      )
     })
   })
   const outgoing = await listening((client) => {

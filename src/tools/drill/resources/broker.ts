@@ -41,7 +41,7 @@ export async function openBroker(
   const [url] = urls
   if (url !== undefined) {
     for (const one of urls) refuseHost(one, 'the broker', permissions)
-    const vhosts = urls.map((one) => new OpenVhost(amqp, one, drill.queues))
+    const vhosts = urls.map((one) => new OpenVhost(amqp, one, drill.queues, permissions))
     try {
       for (const vhost of vhosts)
         await refuseQueues(vhost.name, drill.queues, permissions, (one) => vhost.hasQueue(one))
@@ -61,10 +61,10 @@ export async function openBroker(
   // The control program needs seconds of CPU time to start, so the first run does not wait for it.
   const opened = node
     .addVhosts(names)
-    .then(() => Promise.all(names.map((name) => new OpenVhost(amqp, node.urlOf(name), drill.queues, true).ready())))
+    .then(() => Promise.all(names.map((name) => new OpenVhost(amqp, node.urlOf(name), drill.queues, 'drill').ready())))
   return broker(
     node.url,
-    [new OpenVhost(amqp, node.urlOf('/'), drill.queues, true)],
+    [new OpenVhost(amqp, node.urlOf('/'), drill.queues, 'drill')],
     { count: names.length, opened },
     node,
   )

@@ -36,6 +36,10 @@ const LIVE_KEY = /\b(?:(?:sk|rk|pk|rzp|key|api)_live_[A-Za-z0-9]{8,}|live_[A-Za-
 /** A database with this table is throw-away. */
 export const MARKER_TABLE = 'effectively_once_throw_away'
 
+/** Whether the name of a database or virtual host says that its data may be destroyed. */
+export const isThrowAway = (name: string, { throwAway }: Permissions): boolean =>
+  throwAway === name || THROW_AWAY_NAME.test(name)
+
 /** @throws {DrillRefused} NODE_ENV is production. */
 export function refuseProduction(env: Readonly<Record<string, string | undefined>>): void {
   if (env['NODE_ENV'] !== 'production') return
@@ -68,7 +72,7 @@ export async function refuseDatabase(
 ): Promise<void> {
   refuseHost(url, 'the database', permissions)
   const name = decodeURIComponent(new URL(url).pathname.slice(1))
-  if (permissions.throwAway === name || THROW_AWAY_NAME.test(name) || (await hasMarker())) return
+  if (isThrowAway(name, permissions) || (await hasMarker())) return
   throw new DrillRefused(
     `The drill destroys data, and database ${name} may contain some that you need. Use a database with "drill" or ` +
       `"test" in its name, create the table ${MARKER_TABLE} in this one, or use --throw-away ${name}`,
@@ -83,10 +87,10 @@ export async function refuseDatabase(
 export async function refuseQueues(
   vhost: string,
   queues: readonly string[],
-  { throwAway }: Permissions,
+  permissions: Permissions,
   isThere: (queue: string) => Promise<boolean>,
 ): Promise<void> {
-  if (throwAway === vhost || THROW_AWAY_NAME.test(vhost)) return
+  if (isThrowAway(vhost, permissions)) return
   for (const queue of queues) {
     if (!(await isThere(queue))) continue
     throw new DrillRefused(

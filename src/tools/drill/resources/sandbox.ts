@@ -58,6 +58,7 @@ export async function openSandbox(servers: Servers, database: string): Promise<S
       amqp: broker?.address,
       vhost: vhost?.name ?? '/',
       handOver: vhost?.handOver,
+      onDeclare: vhost?.onDeclare,
       ...otherRoutes(redis, provider?.url ?? ''),
     },
     world: { databaseUrl: '', amqpUrl: '', redisUrl: redis.url, providerUrl: provider?.url ?? '' },

@@ -10,6 +10,7 @@ import { pause } from '../../../shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
 import { identityOf } from './message-identity.ts'
 import { createQueueHandover, type HandOver } from './queue-handover.ts'
+import { isThrowAway, type Permissions } from './refuse.ts'
 import { type Amqp, type AmqpChannel, type AmqpConnection, type AmqpMessage, reach } from './vendors.ts'
 
 /** The virtual host of one run. */
@@ -17,6 +18,8 @@ export interface Vhost {
   readonly name: string
   readonly url: string
   readonly handOver: HandOver
+  /** Notes a queue that the handler declares, so that the next run does not find its messages. */
+  readonly onDeclare: (queue: string) => void
   publish(message: MessageDelivery): Promise<void>
   /** How many were published in this run. */
   readonly published: number
@@ -42,16 +45,19 @@ export class OpenVhost {
   readonly url: string
   readonly #amqp: Amqp
   readonly #queues: readonly string[]
+  readonly #declared = new Set<string>()
+  readonly #isThrowAway: boolean
   readonly #upMs: number
   #opened: Promise<Opened>
 
-  /** @param isOurs - Of a node that the drill starts and restarts. */
-  constructor(amqp: Amqp, url: string, queues: readonly string[], isOurs = false) {
+  /** @param owner - 'drill' for a node that the drill starts and restarts, otherwise what the user has permitted. */
+  constructor(amqp: Amqp, url: string, queues: readonly string[], owner: 'drill' | Permissions) {
     this.#amqp = amqp
     this.#queues = queues
-    this.#upMs = isOurs ? UP_MS : 0
+    this.#upMs = owner === 'drill' ? UP_MS : 0
     this.url = url
     this.name = vhostName(url)
+    this.#isThrowAway = owner === 'drill' || isThrowAway(this.name, owner)
     this.#opened = this.#open()
     // The error reaches the callers that await the connection.
     this.#opened.catch(() => {})
@@ -80,6 +86,8 @@ export class OpenVhost {
   async run(release: () => void): Promise<Vhost> {
     const { name, url } = this
     await this.#use(async (channel) => {
+      for (const queue of this.#declared) await channel.deleteQueue(queue)
+      this.#declared.clear()
       for (const queue of this.#queues) {
         await channel.deleteQueue(queue)
         await channel.assertQueue(queue, { durable: true })
@@ -96,6 +104,10 @@ export class OpenVhost {
       name,
       url,
       handOver: handover.handOver,
+      onDeclare: (queue) => {
+        // In any other virtual host, a queue that the drill file does not name may belong to another application.
+        if (this.#isThrowAway) this.#declared.add(queue)
+      },
       get published() {
         return published
       },
@@ -131,7 +143,7 @@ export class OpenVhost {
   /** Deletes its queues and disconnects. */
   async close(): Promise<void> {
     const { channel } = await this.#opened
-    for (const queue of this.#queues) await channel.deleteQueue(queue)
+    for (const queue of [...this.#queues, ...this.#declared]) await channel.deleteQueue(queue)
     await this.leave()
   }
 

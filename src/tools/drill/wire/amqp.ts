@@ -32,6 +32,7 @@ const TX_COMMIT = id(90, 20)
 const NO_METHOD = 0
 /** The flags of a declaration that is only durable: such a queue outlives a killed process and a restart. */
 const DURABLE = 2
+const PASSIVE_OR_EXCLUSIVE = 1 | 4
 /** The flag of a deletion that the broker does not answer. */
 const NO_WAIT = 4
 
@@ -49,8 +50,9 @@ interface Channel {
 /**
  * @param vhost - The virtual host of this run. It replaces the one that the client names.
  * @param handOver - Decides whether a queue is deleted before the client declares it with arguments.
+ * @param onDeclare - Called for each queue that the client creates, if the queue has a name and can outlive the client.
  */
-export function amqpCodec(vhost: string, handOver?: HandOver): Codec {
+export function amqpCodec(vhost: string, handOver?: HandOver, onDeclare?: (queue: string) => void): Codec {
   let toServer: Buffer = Buffer.alloc(0)
   let toClient: Buffer = Buffer.alloc(0)
   let greeted = false
@@ -84,6 +86,7 @@ export function amqpCodec(vhost: string, handOver?: HandOver): Codec {
         return
       case QUEUE_DECLARE: {
         const [queue, flagsAt] = shortString(frame, 13)
+        if (queue !== '' && ((frame[flagsAt] ?? 0) & PASSIVE_OR_EXCLUSIVE) === 0) onDeclare?.(queue)
         const hasArguments = frame.readUInt32BE(flagsAt + 1) > 0
         channel.declared = frame[flagsAt] === DURABLE && hasArguments ? handOver?.(queue) : undefined
         if (channel.declared === undefined) break
