@@ -61,3 +61,8 @@ test("the function around Sequelize's `findOrCreate` is named by its insert, and
   expect(statementLabel(text)).toBe('insert into events')
   expect(formerLabels(text)).toEqual(['insert into events; exception when unique_violation then; CO'])
 })
+
+test('a savepoint of Knex has the same name on every try, and its earlier label still names it', () => {
+  expect(['SAVEPOINT trx3;', 'SAVEPOINT trx12;'].map(statementLabel)).toEqual(['savepoint', 'savepoint'])
+  expect(formerLabels('SAVEPOINT trx3;')).toEqual(['savepoint trx3'])
+})

@@ -30,7 +30,7 @@ const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\s+(of|skip|nowait)\b/i
 export function formerLabels(text: string): readonly string[] {
   // Earlier releases took the lock in `with due as (select ... for update skip locked) ...` for the statement's verb.
   const word = /\bwith\b/i.test(text) ? ROW_LOCK.exec(text)?.[1]?.toLowerCase() : undefined
-  // They also split a block of code at its semicolons.
+  // They also split a block of code at its semicolons, and kept the name of every savepoint.
   const split = [labelOfParts(text)].filter((label) => label !== statementLabel(text))
   // sql-built: a label for people, never sent.
   return [...(word === undefined ? [] : [`update ${word}`]), ...split, ...formerOwnLabels(text)]

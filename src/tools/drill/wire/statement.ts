@@ -6,14 +6,14 @@
 
 const LABEL_CHARS = 60
 const OUR_NAME = /^effectively-once:(.+)/
-/** Sequelize names each savepoint with a random id, which no other run has. */
-const RANDOM_SAVEPOINT = /^savepoint [\da-f]{8}-\S+/
+/** Sequelize and Knex give each savepoint a new name. No other run would have it, and each retry would seem to make progress. */
+const NUMBERED_SAVEPOINT = /^savepoint (?:[\da-f]{8}-[\w-]+|trx\d+)$/
 const CODE_BLOCK = /^\s*(?:do|create (?:or replace )?function\b[^$]*)\s*\$\w*\$/i
 const WRITE = /(?<!\bfor (?:no key )?)\b(insert into|delete from|update|merge into)(?: only)? ([\w$.]+)/
 
 /** The statement without its values: `insert into orders`, `select from users for update`, `COMMIT`. */
 export function statementLabel(text: string): string {
-  const label = labelOfParts(text)
+  const label = labelOfParts(text).replace(NUMBERED_SAVEPOINT, 'savepoint')
   // The semicolons in a block of code do not end statements. Sequelize's `findOrCreate` sends its insert in one.
   return (CODE_BLOCK.test(text) ? label.split('; ').find((part) => WRITE.test(part)) : undefined) ?? label
 }
@@ -52,7 +52,7 @@ const NO_TABLE = /\((?![^()]*\bselect\b)[^()]*\bfrom\b|\bdistinct from\b/g
 
 /** @param ours - The name of a statement of this package; used for a select that shows neither a table nor a function. */
 function oneLabel(statement: string, ours: string | undefined): string {
-  const lower = statement.toLowerCase().replace(RANDOM_SAVEPOINT, 'savepoint')
+  const lower = statement.toLowerCase()
   for (const [pattern, label] of VERBS) {
     if (pattern.test(lower)) return label === '' ? lower.split(' ').slice(0, 2).join(' ') : label
   }
