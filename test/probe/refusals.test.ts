@@ -16,6 +16,9 @@ test.for<readonly [string, readonly string[], string]>([
   ['a host behind credentials', ['http://127.0.0.1:hunter2@0.0.0.0:1/', ...COUNT], 'use --allow-host 0.0.0.0'],
   ['a database on another host', [SERVICE, ...COUNT, '--database', 'postgres://app:hunter2@0.0.0.0:1/test'], 'use --allow-host 0.0.0.0'],
   ['a host in a parameter', [SERVICE, ...COUNT, '--database', `${DATABASE_URL}?host=0.0.0.0`], 'must be given as --database'],
+  ['a host after a socket', [SERVICE, ...COUNT, '--database', `${DATABASE_URL}?host=/missing&host=0.0.0.0`], 'must be given as --database'],
+  ['an address beside a socket', [SERVICE, ...COUNT, '--database', `${DATABASE_URL}?host=/missing&hostaddr=0.0.0.0`], 'must be given as --database'],
+  ['a database without a host', [SERVICE, ...COUNT, '--database', 'postgres:///shop_test'], '?host=/var/run/postgresql'],
   ['a password that is not encoded', [SERVICE, ...COUNT, '--database', 'postgres://app:1/hunter2@127.0.0.1:1/test'], 'must be given as --database'],
   ['another protocol', ['ftp://127.0.0.1:1/', ...COUNT], 'must look like http://'],
   ['a body that is not JSON', [SERVICE, ...COUNT, '--data', '{ref:1}'], '--data is not JSON'],
@@ -27,6 +30,17 @@ test.for<readonly [string, readonly string[], string]>([
   const { code, out, err } = await probed(words, { env: { DATABASE_URL } })
   expect({ code, out }).toEqual({ code: 2, out: '' })
   expect(err).toContain(step)
+  expect(err).not.toContain('hunter2')
+})
+
+test.for([
+  'postgres:///shop_test?host=/missing/sockets&port=1',
+  'postgresql://app:hunter2%@/shop_test?port=1&host=%2Fmissing%2Fsockets',
+  'postgres://app:hunter2@localhost:1/shop_test?host=/missing/sockets',
+  'postgres://app:hunter2@%2Fmissing%2Fsockets:1/shop_test',
+])('a Unix socket is on this machine, so the probe tries to connect: %s', async (url) => {
+  const { err } = await probed([SERVICE, ...COUNT, '--database', url])
+  expect(err).toContain('ENOENT /missing/sockets/.s.PGSQL.1')
   expect(err).not.toContain('hunter2')
 })
 

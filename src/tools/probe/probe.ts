@@ -15,6 +15,7 @@ import { cutAfter, cutAt, dropAnswer, hangUp, otherBody, type Play, race, repeat
 import { NotRun } from './hold.ts'
 import { newIds, type RequestOptions, templateOf } from './request.ts'
 import { hider, refuseTargets, refuseValuable } from './safety.ts'
+import { socketUrlOf } from './socket.ts'
 import { isSame, type Scene } from './trial.ts'
 
 /** In their order. The cut comes last, because a service may not survive it. */
@@ -70,8 +71,12 @@ const NOT_NEW =
   'The service makes no effect for a second request, so the probe cannot start a new operation. Put {id} or {number} where the request has its id, in --data, --header or the URL, and in --count if that names the id'
 
 /** After an abort, the result has the tests that were finished. @throws {ProbeRefused} */
-export async function probe(options: ProbeOptions): Promise<ProbeResult> {
+export async function probe(given: ProbeOptions): Promise<ProbeResult> {
   const startedAt = performance.now()
+  const socket = socketUrlOf(given.databaseUrl)
+  const options = socket
+    ? { ...given, databaseUrl: socket.href, allowHosts: [...given.allowHosts, socket.hostname] }
+    : given
   const { databaseUrl, counts, signal } = options
   const template = templateOf(options)
   refuseTargets(template, databaseUrl, options)

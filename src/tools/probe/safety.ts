@@ -25,7 +25,7 @@ export function refuseTargets(template: Template, databaseUrl: string, permissio
     throw new ProbeRefused(
       `The probe counts in the service's database. Add --database ${DATABASE_FORM}, or set DATABASE_URL`,
     )
-  const malformed = `The database must be given as --database ${DATABASE_FORM}, with special characters of the password encoded, such as %23 for #`
+  const malformed = `The database must be given as --database ${DATABASE_FORM}, with special characters of the password encoded, such as %23 for #. For a Unix socket, write postgres://USER@/DATABASE?host=/var/run/postgresql`
   if (!/^postgres(ql)?(\+\w+)?:\/\/[^/?#]+\/[^/?#@]+(\?[^#]*)?$/.test(databaseUrl)) throw new ProbeRefused(malformed)
   try {
     refuseHost(template.origin, 'The service', permissions)
