@@ -34,10 +34,15 @@ const AT_ONCE = 3
 const GATHER_MS = 500
 /** A poller may wait for the lock before the request does. */
 const FOLLOW_MS = 100
+const CUTS_MAX = 5
+/** The time that a driver gets to connect again and repeat the statement that was cut. */
+const RECONNECT_MS = 500
 const ANSWER_AFTER_CUT_MS = 2_000
 const LATE_EFFECT_MS = 1_500
 
 export const isCut = ({ fault }: Played): boolean => fault === 'cut' || fault === 'cut-after'
+
+export const isInterrupted = (played: Played): boolean => isCut(played) || played.fault === 'hung-up'
 
 export const repeat: Play = async (trial) => {
   await trial.insist(await trial.send())
@@ -149,6 +154,7 @@ async function cut(
     const arrived = await arrival(trial, hold, 1, FOLLOW_MS)
     answeredFirst = trial.attempts.length > 0
     wasCut = arrived && (await hold.cutWaiting())
+    if (wasCut) await cutRepeats(trial, hold)
   } finally {
     await hold.release()
     // The effect of a request that was not cut must not count for the next test.
@@ -161,6 +167,19 @@ async function cut(
   const acknowledged = succeeded(first)
   if (!acknowledged) await trial.insist(await trial.send())
   return { ...played, acknowledged, change: await ending(trial, answeredFirst) }
+}
+
+/** Some drivers, such as Go's, repeat the statement on a new connection, and the handler would never see the fault. */
+async function cutRepeats(trial: Trial, hold: Hold): Promise<void> {
+  let cutAtMs = performance.now()
+  for (let cuts = 1; cuts < CUTS_MAX && performance.now() - cutAtMs < RECONNECT_MS; ) {
+    await pause(trial.scene, POLL_MS)
+    // A worker has few attempts, and each cut would use one.
+    if (trial.attempts.length > 0) return
+    if (!(await hold.cutWaiting())) continue
+    cuts += 1
+    cutAtMs = performance.now()
+  }
 }
 
 /**
@@ -187,10 +206,10 @@ async function arrival(trial: Trial, hold: Hold, requests: number, moreMs: numbe
 
 /** The change of the counts, after an effect that was promised has had time to appear. */
 async function ending(trial: Trial, answeredFirst = false): Promise<number[]> {
-  const { lagMs, waitMs = PATIENCE_MS } = trial.scene
+  const { lagMs, waitMs } = trial.scene
   // A worker may need its lease to expire before it tries again.
   const hasWorker = lagMs > 0 || answeredFirst || trial.attempts.some(({ status }) => status === 202)
   if (trial.attempts.some(succeeded) && trial.unresolved.length === 0)
-    await trial.awaitEffect(hasWorker ? waitMs : LATE_EFFECT_MS)
+    await trial.awaitEffect(waitMs ?? (hasWorker ? PATIENCE_MS : LATE_EFFECT_MS))
   return trial.settled()
 }

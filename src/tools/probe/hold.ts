@@ -26,6 +26,12 @@ where not granted and locktype = 'relation' and mode <> 'ShareUpdateExclusiveLoc
   and database = (select oid from pg_database where datname = current_database())
   and pg_backend_pid() = any (pg_blocking_pids(pid))`
 
+/** `materialized` keeps the server from ending a session before it has checked the conditions. */
+const CUT = `with chosen as materialized (
+  select pid, query from (${WAITING}) as waiting join pg_stat_activity using (pid)
+  where cardinality($1::int[]) = 0 or (pid <> all ($1) and state is not null and query = any ($2::text[])))
+select pid, query from chosen where pg_terminate_backend(pid)`
+
 /** Tables that a transaction is writing cannot be locked now, and are left out. */
 const OTHER_TABLES = `select c.oid::regclass::text from pg_class c
 where c.relkind in ('r', 'p') and not c.relispartition and c.relpersistence <> 't'
@@ -39,6 +45,8 @@ order by 1 limit $2`
 
 export class Hold {
   readonly #session: Session
+  /** The process id and the statement of each session that was ended. */
+  readonly #cut: unknown[][] = []
 
   private constructor(session: Session) {
     this.#session = session
@@ -90,11 +98,17 @@ export class Hold {
     return (await this.#session.rows(WAITING)).length
   }
 
-  /** Ends the sessions that wait for this hold, and no others. False if none was waiting. @throws {NotRun} */
+  /**
+   * Ends the sessions that wait for this hold, and no others. Later calls end only those that repeat a statement that was
+   * cut, so the service can clean up. False if none was ended. @throws {NotRun}
+   */
   async cutWaiting(): Promise<boolean> {
     try {
-      const rows = await this.#session.rows(`select pg_terminate_backend(pid) from (${WAITING}) as waiting`)
-      return rows.some(([ended]) => ended === true)
+      // A transaction would otherwise see pg_stat_activity as it was at its first look.
+      await this.#session.rows('select pg_stat_clear_snapshot()')
+      const rows = await this.#session.rows(CUT, [this.#cut.map(([pid]) => pid), this.#cut.map(([, query]) => query)])
+      this.#cut.push(...rows)
+      return rows.length > 0
     } catch (error) {
       throw new NotRun(
         `The probe cannot end the session of the service: ${messageOf(error)}. Give --database the role that the service uses`,
