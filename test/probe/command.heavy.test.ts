@@ -44,7 +44,7 @@ test.concurrent('the command of the guide prints the report of the guide, with l
   // On a busy machine the third request may come too late for the race.
   const timeless = (printed = ''): string => printed.replace(/\d+ s\./, '').replace(/(?<=held +)[23]/, '')
   expect({ code, stdout: timeless(stdout) }).toEqual({ code: 1, stdout: timeless(report) })
-  const verdicts = ['duplicate', 'lost', 'stuck', 'accepted', 'different', 'note', 'down', 'not-run']
+  const verdicts = ['duplicate', 'lost', 'stuck', 'accepted', 'different', 'note', 'undecided', 'down', 'not-run']
   expect([...anchorsOf(GUIDE)]).toEqual(expect.arrayContaining(verdicts))
 })
 

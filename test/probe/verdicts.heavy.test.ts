@@ -32,13 +32,20 @@ interface Case {
 
 // biome-ignore format: one case for each line
 const CASES: readonly Case[] = [
+  { claim: 'a lease that outlasts the wait without Retry-After is undecided', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut'], env: { LEASE: '60', SILENT: '1' }, found: { cut: 'undecided' }, advice: '--wait 90' },
+  { claim: 'a claim without a time cannot expire, and is stuck without --wait', path: '/claim', words: [...FIXED, ...COUNT, '--only', 'cut'], found: { cut: 'STUCK' } },
+  { claim: 'a missing effect whose row has a lease is undecided', path: '/inbox', words: [...WITH_ID, ...COUNT, '--only', 'cut'], found: { cut: 'undecided' }, advice: '--wait 90' },
+  { claim: 'a lease that answers 202 is waited for', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut', '--wait', '5'], env: { BUSY: '202', SILENT: '1', LEASE: '1' }, found: {} },
+  { claim: 'a driver that repeats a statement does not hide a lost effect', path: '/key-first', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'LOST' } },
+  { claim: 'the statement that releases a claim after the cut is not cut', path: '/releases', words: [...FIXED, ...COUNT, ...CUT], found: {} },
+  { claim: 'an error that is stored with the key is stuck', path: '/keeps-error', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'STUCK' }, advice: 'store no error' },
   { claim: 'a key in one transaction passes with a fixed body', path: '/keyed', words: [...FIXED, ...COUNT], found: {} },
   { claim: 'a service with one connection passes, with a form', path: '/keyed', words: ['-d', 'ref=a&cents=5', ...COUNT], env: { CONNECTIONS: '1' }, found: {} },
   { claim: 'a unique ref with a final 409 passes with a fixed body', path: '/unique', words: [...FIXED, ...UNIQUE], found: {} },
   { claim: 'a balance that falls by a decimal amount is one effect', path: '/withdraw', words: ['-d', '{"cents":19.99}', ...BALANCE, '--only', 'twice,other-body'], found: {} },
   { claim: 'a webhook owes a repeat no answer and another body no refusal', path: '/webhook', words: [...WITH_ID, ...COUNT, '--only', 'twice,other-body'], found: { 'other-body': 'note' } },
   { claim: 'a lease that outlasts a cut connection is waited for', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'at-once,cut'], env: { BUSY: '503' }, found: {} },
-  { claim: 'a lease that is longer than the patience is no failure', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut'], env: { LEASE: '600' }, found: { cut: 'not run' }, advice: '--wait 605' },
+  { claim: 'a lease that is longer than the patience is no failure', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut'], env: { LEASE: '600' }, found: { cut: 'undecided' }, advice: '--wait 605' },
   { claim: 'effects that a worker makes after the answer are waited for', path: '/queue', words: [...WITH_ID, ...COUNT, '--only', 'twice,cut'], env: { WORKER: '1' }, found: {} },
   { claim: 'a service that dies from the cut is down, which is no failure', path: '/keyed', words: [...FIXED, ...COUNT, ...CUT], env: { FRAGILE: '1' }, found: { cut: 'down' }, advice: 'died when its database connection was cut' },
   { claim: 'a service that runs out of test data fails no test', path: '/five-only', words: [...FIXED, ...COUNT, '--only', 'twice,lost-answer,other-body,cut'], found: { 'other-body': 'not run', cut: 'not run' }, advice: 'refill its test data' },

@@ -43,9 +43,11 @@ export function endText({ tests, tookMs }: ProbeResult): string {
     })
   const failed = tests.filter(({ verdict }) => isFailure(verdict)).length
   const down = tests.filter(({ verdict }) => verdict === 'down').length
+  const undecided = tests.filter(({ verdict }) => verdict === 'undecided').length
   const notRun = tests.filter(({ verdict }) => verdict === 'not run').length
   const summary = [
     `${failed} of ${tests.length} failed`,
+    ...(undecided > 0 ? [`${undecided} undecided`] : []),
     ...(down > 0 ? ['the service is down'] : []),
     ...(notRun > 0 ? [`${notRun} not run`] : []),
     `${Math.round(tookMs / 1_000)} s.`,

@@ -7,9 +7,20 @@
 
 import { isCut } from './faults.ts'
 import type { Cause, Evidence } from './judge.ts'
+import type { Attempt } from './send.ts'
 
 /** Upper case is a failure. */
-export type Verdict = 'ok' | 'note' | 'down' | 'not run' | 'DUPLICATE' | 'LOST' | 'STUCK' | 'ACCEPTED' | 'DIFFERENT'
+export type Verdict =
+  | 'ok'
+  | 'note'
+  | 'undecided'
+  | 'down'
+  | 'not run'
+  | 'DUPLICATE'
+  | 'LOST'
+  | 'STUCK'
+  | 'ACCEPTED'
+  | 'DIFFERENT'
 
 export interface Advice {
   readonly verdict: Verdict
@@ -35,6 +46,8 @@ interface NoFailure {
   readonly disconnected: Advice
   readonly otherBody: (ran: boolean) => Advice
   readonly longLease: (seconds: number) => Advice
+  readonly stillBusy: (last: Attempt['status'], waitedMs: number) => Advice
+  readonly stillMissing: Advice
   readonly notRun: (reason: string) => Advice
 }
 
@@ -59,9 +72,18 @@ export const NO_FAILURE: NoFailure = {
     ),
   longLease: (seconds) =>
     said(
-      'not run',
+      'undecided',
       `The service asks for ${seconds} s before the next repeat. To wait for it, add --wait ${seconds + 5}.`,
     ),
+  stillBusy: (last, waitedMs) =>
+    said(
+      'undecided',
+      `Repeats still got ${last} after ${Math.round(waitedMs / 1_000)} s. If the mark of an unfinished request expires later, add --wait 90 to see that. If it never expires, the client is stuck: commit the key in the same transaction as the effect.`,
+    ),
+  stillMissing: said(
+    'undecided',
+    'The effect is missing, but the request has left a row that looks like a job. If a worker tries it again later, add --wait 90 to see that. If none does, the effect is lost: commit the key in the same transaction as the effect.',
+  ),
   notRun: (reason) => said('not run', `${reason}.`),
 }
 
@@ -110,6 +132,11 @@ export function adviceFor(cause: Cause, evidence: Evidence, waitedMs: number): A
       return said(
         'STUCK',
         `Repeats still got ${last} after ${waited}: commit the key in the same transaction as ${write}, or let the mark of an unfinished request expire (if it expires later, add --wait ${Math.max(90, 3 * Math.ceil(waitedMs / 1_000))}).`,
+      )
+    case 'error-kept':
+      return said(
+        'STUCK',
+        `Repeats still got ${last} after ${waited}, although new requests work: store no error as the answer of a key, and commit the key in the same transaction as ${write}.`,
       )
     case 'repeat-fails':
       return said(

@@ -8,7 +8,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { ProbeRefused } from './refusal.ts'
-import { filled, type Ids } from './request.ts'
+import { decoded, filled, type Ids } from './request.ts'
 
 export interface Session {
   /** Rows as lists of values. */
@@ -39,6 +39,13 @@ where l.pid = pg_backend_pid() and c.relkind in ('r', 'p')
   and c.relnamespace not in ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)
 order by 1`
 
+/** Tables of more than 10,000 pages are left out, because each is read whole. */
+const TABLES_TO_SEARCH = `select c.oid::regclass::text from pg_class c
+where c.relkind = 'r' and c.relpersistence <> 't' and c.relpages <= 10000
+  and c.relnamespace not in ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)
+  and has_schema_privilege(c.relnamespace, 'usage') and has_table_privilege(c.oid, 'select')
+order by 1 limit 500`
+
 /** Returns a function that opens a session. `pg` is the one of the project in `cwd`, or else the one beside this package. */
 export async function connector(url: string, cwd: string): Promise<() => Promise<Session>> {
   const { Client } = await driver(cwd)
@@ -56,7 +63,7 @@ export async function connector(url: string, cwd: string): Promise<() => Promise
       await client.end()
       const { host, pathname } = new URL(url)
       throw new ProbeRefused(
-        `Cannot connect to the database at ${host}${pathname}: ${messageOf(error)}. Give --database the URL that the service uses`,
+        `Cannot connect to the database at ${decoded(host)}${pathname}: ${messageOf(error)}. Give --database the URL that the service uses`,
       )
     }
     return {
@@ -78,6 +85,24 @@ export function tablesRead(session: Session, queries: readonly string[], ids: Id
     await numbersOf(session, queries, ids)
     return (await session.rows(TABLES_READ)).map(([name]) => String(name))
   })
+}
+
+/** Transactions that begin to write from now on have this id or a later one. */
+export async function nextTransaction(session: Session): Promise<string> {
+  return String((await session.rows('select pg_snapshot_xmax(pg_current_snapshot())::xid::text'))[0]?.[0])
+}
+
+/** Some rows of each table that `transaction` or a later one has written, as JSON. None if a table cannot be read. */
+export function rowsSince(session: Session, transaction: string): Promise<string[]> {
+  return reading(session, async () => {
+    const rows: unknown[][] = []
+    for (const [table] of await session.rows(TABLES_TO_SEARCH)) {
+      // sql-built: a name that the server has quoted.
+      const text = `select to_jsonb(t.*)::text from ${String(table)} t where age(xmin) between 0 and age($1::xid) limit 20`
+      rows.push(...(await session.rows(text, [transaction])))
+    }
+    return rows.map(([row]) => String(row))
+  }).catch((error: unknown) => (error instanceof ProbeRefused ? Promise.reject(error) : []))
 }
 
 /** An error of `localhost` has one cause for each address, and no message of its own. */

@@ -7,8 +7,9 @@
 import { type Advice, adviceFor, NO_FAILURE } from './advice.ts'
 import { differingMember, outcomeMembers } from './answers.ts'
 import { type Baseline, refuseTraffic, type Sample, sample, worked } from './baseline.ts'
-import { isCut, type Play } from './faults.ts'
+import { isCut, isInterrupted, type Play } from './faults.ts'
 import { type Cause, causeOf, type Evidence } from './judge.ts'
+import { mayFinishLater } from './marks.ts'
 import { asksTooMuch } from './patience.ts'
 import { type Recognition, recognitionOf } from './recognition.ts'
 import { hasPlaceholder } from './request.ts'
@@ -128,9 +129,18 @@ export class Examiner {
     if (unresolved !== undefined && asksTooMuch(unresolved, this.#scene.waitMs))
       return NO_FAILURE.longLease(Math.ceil((unresolved.retryAfterMs ?? 0) / 1_000))
     this.#scene.wasStuck ||= unresolved !== undefined
+    const judged = (await this.#undecided(round)) ?? advice
     return cause !== 'no-answer' && effects.every((effect) => effect === 1)
-      ? advice
-      : this.#unlessAllFail(advice, round)
+      ? judged
+      : this.#unlessAllFail(judged, round)
+  }
+
+  /** With `--wait`, the user has said how long a lease or a worker may take. */
+  async #undecided({ trial, evidence }: Round): Promise<Advice | undefined> {
+    if (this.#scene.waitMs !== undefined || !isInterrupted(evidence)) return undefined
+    const [gaveUp] = trial.unresolved
+    if (!mayFinishLater(await trial.rowsWritten(), gaveUp?.last)) return undefined
+    return gaveUp ? NO_FAILURE.stillBusy(gaveUp.last.status, gaveUp.waitedMs) : NO_FAILURE.stillMissing
   }
 
   /** If a new operation fails too, the key is not the reason. */
@@ -155,7 +165,7 @@ export class Examiner {
 
 /** Whether another writer could explain the result. No effect at all is expected only where a write was interrupted. */
 function isDoubtful({ evidence, trial }: Round): boolean {
-  const mayLose = isCut(evidence) || evidence.fault === 'hung-up' || !trial.attempts.some(succeeded)
+  const mayLose = isInterrupted(evidence) || !trial.attempts.some(succeeded)
   return evidence.effects.some((effect) => effect !== 1 && !(effect === 0 && mayLose))
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { isCut, type Played } from './faults.ts'
+import { isBusy } from './patience.ts'
 import { type Attempt, succeeded } from './send.ts'
 
 export type Cause =
@@ -16,6 +17,7 @@ export type Cause =
   | 'answer-before-effect'
   | 'half-done'
   | 'key-blocked'
+  | 'error-kept'
   | 'repeat-fails'
   | 'no-answer'
   | 'other-ran'
@@ -42,7 +44,7 @@ export function causeOf(evidence: Evidence): Cause | undefined {
   if (unresolved?.status === 'refused') return 'died'
   if (unresolved?.status === 'timeout') return 'no-answer'
   const isWhole = effects.every((effect) => effect === 1)
-  if (unresolved !== undefined) return isWhole && isError(unresolved) ? 'repeat-fails' : 'key-blocked'
+  if (unresolved !== undefined) return blockCause(unresolved, isWhole)
   if (!isWhole) return lossCause(evidence)
   if (other !== undefined) return succeeded(other.answer) ? 'other-ignored' : undefined
   return differing === undefined ? undefined : 'other-answer'
@@ -54,6 +56,12 @@ function duplicateCause(evidence: Evidence): Cause {
   if (fault === 'race') return 'race'
   if (fault === 'hung-up') return 'key-after-answer'
   return isCut(evidence) ? 'key-after-effect' : 'no-key'
+}
+
+function blockCause(last: Attempt, isWhole: boolean): Cause {
+  if (!isError(last)) return 'key-blocked'
+  if (isWhole) return 'repeat-fails'
+  return isBusy(last) ? 'key-blocked' : 'error-kept'
 }
 
 function lossCause({ effects, acknowledged }: Evidence): Cause {

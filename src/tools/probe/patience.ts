@@ -13,6 +13,7 @@ export const PATIENCE_MS = 11_000
 const PROMISED_MS = 32_000
 const BRIEF_MS = 1_000
 const RESTART_MS = 4_000
+const BUSY = [202, 408, 409, 423, 425, 429, 503]
 const IN_PROGRESS = /progress|processing|pending|flight|running|locked/i
 
 export interface Situation {
@@ -39,6 +40,11 @@ export function patienceMs(last: Attempt, situation: Situation): number {
 /** A final 409 that says "this exists already", which is a right answer to a repeat. */
 export function isDuplicateNotice({ status, retryAfterMs, text }: Attempt, { hasEffect, replays }: Situation): boolean {
   return status === 409 && hasEffect && retryAfterMs === undefined && !(replays && IN_PROGRESS.test(text))
+}
+
+/** An answer that a service may give while it waits for an unfinished request. */
+export function isBusy({ status, retryAfterMs, text }: Attempt): boolean {
+  return retryAfterMs !== undefined || BUSY.includes(Number(status)) || IN_PROGRESS.test(text)
 }
 
 /** The service names a time after the probe's limit, so giving up proves nothing. */

@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { count, type Session } from './database.ts'
+import { count, nextTransaction, rowsSince, type Session } from './database.ts'
 import { isDuplicateNotice, patienceMs, type Situation } from './patience.ts'
 import { type Ids, newIds, type Request, requestOf, type Template } from './request.ts'
 import { type Attempt, invitesRetry, send } from './send.ts'
@@ -56,16 +56,18 @@ export class Trial {
   /** The answers at which a client gave up, with the time that it had waited. */
   readonly unresolved: { readonly last: Attempt; readonly waitedMs: number }[] = []
   readonly #before: readonly number[]
+  readonly #firstTransaction: string
 
-  private constructor(scene: Scene, ids: Ids, before: readonly number[]) {
+  private constructor(scene: Scene, ids: Ids, before: readonly number[], firstTransaction: string) {
     this.scene = scene
     this.ids = ids
     this.request = requestOf(scene.template, ids)
     this.#before = before
+    this.#firstTransaction = firstTransaction
   }
 
   static async begin(scene: Scene, ids: Ids = newIds()): Promise<Trial> {
-    return new Trial(scene, ids, await count(scene.session, scene.counts, ids))
+    return new Trial(scene, ids, await count(scene.session, scene.counts, ids), await nextTransaction(scene.session))
   }
 
   async send(request: Request = this.request, hangUp?: AbortSignal): Promise<Attempt> {
@@ -88,8 +90,8 @@ export class Trial {
       this.scene.signal.throwIfAborted()
       if (!invitesRetry(last) && last.status !== 202) return last
       const situation = await this.#situation()
-      // 202 is final if it is the first answer. After a failure it may mean "in progress", like 409.
-      if (last.status === 202 && (situation.hasEffect || last === first)) return last
+      // 202 is final, but after a failure it may mean "in progress", like 409.
+      if (last.status === 202 && (situation.hasEffect || !this.attempts.some(invitesRetry))) return last
       const waitedMs = performance.now() - startedAt
       const limitMs = patienceMs(last, situation)
       if (waitedMs >= limitMs) {
@@ -113,6 +115,12 @@ export class Trial {
     const now = await count(this.scene.session, this.scene.counts, this.ids)
     // Sums of decimals differ in their last binary digits.
     return now.map((value, index) => Number((value - (this.#before[index] ?? 0)).toFixed(6)) + 0)
+  }
+
+  /** The rows that were written since the trial began, as JSON, without its number, which may look like a time. */
+  async rowsWritten(): Promise<string[]> {
+    const rows = await rowsSince(this.scene.session, this.#firstTransaction)
+    return rows.map((row) => row.replaceAll(String(this.ids.number), '0'))
   }
 
   /** Waits at most `limitMs` for every count to move, and returns the time that this took. */

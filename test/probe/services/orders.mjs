@@ -78,7 +78,7 @@ const routes = {
       if (row.body !== raw) return [422, {}]
       return row.answer
         ? [201, JSON.parse(row.answer)]
-        : [Number(process.env.BUSY ?? 409), {}, { 'retry-after': seconds }]
+        : [Number(process.env.BUSY ?? 409), {}, process.env.SILENT ? {} : { 'retry-after': seconds }]
     }
     return transaction(async (tx) => {
       const { answer } = await one(tx, 'select answer from keys where key = $1 for update', key)
@@ -91,6 +91,22 @@ const routes = {
   async '/queue'({ body }) {
     await one(pool, 'insert into jobs (key) values ($1) on conflict do nothing', body.ref)
     return [202, {}]
+  },
+  // A sweeper would finish the events whose attempt has failed.
+  async '/inbox'({ body }) {
+    const sql = `insert into keys (key, until) values ($1, now() + '1 minute') on conflict do nothing returning key`
+    if (await one(pool, sql, body.ref)) await insert(pool, body)
+    return [200, {}]
+  },
+  async '/releases'({ key, body }) {
+    if (!(await claim(pool, key))) return [409, {}]
+    try {
+      await transaction(async (tx) => store(tx, key, await insert(tx, body)))
+      return [201, {}]
+    } catch (error) {
+      await one(pool, 'delete from keys where key = $1', key)
+      throw error
+    }
   },
 
   async '/five-only'(request) {
@@ -116,6 +132,17 @@ const routes = {
     await store(pool, key, await insert(pool, body))
     return [201, {}]
   },
+  // Like Go's database/sql, which sends a statement three times if its connection breaks.
+  async '/key-first'({ key, body }) {
+    const write = () => insert(pool, body)
+    if (await claim(pool, key)) await write().catch(write).catch(write)
+    return [201, {}]
+  },
+  '/keeps-error': (request) =>
+    keyed(insert, () => [500, {}])(request).catch(async () => {
+      await one(pool, 'insert into keys (key, until) values ($1, now())', request.key)
+      return [500, {}]
+    }),
   async '/key-last'({ key, body }) {
     if (await known(pool, key)) return [201, {}]
     await insert(pool, body)
