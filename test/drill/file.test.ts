@@ -72,3 +72,21 @@ test('R48: the same code has the same hash in every checkout, other code another
   expect(await hashOf('orders')).toBe(await hashOf('orders'))
   expect(await hashOf('orders')).not.toBe(await hashOf('charges'))
 })
+
+test('R48: the error of a hook has no password, because the command prints it', async () => {
+  const failing = callHook('`effects`', () => Promise.reject(new Error('postgres://ann:hunter2@127.0.0.1/db is down')))
+  await expect(failing).rejects.toThrow('`effects` failed: postgres://ann:***@127.0.0.1/db is down')
+})
+
+test('R48: a star in the path of a drill file is not a pattern', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'effectively-once-star-'))
+  try {
+    await symlink(resolve('node_modules'), join(folder, 'node_modules'))
+    for (const name of ['a*', 'ab']) await writeFile(join(folder, `${name}.ts`), `export default 'file ${name}'`)
+    const compiled = await compile(join(folder, 'a*.ts'))
+    await compiled.remove()
+    expect(compiled.code.match(/file a./g)).toEqual(['file a*'])
+  } finally {
+    await rm(folder, { recursive: true })
+  }
+})

@@ -110,3 +110,16 @@ test('JUnit: any text of a handler leaves the XML well-formed', () => {
   expect(xml).not.toMatch(/&(?!(?:amp|lt|gt|quot|#10);)|[^\n -\uD7FF\uFFFD💳]/u)
   expect(content).toContain('💳')
 })
+
+test('JUnit: passwords in URLs are removed from errors, from output and from the cause of a death', () => {
+  const text = "postgres://ann:hun'ter2@127.0.0.1/db and db?password=hunter2"
+  const tally = begun()
+  tally.add([
+    ran('none', { deaths: [{ actor: 1, cause: `uncaught error: ${text}` }] }),
+    ran('again', { verdict: 'DUPLICATE', output: text }),
+  ])
+  tally.addError(found('at-once'), new Error(text))
+  tally.end()
+  expect(junit(tally.result())).not.toContain('ter2')
+  expect(JSON.stringify(certificate(tally.result()))).not.toContain('ter2')
+})

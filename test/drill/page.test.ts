@@ -133,8 +133,10 @@ test.each([
   ['cwd:/home/bob/other is gone', 'cwd:…/other is gone'],
   ['in /home/ann/shop', 'in …/shop'],
   ['no postgres://ann:p@s/s@127.0.0.1:5432/db here', 'no postgres://ann:***@127.0.0.1:5432/db here'],
+  ["postgres://ann:it's@127.0.0.1", 'postgres://ann:***@127.0.0.1'],
   ['redis://:secret@127.0.0.1', 'redis://:***@127.0.0.1'],
   ['cut off at amqp://ann:secr', 'cut off at amqp://ann:***'],
+  ['POST /pay?access_token=a&sig=b&ref=1', 'POST /pay?access_token=***&sig=***&ref=1'],
   ['db?password=secret&ssl=1', 'db?password=***&ssl=1'],
   ['\u001B[31mred\u001B[0m\u202E', 'red'],
 ])('page: %j is shown as %j', (text, shown) => {

@@ -11,7 +11,7 @@
 
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
+import { readFile, realpath, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, extname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -67,7 +67,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
   const outfile = join(folder, 'drill.mjs')
   try {
     await esbuild.build({
-      entryPoints: [path],
+      entryPoints: [ENTRY],
       // The comments in the bundle name files relative to this folder.
       absWorkingDir: dirname(path),
       outfile,
@@ -84,7 +84,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
       banner: {
         js: `import { createRequire as drillRequire } from 'node:module'; const require = drillRequire(${JSON.stringify(path)});`,
       },
-      plugins: [packagesOutside, ownAddresses],
+      plugins: [entryAt(path), packagesOutside, ownAddresses],
     })
   } catch (error) {
     await remove()
@@ -124,6 +124,18 @@ function projectOf(path: string): string {
     if (folder === dirname(folder)) return found
   }
 }
+
+const ENTRY = 'drill-file'
+
+/** esbuild would read a `*` in the path of an entry point as a pattern. */
+const entryAt = (path: string): Plugin => ({
+  name: 'entry-at',
+  setup(build) {
+    build.onResolve({ filter: new RegExp(`^${ENTRY}$`) }, async ({ kind }) =>
+      kind === 'entry-point' ? { path: await realpath(path) } : undefined,
+    )
+  },
+})
 
 /** The door that every drill file imports, for a function of one line. */
 const OWN_DOOR = 'effectively-once/testing'

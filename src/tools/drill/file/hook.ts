@@ -6,6 +6,7 @@
  */
 
 import { bounded } from '../../../shared/waiting.ts'
+import { withoutPasswords } from '../passwords.ts'
 
 /** Longer than migrations of a large schema take. */
 const HOOK_MS = 120_000
@@ -17,7 +18,7 @@ export async function callHook<T>(name: string, work: () => T | Promise<T>, hook
     new Promise<T>((resolve) => resolve(work())),
     hookMs,
   ).catch((error: unknown) => {
-    throw new Error(`${name} failed: ${reasonOf(error)}`, { cause: error })
+    throw new Error(`${name} failed: ${withoutPasswords(reasonOf(error))}`, { cause: error })
   })
   if (result.kind === 'timeout') throw new Error(`${name} is not done after ${hookMs / 1_000} s`)
   return result.value
@@ -26,7 +27,7 @@ export async function callHook<T>(name: string, work: () => T | Promise<T>, hook
 /** For an error that a hook causes after it has returned, as an open connection does when its database is dropped. */
 export function uncaughtError(error: unknown): Error {
   return new Error(
-    `uncaught error outside of the handler: ${reasonOf(error)}. If \`effects\`, \`setUp\` or \`expire\` opens a connection ` +
+    `uncaught error outside of the handler: ${withoutPasswords(reasonOf(error))}. If \`effects\`, \`setUp\` or \`expire\` opens a connection ` +
       'or a pool, it must close it before it returns, or use its `query` instead',
     { cause: error },
   )

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withoutPasswords } from '../passwords.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../result.ts'
 import { adviceFor } from './findings.ts'
 import { againLine, steps, verdictText } from './story.ts'
@@ -44,7 +45,7 @@ function inner(window: WindowResult, result: DrillResult, folder: string): strin
   const again = againLine(result, window, folder).trim()
   if (status === 'passed') {
     const deaths = (run?.deaths ?? []).map(({ cause }) => `a process ended by itself: ${cause}`)
-    return deaths.length === 0 ? '' : `<system-out>${escaped([...deaths, again].join('\n'))}</system-out>`
+    return deaths.length === 0 ? '' : `<system-out>${content([...deaths, again].join('\n'))}</system-out>`
   }
   const advice = adviceFor(window, result)
   const lines = [
@@ -55,13 +56,15 @@ function inner(window: WindowResult, result: DrillResult, folder: string): strin
   return element('failure', verdictText(window), lines.join('\n'))
 }
 
-function testCase(drill: string, name: string, tookMs: number | undefined, content: string): string {
+function testCase(drill: string, name: string, tookMs: number | undefined, inside: string): string {
   const head = `classname="drill.${attribute(drill)}" name="${attribute(name)}" time="${seconds(tookMs ?? 0)}"`
-  return content === '' ? `  <testcase ${head}/>` : `  <testcase ${head}>\n    ${content}\n  </testcase>`
+  return inside === '' ? `  <testcase ${head}/>` : `  <testcase ${head}>\n    ${inside}\n  </testcase>`
 }
 
 const element = (name: string, message: string, text: string): string =>
-  `<${name} message="${attribute(message)}">${escaped(text)}</${name}>`
+  `<${name} message="${attribute(message)}">${content(text)}</${name}>`
+
+const content = (text: string): string => escaped(withoutPasswords(text))
 
 const seconds = (ms: number): string => (ms / 1_000).toFixed(3)
 

@@ -6,6 +6,7 @@
  */
 
 import { pause } from '../../../shared/waiting.ts'
+import { withoutPasswords } from '../passwords.ts'
 import { type DrillResult, type EndedEarly, isFailure, notRun, type WindowResult } from '../result.ts'
 import type { FoundWindow } from './find-windows.ts'
 import type { Window } from './window.ts'
@@ -156,6 +157,4 @@ export class Tally {
   }
 }
 
-/** Reports are passed on, so a password in a URL is removed. */
-const messageOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).replaceAll(/(:\/\/[^\s/:@]*):\S*@/g, '$1:***@')
+const messageOf = (error: unknown): string => withoutPasswords(error instanceof Error ? error.message : String(error))

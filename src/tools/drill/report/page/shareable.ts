@@ -7,10 +7,8 @@
  */
 
 import { stripVTControlCharacters } from 'node:util'
+import { withoutPasswords } from '../../passwords.ts'
 
-/** The password of a URL, also if the text was cut off before the `@`. */
-const URL_PASSWORD = /(:\/\/[^\s:/@]{0,200}:)(?:[^\s"'<>]{1,500}(?=@)|(?!\d+(?:\W|$))[^\s/@]{1,500}$)/gm
-const PASSWORD_PARAMETER = /\b((?:password|passwd|pwd|secret|token|api_?key)=)[^\s&;"']+/gi
 /** An absolute path. One after a method is the target of a request. */
 const PATH =
   /(?:file:\/\/\/?|(?<![\w./\\<-]|\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) )(?=\/(?!\/)|[A-Z]:\\))([^\s"'()<>&,]+)/g
@@ -21,12 +19,11 @@ const ON_DISK =
 /** @param folders - Absolute. A path in one of them becomes relative to it; any other keeps only its last part. */
 export function shareable(text: string, folders: readonly string[]): string {
   const plain = stripVTControlCharacters(text).replaceAll(/[^\P{Cc}\n\t]|\p{Bidi_Control}/gu, '')
-  const withoutPasswords = plain.replaceAll(URL_PASSWORD, '$1***').replaceAll(PASSWORD_PARAMETER, '$1***')
   // A folder of one level, such as /app, may also be the start of a route.
   const deep = folders.filter((folder) => folder.split(/[/\\]/).length > 2)
   const relative = deep.reduce(
     (rest, folder) => rest.replaceAll(`file://${encodeURI(folder)}/`, '').replaceAll(`${folder}/`, ''),
-    withoutPasswords,
+    withoutPasswords(plain),
   )
   return relative.replaceAll(PATH, (whole: string, path: string) => {
     if (whole === path && !ON_DISK.test(path) && !deep.includes(path)) return whole
