@@ -138,6 +138,13 @@ test.concurrent(
   DRILL_MS,
 )
 
+test.concurrent('R48: after an error before the first run the output says where the reports are', async () => {
+  const drill = await start(['none.drill.ts'])
+  expect(await drill.code).toBe(2)
+  expect(drill.printed.err).toMatch(/^Reports: drill-reports.none\.html, .*\nerror: .* does not exist\n$/)
+  expect(await drill.certificate('none')).toMatchObject({ outcome: 'error' })
+})
+
 test.concurrent(
   'R48: an error in one window keeps the results of the others',
   async () => {

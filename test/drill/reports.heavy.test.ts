@@ -139,12 +139,12 @@ test.concurrent(
     ]
     for (const [file, message, env = {}] of cases) {
       const { code, out, err } = await cli([file], env)
-      expect({ code, out, lines: err.trim().split('\n').length }, err).toEqual({ code: 2, out: '', lines: 1 })
-      expect(err.trim()).toMatch(message)
+      const lines = [expect.stringMatching(/^Reports: /), expect.stringMatching(message)]
+      expect({ code, out, lines: err.trim().split('\n') }).toEqual({ code: 2, out: '', lines })
     }
     const away = await cli([HANDLER], { DATABASE_URL: 'postgres://u@127.0.0.1:1/test' })
     expect(away).toMatchObject({ code: 1, out: '' })
-    expect(away.err).toMatch(/^error: the database at 127\.0\.0\.1:1 cannot be reached: .+\n$/)
+    expect(away.err).toMatch(/^Reports: .+\nerror: the database at 127\.0\.0\.1:1 cannot be reached: .+\n$/)
   },
   DRILL_MS,
 )

@@ -66,7 +66,11 @@ export class DrillOutput {
     // The command prints such an error itself, with --json as the one value.
     const isThrown = result.endedEarly === 'error' && !this.#io.signal.aborted
     if (this.#json && !isThrown) this.#io.out(JSON.stringify(certificate(result, this.#io.cwd)))
-    if ((isThrown && result.run === 0) || (this.#json && result.passed)) return
+    if (this.#json && result.passed) return
+    if (isThrown && result.run === 0) {
+      for (const line of reportsLines(this.#reports.paths)) this.#io.err(printable(line))
+      return
+    }
     for (const story of this.#stories.take(result)) this.#print(story)
     for (const exit of exits(result)) this.#print(`${exitLines(exit, result, this.#io.cwd).join('\n')}\n`)
     if (this.#tokens) this.#print(`${tokenLines(result, this.#io.cwd).join('\n')}\n`)
@@ -112,10 +116,13 @@ function summaryLines(result: DrillResult, paths: readonly string[]): readonly s
     ),
     ...(incomplete === undefined ? [] : [incomplete]),
     ...(wasSlow(result) ? ['The drill was slower than its limits, which does not change the result.'] : []),
-    ...(paths.length === 0 ? [] : [`Reports: ${paths.join(', ')}`]),
+    ...reportsLines(paths),
     lastLine(result),
   ]
 }
+
+const reportsLines = (paths: readonly string[]): readonly string[] =>
+  paths.length === 0 ? [] : [`Reports: ${paths.join(', ')}`]
 
 function listed(word: string, windows: readonly WindowResult[]): readonly string[] {
   if (windows.length === 0) return []
