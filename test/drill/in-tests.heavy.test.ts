@@ -86,7 +86,7 @@ test.concurrent.for(RUNNERS)('R48: a time-out of $runner leaves no process and n
     [file]: `${imports}
       ${runner === 'Jest' ? '' : "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url)"}
       const ending = new AbortController()
-      const drilled = require('effectively-once/testing').drill('./orders.drill.ts', { signal: ending.signal, workers: 1 })
+      const drilled = require('effectively-once/testing').drill('./orders.drill.ts', { signal: ending.signal, workers: 1, ownProcess: true })
       beforeAll(async () => {
         while (!require('node:fs').existsSync('drill.json')) await new Promise((resolve) => setTimeout(resolve, 20))
       }, 100_000)
@@ -104,23 +104,42 @@ test.concurrent.for(RUNNERS)('R48: a time-out of $runner leaves no process and n
   )
 })
 
-test.concurrent('R48: under a runner errors keep their kind, and a test that only checks `passed` gets the lines', async () => {
+test.concurrent('R48: in its own process errors keep their kind, and a test that only checks `passed` gets the lines', async () => {
   const project = await projectIn(root, {
     'orders.drill.ts': FAILS,
     'orders.test.mjs': `import assert from 'node:assert/strict'
       import { test } from 'node:test'
       import { DrillRefused, drill } from 'effectively-once/testing'
       test('it', async () => {
-        await assert.rejects(drill('./none.ts'), TypeError)
-        await assert.rejects(drill('./orders.drill.ts', { env: { NODE_ENV: 'production' } }), DrillRefused)
+        await assert.rejects(drill('./none.ts', { ownProcess: true }), TypeError)
+        await assert.rejects(drill('./orders.drill.ts', { ownProcess: true, env: { NODE_ENV: 'production' } }), DrillRefused)
         let done = 0
-        const { passed, windows } = await drill('./orders.drill.ts', { onProgress: (progress) => { done = progress.done } })
+        const { passed, windows } = await drill('./orders.drill.ts', { ownProcess: true, onProgress: (progress) => { done = progress.done } })
         assert.deepEqual([passed, done], [false, windows.length])
       })`,
   })
   const { code, output } = await shell('node --test-reporter spec orders.test.mjs', project, onServer())
   expect(windowsIn(output).toSorted(), output).toEqual(FAILING.toSorted())
   expect(code).toBe(0)
+})
+
+test.concurrent.for([
+  ['vitest', 'node node_modules/vitest/vitest.mjs run --pool threads'],
+  ['node:test', 'node --test'],
+] as const)('R48: by default the drill file shares globals and errors with a test of %s', async ([runner, line]) => {
+  const project = await projectIn(root, {
+    'orders.drill.mjs': 'export default { start() {}, effects: () => 1, name: globalThis.nameOfDrill() }',
+    'orders.test.mjs': `import assert from 'node:assert/strict'
+      import { test } from '${runner}'
+      import { drill } from 'effectively-once/testing'
+      test('it', { timeout: 100_000 }, async () => {
+        const thrown = new RangeError('of the test')
+        globalThis.nameOfDrill = () => { throw thrown }
+        await assert.rejects(drill('./orders.drill.mjs'), ({ cause }) => cause === thrown)
+      })`,
+  })
+  const { code, output } = await shell(line, project, onServer())
+  expect(code, output).toBe(0)
 })
 
 test.concurrent('R48: the program of the guide writes the reports of a drill that fails', async () => {

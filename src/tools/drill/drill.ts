@@ -54,6 +54,11 @@ export interface DrillOptions {
   readonly onProgress?: ((progress: DrillProgress) => void) | undefined
   /** Ends the drill, which then does not pass. The windows that are running count as not run. */
   readonly signal?: AbortSignal | undefined
+  /**
+   * Run in a child process, which cleans up even if a test runner kills this one. The drill file then shares no
+   * variables with the caller. Default false, and true under Jest without `--experimental-vm-modules`.
+   */
+  readonly ownProcess?: boolean | undefined
 }
 
 export interface DrillProgress {
@@ -82,7 +87,7 @@ export interface DrillChange {
 /** `quick` promises 30 seconds. Its runs are cancelled earlier, because servers take time to stop. */
 const QUICK_MS = { runs: 26_000, all: 28_500 }
 
-/** Runs a drill in this process. ./runner/in-tests.ts has the public function, with its errors. */
+/** Runs a drill in this process. The public function is in ./runner/in-tests.ts. */
 export function drill(file: string, options: DrillOptions = {}): Promise<DrillResult> {
   return watchedDrill(file, options, {})
 }

@@ -1,8 +1,8 @@
 /**
  * Own process: runs the drill of a test in a child process.
  *
- * The process of a test is no place for it. Jest forbids `import()`, fake timers would stop the drill, and a runner kills
- * its worker right after a time-out, before temporary databases can be dropped. The child outlives the worker for that.
+ * In the process of a test, Jest forbids `import()` and fake timers stop the drill. A runner also kills its worker right
+ * after a time-out, before temporary databases can be dropped; the child outlives the worker and drops them.
  *
  * @module
  */
