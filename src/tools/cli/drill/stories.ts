@@ -18,7 +18,7 @@ export class Stories {
   /** Whether the last call of `take` held a finding back. */
   isHolding = false
   readonly #folder: string
-  readonly #told = new Set<string>()
+  readonly #printed = new Set<string>()
 
   /** @param folder - Where the reader runs `drill replay`. */
   constructor(folder: string) {
@@ -32,28 +32,28 @@ export class Stories {
     for (const finding of findings(result)) {
       // The id of a finding may change as more windows are known.
       const keys = [`finding ${finding.id}`, ...[finding.window, ...finding.also].map(({ name }) => `window ${name}`)]
-      const isHeld = !this.#isTold(keys) && running.some((one) => isMoreEveryday(one, finding.window.window))
+      const isHeld = !this.#isPrinted(keys) && running.some((one) => isMoreEveryday(one, finding.window.window))
       if (isHeld) this.isHolding = true
-      else if (this.#tell(keys)) stories.push(findingLines(finding, result, this.#folder))
+      else if (this.#mark(keys)) stories.push(findingLines(finding, result, this.#folder))
     }
     for (const window of result.windows) {
       const { name, status, error } = window
       const again = (): string => againLine(result, window, this.#folder)
-      if (status === 'not reached' && this.#tell([status])) stories.push([`NOT REACHED: ${name}`, NOT_REACHED, again()])
-      if (error !== undefined && this.#tell([`error ${error}`]))
+      if (status === 'not reached' && this.#mark([status])) stories.push([`NOT REACHED: ${name}`, NOT_REACHED, again()])
+      if (error !== undefined && this.#mark([`error ${error}`]))
         stories.push([`ERROR: ${name}`, `   ${error}`, again()])
     }
     return stories.map((lines) => `${lines.join('\n')}\n`)
   }
 
-  #isTold(keys: readonly string[]): boolean {
-    return keys.some((key) => this.#told.has(key))
+  #isPrinted(keys: readonly string[]): boolean {
+    return keys.some((key) => this.#printed.has(key))
   }
 
-  /** Marks the keys as told. Returns false if one of them was. */
-  #tell(keys: readonly string[]): boolean {
-    const isNew = !this.#isTold(keys)
-    for (const key of keys) this.#told.add(key)
+  /** Marks the keys as printed. Returns false if one of them was. */
+  #mark(keys: readonly string[]): boolean {
+    const isNew = !this.#isPrinted(keys)
+    for (const key of keys) this.#printed.add(key)
     return isNew
   }
 }

@@ -56,7 +56,10 @@ export function exitLines(exit: Exit, drill: Pick<DrillResult, 'path'>, folder: 
 const adviceLines = ({ sentence, docs }: Advice): readonly string[] => [`   fix: ${sentence}`, `   guide: ${docs}`]
 
 export const againLine = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
-  `   again: npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`
+  `   again: ${replayCommand(drill, window, folder)}`
+
+export const replayCommand = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
+  `npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`
 
 /** Every window with its verdict and its token, one on each line. */
 export function tokenLines(result: Pick<DrillResult, 'path' | 'windows'>, folder: string): readonly string[] {

@@ -27,7 +27,7 @@ export interface CampaignOptions {
   readonly only: readonly string[]
   readonly quick: boolean
   readonly bail: boolean
-  /** No window is begun after so many milliseconds of the drill. */
+  /** No window starts after the drill has run for this many milliseconds. */
   readonly budgetMs: number
 }
 
@@ -35,7 +35,7 @@ export const NO_FAULT: FoundWindow = { window: PLAIN, name: windowName(PLAIN) }
 
 /** Most runs for a window that is not reached: the steps of a handler may depend on timing. */
 const TRIES = 3
-/** So many windows with an error have a common cause, and the remaining ones would only repeat it. */
+/** The drill ends after errors in this many windows, because they probably have one cause. */
 const ERRORS_MAX = 3
 
 /** Runs the windows found in the trace of `plain`, the run without faults. */
@@ -85,7 +85,7 @@ export async function isolateDeliveries(resources: Resources, tally: Tally, opti
   await runAll(resources, [...new Set(chosen)], tally, { ...options, pairs: false })
 }
 
-/** Ends the drill if a window cannot start. `pairs` is true if their runs follow. */
+/** Also ends the drill on `bail`, at its budget and after errors. With `pairs`, more runs follow this call. */
 async function runAll(
   resources: Resources,
   chosen: readonly FoundWindow[],
@@ -133,7 +133,7 @@ async function untilReached(resources: Resources, window: Window): Promise<RunRe
 /**
  * The windows that need a run, in groups that may run at once: the `first` one, "delivered again", all ordinary ones,
  * then each restart. "Delivered again" runs alone, because a mistake that it finds is found by faster windows too, and
- * the first one is the story that the report tells.
+ * the report shows the window that found it first.
  */
 export function phasesOf(
   found: readonly FoundWindow[],

@@ -4,9 +4,8 @@
  * @module
  */
 
-import { drillToken } from '../drill.ts'
 import { adviceFor, findings } from '../report/findings.ts'
-import { verdictText } from '../report/story.ts'
+import { replayCommand, verdictText } from '../report/story.ts'
 import { incompleteText } from '../report/summary.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../result.ts'
 
@@ -49,4 +48,4 @@ export function deathText(result: DrillResult): string | undefined {
 }
 
 const again = (window: WindowResult, result: DrillResult): string =>
-  `Again: npx --no effectively-once drill replay ${drillToken(result, window, process.cwd())}`
+  `Again: ${replayCommand(result, window, process.cwd())}`

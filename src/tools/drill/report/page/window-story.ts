@@ -5,10 +5,10 @@
  */
 
 import type { Advice } from '../../advice/advise.ts'
-import { drillToken } from '../../drill.ts'
 import type { DrillResult, WindowResult } from '../../result.ts'
 import type { RunResult } from '../../run/execute.ts'
 import { adviceFor } from '../findings.ts'
+import { replayCommand } from '../story.ts'
 import { whyNotRun } from '../summary.ts'
 import { type Content, clipped, markup, verbatim, withCode } from './markup.ts'
 import { PICTURE_STEPS_MAX, picture, stepList } from './picture.ts'
@@ -76,7 +76,7 @@ export const fix = ({ sentence, docs }: Advice, guide?: Content): Content =>
   markup`<div class="fix"><b>What to fix</b> ${withCode(sentence)}${guide} <small>Guide: <code>node_modules/${docs}</code></small></div>`
 
 export function replay(result: DrillResult, window: WindowResult, folder: string): Content {
-  return markup`<p class="replay">Run it again <code>npx --no effectively-once drill replay ${verbatim(drillToken(result, window, folder))}</code></p>`
+  return markup`<p class="replay">Run it again <code>${verbatim(replayCommand(result, window, folder))}</code></p>`
 }
 
 /** The end of the handler's output, and the reasons of deliveries that did not succeed. */
