@@ -39,6 +39,8 @@ const CASES: readonly Case[] = [
   { claim: 'a driver that repeats a statement does not hide a lost effect', path: '/key-first', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'LOST' } },
   { claim: 'the statement that releases a claim after the cut is not cut', path: '/releases', words: [...FIXED, ...COUNT, ...CUT], found: {} },
   { claim: 'an error that is stored with the key is stuck', path: '/keeps-error', words: [...FIXED, ...COUNT, ...CUT], found: { cut: 'STUCK' }, advice: 'store no error' },
+  { claim: 'a 200 with errors is no success in GraphQL', path: '/graphql', words: ['-d', '{"query":"mutation","variables":{"cents":5}}', ...COUNT, '--only', 'other-body,cut'], found: {} },
+  { claim: 'a 200 that says "not ok" refuses another body', path: '/not-ok', words: [...FIXED, ...COUNT, '--only', 'other-body'], found: {} },
   { claim: 'a key in one transaction passes with a fixed body', path: '/keyed', words: [...FIXED, ...COUNT], found: {} },
   { claim: 'a service with one connection passes, with a form', path: '/keyed', words: ['-d', 'ref=a&cents=5', ...COUNT], env: { CONNECTIONS: '1' }, found: {} },
   { claim: 'a unique ref with a final 409 passes with a fixed body', path: '/unique', words: [...FIXED, ...UNIQUE], found: {} },

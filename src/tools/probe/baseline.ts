@@ -135,7 +135,7 @@ function whyNot({ trial, answer }: Sample, hide: (text: string) => string): stri
     )
     return `The service redirects to ${target} (${status}), and the probe follows no redirect. Give it the final URL, or sign in with --header 'Cookie: ...'`
   }
-  if (status < 300)
+  if (succeeded(answer))
     return `${said}, but the count did not change. Check that --count and --database lead to the table that it writes. If it knows this request already, put {id} where the request has its id; if a worker writes later, add --wait 30`
   return `${said}, and the probe needs a request that succeeds. ${stepAfter(status)}`
 }

@@ -70,6 +70,19 @@ export function named({ name }: Member, pattern: RegExp): boolean {
   return pattern.test(words.toLowerCase().replace(/_$/, ''))
 }
 
+/** A GraphQL or JSON-RPC call, whose client reads the body of a 200 to learn whether it worked. */
+export const isCall = (text: string): boolean =>
+  membersOf(text, 'json').some(
+    (member) =>
+      nameOf(member) === 'jsonrpc' || (nameOf(member) === 'query' && /\bmutation\b/.test(String(member.value))),
+  )
+
+/** An answer such as `{"errors":[...]}` or `{"ok":false}`. */
+export const reportsError = (text: string): boolean =>
+  membersOf(text, 'json').some(({ path: [name = ''], value }) =>
+    /^errors?$/.test(name) ? Boolean(value) : /^(ok|success)$/.test(name) && value === false,
+  )
+
 export const nameOf = ({ path }: Member): string => path.join('.')
 
 export function isJson(text: string): boolean {

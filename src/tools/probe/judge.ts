@@ -4,6 +4,7 @@
  * @module
  */
 
+import { reportsError } from './body.ts'
 import { isCut, type Played } from './faults.ts'
 import { isBusy } from './patience.ts'
 import { type Attempt, succeeded } from './send.ts'
@@ -46,7 +47,8 @@ export function causeOf(evidence: Evidence): Cause | undefined {
   const isWhole = effects.every((effect) => effect === 1)
   if (unresolved !== undefined) return blockCause(unresolved, isWhole)
   if (!isWhole) return lossCause(evidence)
-  if (other !== undefined) return succeeded(other.answer) ? 'other-ignored' : undefined
+  if (other !== undefined)
+    return succeeded(other.answer) && !reportsError(other.answer.text) ? 'other-ignored' : undefined
   return differing === undefined ? undefined : 'other-answer'
 }
 

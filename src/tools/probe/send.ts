@@ -6,6 +6,7 @@
 
 import http from 'node:http'
 import https from 'node:https'
+import { isCall, reportsError } from './body.ts'
 import type { Request } from './request.ts'
 
 export interface Attempt {
@@ -15,6 +16,8 @@ export interface Attempt {
   readonly text: string
   readonly retryAfterMs?: number | undefined
   readonly location?: string | undefined
+  /** The body reports that a GraphQL or JSON-RPC call has failed. */
+  readonly callFailed?: boolean | undefined
   readonly tookMs: number
 }
 
@@ -30,8 +33,8 @@ const BODY_BYTES_MAX = 256 * 1024
 const NOT_LISTENING = ['ECONNREFUSED', 'EADDRNOTAVAIL', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH']
 
 /** A redirect is the usual answer to a form that was accepted. */
-export const succeeded = ({ status }: Attempt): boolean =>
-  typeof status === 'number' && (status < 300 || status === 302 || status === 303)
+export const succeeded = ({ status, callFailed }: Attempt): boolean =>
+  callFailed !== true && typeof status === 'number' && (status < 300 || status === 302 || status === 303)
 
 /** Whether a careful client sends the request again. */
 export const invitesRetry = ({ status }: Attempt): boolean =>
@@ -72,6 +75,7 @@ export function send({ origin, method, path, headers, body }: Request, options: 
           text: Buffer.concat(chunks).toString(),
           retryAfterMs: retryAfterOf(response.headers['retry-after']),
           location: response.headers.location,
+          callFailed: isCall(body ?? '') && reportsError(Buffer.concat(chunks).toString()),
         })
       response.on('data', (chunk: Buffer) => {
         chunks.push(chunk)

@@ -98,6 +98,12 @@ const routes = {
     if (await one(pool, sql, body.ref)) await insert(pool, body)
     return [200, {}]
   },
+  '/graphql': (request) =>
+    keyed((tx, { variables }) => insert(tx, variables))(request).then(
+      ([status, data]) => [200, status === 422 ? { errors: [{ message: 'key reused' }] } : { data }],
+      () => [200, { data: null, errors: [{ message: 'internal' }] }],
+    ),
+  '/not-ok': keyed(insert, (row, raw) => [200, row.body === raw ? JSON.parse(row.answer) : { ok: false }]),
   async '/releases'({ key, body }) {
     if (!(await claim(pool, key))) return [409, {}]
     try {
