@@ -493,6 +493,11 @@ const cases: Readonly<Record<string, Case>> = {
     cause: 'message-without-a-stable-id',
     says: "`{ queue, id: 'body.ref' }`",
   },
+  'a poller that is slower than the drill waits': {
+    ...lost('none', [ORDER], [ORDER]),
+    cause: 'fails-without-a-fault',
+    says: 'raise `settleMs`',
+  },
   'a missing table': {
     ...stuck('none', [failing(ORDER, '42P01')], [failing(ORDER, '42P01')]),
     cause: 'fails-without-a-fault',

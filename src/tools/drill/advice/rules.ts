@@ -83,9 +83,11 @@ function failsWithoutFault({ run, steps }: Failure): Diagnosis {
   const failed = steps.find(({ boundary }) => boundary.answer?.failed === true)
   const error = failed === undefined ? '' : `, after ${named(failed)} failed with ${failed.boundary.answer?.text}`
   const seen = run.verdict === 'STUCK' ? 'the delivery never succeeds' : wrongCounts(run) || 'the answers differ'
+  const mayComeLater = run.verdict === 'LOST' && failed === undefined
+  const later = mayComeLater ? '; if a poller makes the effect, let it poll more often or raise `settleMs`' : ''
   return {
     cause: 'fails-without-a-fault',
-    sentence: `Without any fault, ${seen}${error}: make the plain run work first, and check \`setUp\`, \`deliver\`, \`effects\` and \`expect\` in the drill file.`,
+    sentence: `Without any fault, ${seen}${error}: make the plain run work first, and check \`setUp\`, \`deliver\`, \`effects\` and \`expect\` in the drill file${later}.`,
   }
 }
 
