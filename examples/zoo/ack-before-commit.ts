@@ -1,4 +1,4 @@
-/** The message is acknowledged before its work is stored: a process that dies in between has lost it for good. */
+/** The message is acknowledged before its work is stored: a process that dies in between has lost it. */
 import { defineDrill } from 'effectively-once/testing'
 import { channelOf, consume } from './broker.ts'
 import { poolOf } from './plumbing.ts'

@@ -52,7 +52,7 @@ test(
     const reports = ['--html', file('map.html'), '--junit', file('drill.xml'), '--certificate', file('drill.json')]
     const { code, out, err } = await cli([HANDLER, '--throw-away', 'postgres', '--tokens', ...reports])
     expect(code, err).toBe(1)
-    // The windows share their cause, so only the first one that fails is told.
+    // The windows share their cause, so the command prints only the first one that fails.
     expect(out.match(/^DUPLICATE: .+\n +1\. process 1: POST \/orders arrives\n/gm)).toHaveLength(1)
     expect(out).toMatch(/^ +\d+\. effects: [23], promised 1\n {3}fix: .*unique index on `orders \(ref\)`/m)
     expect(out.trim().split('\n').at(-1)).toMatch(

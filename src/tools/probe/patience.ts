@@ -20,7 +20,7 @@ export interface Situation {
   readonly hasEffect: boolean
   /** An ordinary repeat gets a success from this service, so 409 is not its usual word for a duplicate. */
   readonly replays: boolean
-  /** An earlier test has already waited in vain. */
+  /** An earlier test has already waited until its time limit. */
   readonly wasStuck: boolean
   /** The user's `--wait`. */
   readonly waitMs: number | undefined

@@ -101,7 +101,7 @@ function undoSinceSavepoint({ steps }: Transaction): void {
   for (const step of steps.slice(savepoint + 1)) step.changes = false
 }
 
-/** Whether the step changed something for good. */
+/** Whether the step made a permanent change. */
 export const lasted = (step: TakenStep): boolean => step.changes && step.transaction.committedAt !== undefined
 
 export const lastedAt = (step: TakenStep): number => step.transaction.committedAt ?? Number.POSITIVE_INFINITY

@@ -58,7 +58,7 @@ export function everydayWindows(
     of('kill', lastingAt(effect)),
     of('kill', outside, 'after'),
     refused(effect),
-    // Before the transaction of the effect has any lock, so that another process can take the work over.
+    // The effect's transaction holds no lock yet at its first write, so another process can take the work over.
     of(
       'pause',
       writes.find((step) => lastingAt(step) === lastingAt(effect)),

@@ -27,7 +27,7 @@ export interface FoundWindow {
 /** A fault at one of these statements shows nothing that a fault at the next statement would not show. */
 const NOTHING = /^(BEGIN|ROLLBACK|set\b|select pg_|show\b|discard\b|listen\b|deallocate\b|savepoint\b|release\b)/
 const LOCKING = /^(insert into|update|delete from|merge into)\b|for update$/
-/** A client that polls has any number of exchanges. Later ones get no windows. */
+/** The most exchanges that get windows, because a client that polls makes any number of them. */
 const EXCHANGES_MAX = 30
 const KEY_HEADER = /^idempotency-key$/i
 /** A member that may be the scope of the key. The same key of another owner is rightly another operation. */
