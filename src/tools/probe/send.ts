@@ -6,6 +6,7 @@
 
 import http from 'node:http'
 import https from 'node:https'
+import { isRetryStatus } from '../drill/run/retry-statuses.ts'
 import { isCall, reportsError } from './body.ts'
 import type { Request } from './request.ts'
 
@@ -37,8 +38,7 @@ export const succeeded = ({ status, callFailed }: Attempt): boolean =>
   callFailed !== true && typeof status === 'number' && (status < 300 || status === 302 || status === 303)
 
 /** Whether a careful client sends the request again. */
-export const invitesRetry = ({ status }: Attempt): boolean =>
-  typeof status !== 'number' || status >= 500 || [408, 409, 423, 425, 429].includes(status)
+export const invitesRetry = ({ status }: Attempt): boolean => typeof status !== 'number' || isRetryStatus(status)
 
 /** Never rejects. */
 export function send({ origin, method, path, headers, body }: Request, options: SendOptions): Promise<Attempt> {

@@ -8,6 +8,7 @@ import { request } from 'node:http'
 import { isJob, isRequest } from '../file/checked.ts'
 import type { Delivery, RequestDelivery } from '../file/format.ts'
 import type { HandlerProcess } from '../process/handler-process.ts'
+import { isRetryStatus } from './retry-statuses.ts'
 
 /** The result of one attempt, as the sender sees it. */
 export type Attempt =
@@ -28,9 +29,6 @@ export type Attempt =
     }
 
 const NO_ANSWER: Attempt = { kind: 'again', reason: 'no answer' }
-
-/** Statuses after which a client sends the same request again. */
-const AGAIN = new Set([408, 409, 423, 425, 429])
 
 /** Never rejects. @param givenUp - Ends the wait for the answer. */
 export async function attempt(process: HandlerProcess, delivery: Delivery, givenUp: AbortSignal): Promise<Attempt> {
@@ -89,7 +87,7 @@ function send(
 
 function meaning(status: number, answer: string, retryAfter: string | undefined): Attempt {
   if (status < 400) return { kind: 'done', answer }
-  if (status < 500 && !AGAIN.has(status)) return { kind: 'refused', answer }
+  if (!isRetryStatus(status)) return { kind: 'refused', answer }
   const seconds = Number(retryAfter)
   return {
     kind: 'again',
