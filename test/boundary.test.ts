@@ -7,7 +7,7 @@ const documents = readdirSync('docs', { recursive: true, encoding: 'utf8' }).fil
 const pages = ['README.md', 'ARCHITECTURE.md', ...documents.map((path) => join('docs', path))]
 const text = (path: string) => readFileSync(path, 'utf8').replaceAll(/\s+/g, ' ')
 
-test.each(['README.md', 'docs/guarantees.md'])('R50: %s states the boundary and that it is not more', (path) => {
+test.each(['README.md', 'docs/reference/guarantees.md'])('R50: %s states the boundary and that it is not more', (path) => {
   expect(text(path)).toMatch(BOUNDARY)
   expect(text(path)).toContain('This is not exactly-once delivery')
 })

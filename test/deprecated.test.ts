@@ -1,4 +1,4 @@
-/** Each name in docs/deprecated.md still works. The type check of this file proves the same for the types. */
+/** Each name in docs/operate/upgrading.md still works. The type check of this file proves the same for the types. */
 import { expect, expectTypeOf, test } from 'vitest'
 import { memory } from '../src/adapters/stores/memory/index.ts'
 import { consumerEvent } from '../src/domain/inbox/events.ts'

@@ -84,16 +84,16 @@ describe('documents', () => {
       expect(lines.filter((line) => line.length > 100)).toEqual([])
     })
 
-    test('names figures that docs/benchmarks.md has', () => {
+    test('names figures that docs/reference/benchmarks.md has', () => {
       const cost = /^## Cost\n([\s\S]*?)^## /m.exec(readme)?.[1] ?? ''
       const figures = cost.match(/\d[\d,.]*\d/g) ?? []
       expect(figures.length).toBeGreaterThan(0)
-      const measured = readFileSync('docs/benchmarks.md', 'utf8')
+      const measured = readFileSync('docs/reference/benchmarks.md', 'utf8')
       expect(figures.filter((figure) => !measured.includes(figure))).toEqual([])
     })
 
     test('names the cost on the pool that its program shows, which has no pipeline', () => {
-      const stock = /^\| `guard-stock-pool` \|[^|]*\| ([\d.]+) /m.exec(readFileSync('docs/benchmarks.md', 'utf8'))
+      const stock = /^\| `guard-stock-pool` \|[^|]*\| ([\d.]+) /m.exec(readFileSync('docs/reference/benchmarks.md', 'utf8'))
       expect(readme).toContain(`${stock?.[1]} times`)
     })
   })

@@ -8,7 +8,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Claim, idsOf, readClaims } from './claims.ts'
 
-const EXPLAINING = ['docs/guarantees.md', 'docs/failure-classes.md', 'docs/threats.md']
+const EXPLAINING = ['docs/reference/guarantees.md', 'docs/reference/failure-classes.md', 'docs/reference/threats.md']
 const EVIDENCE = 'docs/evidence.md'
 const HEADING = /^#+ (I\d+) /gm
 const CELL = /\| *((?:(?:I|R|B|SC|T)\d+(?:, )?)+) *(?=\|)/g

@@ -1,8 +1,8 @@
-/** Checks that docs/options.md matches the docstrings; `--write` writes it. */
+/** Checks that docs/reference/options.md matches the docstrings; `--write` writes it. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { optionsDoc } from './options-doc.ts'
 
-const PAGE = 'docs/options.md'
+const PAGE = 'docs/reference/options.md'
 const text = optionsDoc()
 if (process.argv.includes('--write')) writeFileSync(PAGE, text)
 if (readFileSync(PAGE, 'utf8') === text) {

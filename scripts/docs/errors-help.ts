@@ -27,7 +27,7 @@ route also refuses a key without quotes. The response of a route has a \`reason\
 - Two kinds of operations share a scope, or a job with this key exists under another kind.
 
 **What to do.** Create a new key for each intent. Leave values that change out of the payload: give \`fingerprint\` to the route,
-or only the fields that matter as \`payload\`. [Fingerprints](fingerprint.md) explains which payloads are equal.`,
+or only the fields that matter as \`payload\`. [Fingerprints](reference/fingerprint.md) explains which payloads are equal.`,
 
   OPERATION_IN_PROGRESS: `
 **Cause.** An earlier attempt is still running. If its process crashed, the key becomes free when the lease or \`timeoutMs\`
@@ -80,7 +80,7 @@ the customer could be charged twice. [Effects](guides/effects.md) shows how \`re
 **What to do.** Read the resource that the operation created; the response of a route names it as \`resource\`.`,
 
   ERASED: `
-**Cause.** The operation has ended, and \`erase\` has removed its data ([stored data](guides/stored-data.md#erase-a-customer)). Its
+**Cause.** The operation has ended, and \`erase\` has removed its data ([stored data](operate/stored-data.md#erase-a-customer)). Its
 key stays in use until its retention ends, whatever the payload of the retry is.
 
 **What to do.** Treat the operation as ended. A new key would run it again.`,

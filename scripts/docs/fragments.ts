@@ -8,7 +8,7 @@ import { APPLICATION } from './docstrings.ts'
 const HANDLER = `(op: import('effectively-once').Op<pg.PoolClient>) => Promise<void>`
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
-  'docs/fingerprint.md': `
+  'docs/reference/fingerprint.md': `
 import { idempotency } from 'effectively-once/express'
 type Transfer = { from: string; to: string; cents: number; sentAt: string }
 declare const scope: () => string, intent: (transfer: Transfer) => Omit<Transfer, 'sentAt'>`,
@@ -16,7 +16,7 @@ declare const scope: () => string, intent: (transfer: Transfer) => Omit<Transfer
 import { createOperation } from 'effectively-once/client'
 declare const url: string, body: { cents: number }`,
   // The classes stand for the client that Prisma generates. test/libraries uses the real one.
-  'docs/guides/database-libraries.md': `
+  'docs/integrations/database-libraries.md': `
 import { joinPool, outside } from 'effectively-once/postgres'
 declare class PrismaPg { constructor(pool: pg.Pool) }
 declare class PrismaClient {
@@ -36,7 +36,7 @@ import { HttpException } from '@nestjs/common'
 import { idempotency } from 'effectively-once/express'
 import { Idempotent } from 'effectively-once/nestjs'
 declare const scope: () => string`,
-  'docs/guides/frameworks.md': `
+  'docs/integrations/frameworks.md': `
 import { IdempotencyModule, type NestRequest } from 'effectively-once/nestjs'
 import { Pool } from 'pg'
 declare class DatabaseModule {}
@@ -47,7 +47,7 @@ const index = once.define('index', { handler: async (_op, _payload: { id: number
   'docs/guides/listeners.md': `
 import { memoryBroker } from 'effectively-once/testing'
 const broker = memoryBroker(), handle = async () => {}, listeners = { sales: { topics: ['order.created.v1'], handle } }`,
-  'docs/guides/runners.md': `
+  'docs/integrations/runners.md': `
 import type { Job } from 'bullmq'
 import { processor } from 'effectively-once/bullmq'
 declare const scope: string, key: (job: Job<{ orderId: string }>) => string

@@ -1,5 +1,5 @@
 /**
- * Options: the text of docs/options.md, made from the interfaces of `src` and their docstrings.
+ * Options: the text of docs/reference/options.md, made from the interfaces of `src` and their docstrings.
  *
  * A docstring describes the option, then has `Default X; MIN to MAX.` or marks one value as `(default)`; a required
  * option has neither. Events are the members of a union, each with a comment that says when it is emitted.
@@ -49,7 +49,7 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'webhook',
-    text: 'Options of `webhook` in every framework module. Those of providers are in [the guide](guides/webhooks.md#providers).',
+    text: 'Options of `webhook` in every framework module. Those of providers are in [the guide](../guides/webhooks.md#providers).',
     options: ['src/http/webhook/options.ts', 'WebhookOptions', WEBHOOK_OPTIONS],
   },
   { title: 'encryption', options: ['src/encryption/key-ring.ts', 'EncryptionKeys'] },
@@ -102,7 +102,7 @@ const INTRODUCTION = `# Options and events
 
 An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
 \`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the member
-\`event\`. Names of earlier versions still work: see [Deprecated names](deprecated.md).
+\`event\`. Names of earlier versions still work: see [Upgrading](../operate/upgrading.md).
 `
 
 const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0], events?.[0]]))].filter(
@@ -186,7 +186,7 @@ function literalsOf(type: ts.Type): readonly string[] {
   return parts.every((part) => part.isStringLiteral()) ? parts.map((part) => part.value) : []
 }
 
-/** The expected text of docs/options.md. */
+/** The expected text of docs/reference/options.md. */
 export function optionsDoc(): string {
   return SECTIONS.reduce((page, { title, text, options, events }) => {
     const parts = [`## ${title}\n`, text && `${text}\n`, options && optionRows(options), events && eventRows(events)]

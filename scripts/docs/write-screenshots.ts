@@ -11,7 +11,7 @@ import { html } from '../../src/tools/drill/report/html.ts'
 import { type Page, type Screen, startChromium } from '../../test/services/chromium.ts'
 import { palettePng } from './palette-png.ts'
 
-const IMAGES = 'docs/guides/images'
+const IMAGES = 'docs/images'
 /** The pictures are in the package. */
 const BYTES_MAX = 60_000
 const MARGIN = 4

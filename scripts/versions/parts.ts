@@ -1,4 +1,4 @@
-/** Parts: which tests run again on which versions. docs/versions.md says the same to users. */
+/** Parts: which tests run again on which versions. docs/reference/versions.md says the same to users. */
 import type { Need } from './needs.ts'
 
 export interface Part {

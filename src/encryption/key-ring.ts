@@ -8,7 +8,7 @@ import { booleanOption, describe, refuseUnknownOptions } from '../shared/options
 
 /**
  * Keys that stored data is encrypted with. Rotate: add a key, make it current, and keep the old one as long as data that was
- * written with it is read (docs/guides/stored-data.md).
+ * written with it is read (docs/operate/stored-data.md).
  */
 export interface EncryptionKeys {
   /** Id of the key for new records. */

@@ -1,4 +1,4 @@
-/** docs/warnings.md and the sources have the same warning codes. */
+/** docs/reference/warnings.md and the sources have the same warning codes. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 
@@ -11,13 +11,13 @@ const CHOSEN =
 
 const captured = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map((match) => match[1] ?? match[0])
 
-test('each warning code has one row in docs/warnings.md, and each row has a code', () => {
+test('each warning code has one row in docs/reference/warnings.md, and each row has a code', () => {
   const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts') && !/conformance|^client|^tools.(testing|drill)/.test(file))
     .map((file) => readFileSync(`src/${file}`, 'utf8'))
     .join('\n')
   const chosen = captured(captured(sources, CHOSEN).join(), /'([a-z]+(?:-[a-z]+)+)'/g)
-  const cells = captured(readFileSync('docs/warnings.md', 'utf8'), /^\| (`[^|]+)\|/gm)
+  const cells = captured(readFileSync('docs/reference/warnings.md', 'utf8'), /^\| (`[^|]+)\|/gm)
   const codes = new Set([...captured(sources, DIRECT), ...chosen])
   expect(captured(cells.join(), /`([^`]+)`/g).sort()).toEqual([...codes].sort())
 })

@@ -9,7 +9,7 @@ import type { Act } from './act.ts'
 /** The part of the store in which work stands still. */
 export type StandstillPlace = 'operations' | 'effects' | 'outbox' | 'inbox' | 'transactions'
 
-/** Why work stands still. docs/cli.md explains each state. Later releases may add states. */
+/** Why work stands still. docs/reference/cli.md explains each state. Later releases may add states. */
 export type StandstillState =
   | 'unknown'
   | 'parked'

@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings about calls to providers. docs/warnings.md lists their codes.
+ * Trouble: the warnings about calls to providers. docs/reference/warnings.md lists their codes.
  *
  * No caller and no `onEvent` of a worker sees a single attempt, so these are always reported.
  *

@@ -30,7 +30,7 @@ export interface NotErased {
   readonly of: 'operation' | 'outbox' | 'inbox'
   /** As `list` shows it. */
   readonly id: string
-  /** docs/guides/stored-data.md explains each reason. */
+  /** docs/operate/stored-data.md explains each reason. */
   readonly reason: OperationLeft | 'unpublished' | 'waiting' | 'quarantined' | 'unreadable'
 }
 

@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings about jobs of a runner. docs/warnings.md lists their codes.
+ * Trouble: the warnings about jobs of a runner. docs/reference/warnings.md lists their codes.
  *
  * BullMQ and pg-boss store a failure without logging it, and no runner shows why a job was delayed.
  *

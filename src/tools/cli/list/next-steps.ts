@@ -1,5 +1,5 @@
 /**
- * The next step for each state of `list` and `show`. docs/cli.md has the same states.
+ * The next step for each state of `list` and `show`. docs/reference/cli.md has the same states.
  *
  * @module
  */
