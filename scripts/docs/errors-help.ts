@@ -96,7 +96,7 @@ key stays in use until its retention ends, whatever the payload of the retry is.
 
   KEY_EXPIRED: `
 **Cause.** The key is older than \`retentionMs\` and has no record, so the record of an earlier attempt may have been removed.
-[\`whenExpired\`](guides/late-repeats.md#keys) is \`keep\` or \`refuse\`, or the route has \`timeOrderedKeys: 'check'\`.
+[\`whenExpired\`](operate/late-repeats.md#keys) is \`keep\` or \`refuse\`, or the route has \`timeOrderedKeys: 'check'\`.
 
 **What to do.** Check whether the operation took place. Only if it did not, send it with a new key, or with \`keep\` redrive it
 and retry.`,
@@ -217,7 +217,7 @@ differs, an installed package was changed: install it again.`,
 **Cause.** The pool is connected to a standby, to a server that is read-only after a failover, or with a role that has
 \`default_transaction_read_only\`.
 
-**What to do.** After a [fail-over](deployment.md#fail-overs) nothing: the connection is replaced, and a retry succeeds. If
+**What to do.** After a [fail-over](operate/deployment.md#fail-overs) nothing: the connection is replaced, and a retry succeeds. If
 the error lasts, connect to the primary. This query must answer \`f\`:
 
 \`\`\`sh
@@ -225,7 +225,7 @@ psql "$DATABASE_URL" -c 'select pg_is_in_recovery()'
 \`\`\``,
 
   HORIZON_TOO_SHORT: `
-**Cause.** A repeat [can come later](guides/late-repeats.md) than \`retentionMs\`, and would be applied twice. A consumer refuses
+**Cause.** A repeat [can come later](operate/late-repeats.md) than \`retentionMs\`, and would be applied twice. A consumer refuses
 that for its \`horizonMs\`, and every entry point does with \`whenShort: 'refuse'\`.
 
 **What to do.** Raise \`retentionMs\`, or lower \`horizonMs\` if repeats really cannot come back that late.`,
@@ -234,5 +234,5 @@ that for its \`horizonMs\`, and every entry point does with \`whenShort: 'refuse
 **Cause.** The option \`environment\` of \`postgres()\` differs from the name that the database remembers. Either the process is
 connected to the wrong database, or the database is a copy, whose events and jobs belong to the original.
 
-**What to do.** Check the connection settings. Then see [Moving and copying the database](guides/moving-the-database.md).`,
+**What to do.** Check the connection settings. Then see [Moving and copying the database](operate/moving-the-database.md).`,
 }
