@@ -6,9 +6,9 @@ const config: KnipConfig = {
   entry: [
     ...doors().map(({ source }) => source),
     // Started as processes of their own.
-    'src/tools/cli/demo/*-child.ts',
-    'src/tools/drill/{process,runner}/child.ts',
-    'test/drill/handlers/*.ts',
+    'tools/cli/demo/*-child.ts',
+    'tools/drill/{process,runner}/child.ts',
+    'test/tools/drill/handlers/*.ts',
     'scripts/*/main.ts',
     'scripts/check/*.ts',
     'scripts/docs/{check,write,freeze}-*.ts',
@@ -18,15 +18,15 @@ const config: KnipConfig = {
     // Compiled by npm run windows.
     'scripts/windows/paths/entry.ts',
     'bench/**/*.ts',
-    'test/processes/**/*.ts',
-    'test/shop/*.mjs',
-    'test/libraries/types/*.ts',
+    'test/support/processes/**/*.ts',
+    'test/adapters/stores/postgres/libraries/applications/*.mjs',
+    'test/adapters/stores/postgres/libraries/types/*.ts',
   ],
   project: [
-    'src/**/*.ts',
+    '{src,tools}/**/*.ts',
     'scripts/**/*.ts',
     'test/**/*.ts',
-    'test/shop/*.mjs',
+    'test/adapters/stores/postgres/libraries/applications/*.mjs',
     '!test/released/**',
     '!scripts/check/module-systems/**',
     'bench/**/*.ts',
@@ -38,11 +38,11 @@ const config: KnipConfig = {
     'publint',
     // Looked up in the user's project, where tsx brings it.
     'esbuild',
-    // Loaded by name in test/http/vendors.ts, and what they need themselves.
+    // Loaded by name in test/support/http/vendors.ts, and what they need themselves.
     'express4',
     // Used in examples/existing.
     '@nestjs/typeorm',
-    // Started by name in test/drill/in-tests.heavy.test.ts.
+    // Started by name in test/tools/drill/in-tests.heavy.test.ts.
     'jest',
     // Fetched by scripts/check/module-systems.ts.
     '@jest/globals',

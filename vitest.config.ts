@@ -1,6 +1,6 @@
 import { defineConfig, type ViteUserConfig } from 'vitest/config'
 import { writeSqlModules } from './scripts/build/sql-modules.ts'
-import { PLAIN_WASM } from './test/plain-wasm.ts'
+import { PLAIN_WASM } from './test/support/plain-wasm.ts'
 
 // A single test file, run without a build, must see the last edit of a `.sql` file.
 writeSqlModules()
@@ -9,18 +9,18 @@ writeSqlModules()
 const HEAVY = 'test/**/*.heavy.test.ts'
 
 /** Each project starts it for itself: at the top it would start once more, for no test. */
-const SERVER = 'test/global-setup.ts'
+const SERVER = 'test/support/global-setup.ts'
 
-/** Tests that `npm test` runs with a sample, and the heavy run with more: test/sized.ts. */
+/** Tests that `npm test` runs with a sample, and the heavy run with more: test/support/sized.ts. */
 const SIZED = [
-  'test/conformance/{inbox,job,operation,own-store,progress,retention}.test.ts',
+  'test/tools/conformance/{inbox,job,operation,own-store,progress,retention}.test.ts',
   'test/http/fuzz.test.ts',
-  'test/inbox/random.test.ts',
-  'test/outbox/relay-plan.test.ts',
-  'test/postgres/guarded-random.test.ts',
-  'test/provider/fake-provider.test.ts',
-  'test/schedule/schedule.test.ts',
-  'test/torture/guard-{lost-answers,races}.test.ts',
+  'test/domain/inbox/random.test.ts',
+  'test/domain/relay/relay-plan.test.ts',
+  'test/adapters/stores/postgres/guarded/random.test.ts',
+  'test/tools/testing/fake-provider.test.ts',
+  'test/domain/schedule/schedule.test.ts',
+  'test/crash/guard-{lost-answers,races}.test.ts',
 ]
 
 /** Vitest cannot mix projects with different numbers of workers, so these run after the quick one. */
@@ -50,7 +50,7 @@ const config: ViteUserConfig = defineConfig({
           isolate: false,
           // A quarter of the time is spent waiting for time-outs, so a third process keeps two cores busy.
           maxWorkers: 3,
-          setupFiles: ['test/own-globals.ts'],
+          setupFiles: ['test/support/own-globals.ts'],
         },
       },
       {
@@ -59,7 +59,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'heavy',
           include: [HEAVY, ...SIZED],
           provide: { heavy: true },
-          globalSetup: [SERVER, 'test/global-setup.heavy.ts'],
+          globalSetup: [SERVER, 'test/support/global-setup.heavy.ts'],
           sequence: AFTER_QUICK,
         },
       },

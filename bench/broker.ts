@@ -7,7 +7,7 @@
 
 import { randomBytes, randomUUID } from 'node:crypto'
 import amqp from 'amqplib'
-import { startRabbit } from '../src/tools/testing/services/rabbitmq.ts'
+import { startRabbit } from '../tools/services/rabbitmq.ts'
 
 export interface BenchBroker {
   readonly url: string

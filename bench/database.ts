@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'
-import { type PostgresService, startPostgres } from '../src/tools/testing/services/postgres.ts'
+import { type PostgresService, startPostgres } from '../tools/services/postgres.ts'
 import { type CpuMeter, cpuMeter } from './cpu.ts'
 
 export interface BenchDatabase {

@@ -13,7 +13,7 @@ import type * as FastifyDoor from '../src/adapters/frameworks/fastify/index.ts'
 import type * as HonoDoor from '../src/adapters/frameworks/hono/index.ts'
 import type * as WebhooksDoor from '../src/adapters/webhooks/index.ts'
 import type { HandlerContext } from '../src/http/exchange.ts'
-import { getRequestListener, Hono } from '../test/http/vendors.ts'
+import { getRequestListener, Hono } from '../test/support/http/vendors.ts'
 import { bareTransaction, orderInsert } from './database.ts'
 import { core, DIST, stores } from './subject.ts'
 

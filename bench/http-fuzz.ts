@@ -7,7 +7,7 @@
 
 import { randomUUID } from 'node:crypto'
 import type * as FetchDoor from '../src/adapters/frameworks/fetch/index.ts'
-import type * as Testing from '../src/tools/testing/index.ts'
+import type * as Testing from '../tools/testing/index.ts'
 import { median, quartiles } from './paired.ts'
 import { type Result, type Say, valueResult } from './report.ts'
 import { growth } from './statistics.ts'

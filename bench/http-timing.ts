@@ -10,7 +10,7 @@
  */
 
 import type * as FetchDoor from '../src/adapters/frameworks/fetch/index.ts'
-import type * as Testing from '../src/tools/testing/index.ts'
+import type * as Testing from '../tools/testing/index.ts'
 import { median } from './paired.ts'
 import { type Result, type Say, valueResult } from './report.ts'
 import { welch } from './statistics.ts'

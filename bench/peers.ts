@@ -8,7 +8,7 @@ import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { DBOS } from '@dbos-inc/dbos-sdk'
-import { startRedis } from '../src/tools/testing/services/redis.ts'
+import { startRedis } from '../tools/services/redis.ts'
 
 export interface Peer {
   readonly version: string

@@ -9,7 +9,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { copyFile, mkdir } from 'node:fs/promises'
 import { join, parse } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { compile } from '../src/tools/drill/file/compile.ts'
+import { compile } from '../tools/drill/file/compile.ts'
 
 /** In the project: a package whose name is made at run time is looked for from there. */
 const FOLDER = fileURLToPath(new URL('../.tmp/bench/', import.meta.url))

@@ -9,17 +9,16 @@ import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.
 import type { Adoption, CopyReset } from './contracts/store/move.ts'
 import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
-import type { Reconciled } from './domain/effect/options.ts'
-import type { EraseReference, EraseReport } from './domain/erasure/erase.ts'
-import type { EraseOptions } from './domain/erasure/options.ts'
-import type { ShownOperation, ShowOptions, ShowReference } from './domain/inspection/show.ts'
-import type { StandstillFilter, Standstills } from './domain/inspection/standstills.ts'
-import type { FinishAnswer, FinishingJob } from './domain/job/finish/hand-over.ts'
-import type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
-import type { Engine } from './domain/operation/engine.ts'
-import type { RouteCounts } from './domain/operation/route-counts.ts'
-import type { ActOptions } from './domain/repair/act.ts'
-import type { AdoptOptions, ResetCopyOptions } from './domain/repair/move.ts'
+import type { ActOptions } from './domain/admin/act.ts'
+import type { EraseReference, EraseReport } from './domain/admin/erasure/erase.ts'
+import type { EraseOptions } from './domain/admin/erasure/options.ts'
+import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
+import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
+import type { PurgeOptions } from './domain/admin/purge/options.ts'
+import type { PurgeReport } from './domain/admin/purge/purge.ts'
+import type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
+import type { FinishAnswer, FinishingJob } from './domain/admin/repair/hand-over.ts'
+import type { AdoptOptions, ResetCopyOptions } from './domain/admin/repair/move.ts'
 import type {
   DiscardedMessage,
   DiscardReference,
@@ -27,11 +26,13 @@ import type {
   QuarantineFilter,
   QuarantineReference,
   RedrivenMessage,
-} from './domain/repair/quarantine.ts'
-import type { UndoReference } from './domain/repair/undo.ts'
+} from './domain/admin/repair/quarantine.ts'
+import type { UndoReference } from './domain/admin/repair/undo.ts'
+import type { Reconciled } from './domain/effect/options.ts'
+import type { Engine } from './domain/operation/engine.ts'
+import type { RouteCounts } from './domain/operation/route-counts.ts'
 import type { Horizon } from './domain/retention/horizon.ts'
-import type { PurgeOptions } from './domain/retention/options.ts'
-import type { PurgeReport } from './domain/retention/purge.ts'
+import type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
 import { FirstUse } from './shared/first-use.ts'
 import type * as Upkeep from './upkeep.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import type { OnceAdmin } from './admin.ts'
-import type { ResolveReference } from './domain/job/resolve.ts'
+import type { ResolveReference } from './domain/admin/reference.ts'
 
 export interface DeprecatedMembers {
   /** @deprecated Use `once.admin.resolve`. Here `final` is the default, unless `wholeOperation` is set. */

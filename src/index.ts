@@ -27,6 +27,26 @@ export type { Adoption, CopyReset } from './contracts/store/move.ts'
 export type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 export type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 export { createOnce, type OnceOptions } from './create-once.ts'
+export type { ActNotice, ActOptions } from './domain/admin/act.ts'
+export type { EraseReference, EraseReport, NotErased } from './domain/admin/erasure/erase.ts'
+export type { MessageMatch } from './domain/admin/erasure/match.ts'
+export type { EraseOptions } from './domain/admin/erasure/options.ts'
+export type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
+export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
+export type { PurgeOptions } from './domain/admin/purge/options.ts'
+export type { PurgeReport } from './domain/admin/purge/purge.ts'
+export type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
+export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/admin/repair/hand-over.ts'
+export type { AdoptOptions, ResetCopyOptions } from './domain/admin/repair/move.ts'
+export type {
+  DiscardedMessage,
+  DiscardReference,
+  Quarantined,
+  QuarantineFilter,
+  QuarantineReference,
+  RedrivenMessage,
+} from './domain/admin/repair/quarantine.ts'
+export type { UndoReference } from './domain/admin/repair/undo.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
 export {
   type CallContext,
@@ -48,12 +68,9 @@ export {
   providerKey,
   providers,
 } from './domain/effect/provider/index.ts'
-export type { EraseReference, EraseReport, NotErased } from './domain/erasure/erase.ts'
-export type { MessageMatch } from './domain/erasure/match.ts'
-export type { EraseOptions } from './domain/erasure/options.ts'
 export type { ConsumerEvent } from './domain/inbox/events.ts'
-export type { Identify } from './domain/inbox/identity.ts'
-export type { ReceivedMessage } from './domain/inbox/message.ts'
+export type { Identify } from './domain/inbox/message/identity.ts'
+export type { ReceivedMessage } from './domain/inbox/message/message.ts'
 export type {
   BatchContext,
   BatchHandler,
@@ -65,13 +82,7 @@ export type {
   HandlerContext,
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
-export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './domain/inspection/show.ts'
-export type { StandstillFilter, Standstills } from './domain/inspection/standstills.ts'
-export type { WorkerEvent } from './domain/job/events.ts'
-export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/job/finish/hand-over.ts'
 export type { Job, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
-export type { Op } from './domain/job/op.ts'
-export type { OperationReference, ResolveReference, UnaccountedFilter, UnfinishedFilter } from './domain/job/resolve.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
 export type {
   LeaseOptions,
@@ -80,8 +91,10 @@ export type {
   StepTransactionOptions,
   StopOptions,
 } from './domain/job/settings.ts'
-export type { Worker, WorkerHealth } from './domain/job/worker.ts'
-export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker-options.ts'
+export type { Op } from './domain/job/step/op.ts'
+export type { WorkerEvent } from './domain/job/worker/events.ts'
+export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'
+export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'
 export type {
   JobMessage,
   Listener,
@@ -98,30 +111,18 @@ export type { StatementOptions, TransactionOptions } from './domain/operation/op
 export { type Rejected, rejected } from './domain/operation/rejected.ts'
 export type { RouteCounts } from './domain/operation/route-counts.ts'
 export type { Outbox } from './domain/outbox/buffer.ts'
-export { createRelaySteps } from './domain/outbox/create-steps.ts'
-export type { RelayEvent } from './domain/outbox/events.ts'
 export type { Message } from './domain/outbox/message.ts'
 export type { OutboxOptions } from './domain/outbox/options.ts'
-export type { Relay, RelayHealth } from './domain/outbox/relay.ts'
-export type { RelayOptions } from './domain/outbox/relay-options.ts'
-export type { ClaimedBatch, RelaySteps } from './domain/outbox/steps.ts'
 export type { Checkpoint, Chunk, ChunkContext, ChunkOptions, StreamReference } from './domain/progress/chunk.ts'
-export type { ActNotice, ActOptions } from './domain/repair/act.ts'
-export type { AdoptOptions, ResetCopyOptions } from './domain/repair/move.ts'
-export type {
-  DiscardedMessage,
-  DiscardReference,
-  Quarantined,
-  QuarantineFilter,
-  QuarantineReference,
-  RedrivenMessage,
-} from './domain/repair/quarantine.ts'
-export type { UndoReference } from './domain/repair/undo.ts'
+export { createRelaySteps } from './domain/relay/create-steps.ts'
+export type { RelayEvent } from './domain/relay/events.ts'
+export type { RelayOptions } from './domain/relay/options.ts'
+export type { Relay, RelayHealth } from './domain/relay/relay.ts'
+export type { ClaimedBatch, RelaySteps } from './domain/relay/steps.ts'
 export type { Horizon, HorizonOptions } from './domain/retention/horizon.ts'
 export type { LateRepeatOptions } from './domain/retention/late-options.ts'
-export type { PurgeOptions } from './domain/retention/options.ts'
-export type { PurgeReport } from './domain/retention/purge.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
+export type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
 export type { WorkContext } from './domain/transaction/context.ts'
 export { canonicalJson } from './fingerprint/canonical-value.ts'
 export {

@@ -18,7 +18,7 @@ export function writeDeclarations(doors: readonly string[]): void {
     for (const [, path = ''] of code.replaceAll(COMMENT, '').matchAll(RELATIVE_IMPORT)) {
       sources.add(posix.join(posix.dirname(source), path))
     }
-    const target = source.replace('src/', 'dist/types/').replace(/\.ts$/, '.d.ts')
+    const target = posix.join('dist/types', source.replace(/\.ts$/, '.d.ts'))
     mkdirSync(dirname(target), { recursive: true })
     // API Extractor writes spaces as well.
     writeFileSync(

@@ -28,7 +28,7 @@ export function manifest(): Manifest {
 
 /** The source of a file in dist/, whose paths leave out the groups `adapters` and `tools`. */
 export function sourceOf(built: string): string {
-  const source = ['src/', 'src/adapters/', 'src/tools/']
+  const source = ['src/', 'src/adapters/', 'tools/']
     .map((group) => built.replace('./dist/', group).replace(/\.js$/, '.ts'))
     .find((path) => existsSync(path))
   if (source === undefined) throw new Error(`${built} has no source`)

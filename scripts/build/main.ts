@@ -25,25 +25,25 @@ import { writeSqlModules } from './sql-modules.ts'
 const CLIENT = 'src/client/'
 /** Started as processes of their own, so they need files of their own. */
 const CHILDREN = [
-  'src/tools/cli/demo/consumer-child.ts',
-  'src/tools/cli/demo/relay-child.ts',
-  'src/tools/drill/process/child.ts',
-  'src/tools/drill/runner/child.ts',
+  'tools/cli/demo/consumer-child.ts',
+  'tools/cli/demo/relay-child.ts',
+  'tools/drill/process/child.ts',
+  'tools/drill/runner/child.ts',
 ]
 /** Its chunk also holds the static imports of the main door. Modules loaded at first use get chunks of their own. */
 const CORE = /\/src\/index\.ts$/
 /**
  * The parts of the testing door that have side effects on import. Without them the door holds only functions, so a
- * drill file bundles only those that it uses (src/tools/drill/file/compile.ts).
+ * drill file bundles only those that it uses (tools/drill/file/compile.ts).
  */
-const SUITES = /\/conformance(\/|\.ts$)/
-const PROVIDER = /\/src\/tools\/testing\/provider\//
+const SUITES = /\/tools\/conformance\//
+const PROVIDER = /\/tools\/testing\/provider\//
 
 async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks: string): Promise<void> {
   const extension = format === 'esm' ? 'js' : 'cjs'
   const build = await rolldown({
     input: Object.fromEntries(
-      sources.map((source) => [source.replace(/^src\/(adapters\/|tools\/)?|\.ts$/g, ''), source]),
+      sources.map((source) => [source.replace(/^(src\/adapters|src|tools)\/|\.ts$/g, ''), source]),
     ),
     // Packages and Node's own modules are the user's.
     external: (id) => !/^[./]/.test(id),
@@ -89,6 +89,6 @@ writeFileSync('dist/types/package.json', '{ "type": "commonjs" }\n')
 for (const { types, source } of doors()) {
   const folder = dirname(types)
   mkdirSync(folder, { recursive: true })
-  const path = relative(folder, source.replace('src/', 'dist/types/')).replace(/\.ts$/, '.js')
+  const path = relative(folder, `dist/types/${source}`).replace(/\.ts$/, '.js')
   writeFileSync(types, `export * from '${path.startsWith('.') ? path : `./${path}`}'\n`)
 }

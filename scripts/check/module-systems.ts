@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import ts from 'typescript'
-import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
+import { startPostgres } from '../../tools/services/postgres.ts'
 
 const execute = promisify(execFile)
 const TOOL_TIMEOUT_MS = 180_000

@@ -1,4 +1,4 @@
-/** Checks src and sql by the rules of ./sql-rules.ts. */
+/** Checks src, tools and sql by the rules of ./sql-rules.ts. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { builtSql, migrationProblems } from './sql-rules.ts'
@@ -12,7 +12,8 @@ function filesUnder(folder: string, end: string): string[] {
 
 const migrations = filesUnder('sql', '.sql')
 const problems = [
-  ...filesUnder('src', '.ts')
+  ...['src', 'tools']
+    .flatMap((folder) => filesUnder(folder, '.ts'))
     .filter((path) => !path.endsWith('.sql.ts'))
     .flatMap((path) => builtSql(path, readFileSync(path, 'utf8'))),
   ...migrations.flatMap((path) => migrationProblems(basename(path), readFileSync(path, 'utf8'))),
@@ -22,5 +23,5 @@ if (problems.length > 0) {
   console.error('Bind values as parameters, quote identifiers with quoted(), or say why not: // sql-built: reason')
   process.exitCode = 1
 } else {
-  console.log(`${migrations.length} migrations are well-formed and no SQL in src is built from strings`)
+  console.log(`${migrations.length} migrations are well-formed and no SQL in src or tools is built from strings`)
 }

@@ -2,22 +2,27 @@
  * Guarantees: the documents explain every id that stands in the name of a test, and every explained id has a test.
  *
  * An id (I.., R.., B.., SC.., T..) is explained by a heading that begins with it, or by a row of a table with a cell that
- * holds nothing but ids. docs/evidence.md lists the tests of each id and is written by `--write`. A new test needs no
- * change there; a test that was renamed or removed does.
+ * holds nothing but ids. Every run lists the tests of each id in .tmp/evidence.md, which git ignores.
  */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { type Claim, idsOf, readClaims } from './claims.ts'
 
-const EXPLAINING = ['docs/reference/guarantees.md', 'docs/reference/failure-classes.md', 'docs/reference/threats.md']
-const EVIDENCE = 'docs/evidence.md'
+const EXPLAINING = [
+  'docs/reference/guarantees.md',
+  'docs/reference/failure-classes.md',
+  'docs/reference/threats.md',
+  'scripts/docs/requirements.md',
+]
+const EVIDENCE = '.tmp/evidence.md'
 const HEADING = /^#+ (I\d+) /gm
 const CELL = /\| *((?:(?:I|R|B|SC|T)\d+(?:, )?)+) *(?=\|)/g
 const LABEL = /^(?:(?:I|R|B|SC|T)\d+(?:-[A-Z]+\d+)?[, ]*)+(?:: *)?/
 const INTRODUCTION = `# Evidence
 
-Written by \`npm run docs:guarantees\`. The tests of each [guarantee](guarantees.md), then the files with tests for the ids of
-the [failures](failure-classes.md) and [threats](threats.md). The tests are in the repository, not in the package; there
-\`npx vitest run -t 'I1\\b'\` runs those of I1. \`…\` stands for values that a test fills in.
+Written by \`npm run check -- guarantees\`. The tests of each [guarantee](../docs/reference/guarantees.md), then the files with
+tests for each [requirement and scenario](../test/requirements.md), [failure](../docs/reference/failure-classes.md) and
+[threat](../docs/reference/threats.md). \`npx vitest run -t 'I1\\b'\` runs the tests of I1. \`…\` stands for values that a test fills in.
 `
 
 const order = ['I', 'R', 'B', 'SC', 'T']
@@ -68,31 +73,15 @@ function evidence(): string {
   return [INTRODUCTION, ...sections, `## Other ids\n\n| Id | Files |\n| --- | --- |\n${rows.join('\n')}\n`].join('\n')
 }
 
-/** Entries of the page, each with its id; a row of the table gives one entry for each file. */
-function entriesOf(page: string): ReadonlySet<string> {
-  const entries = new Set<string>()
-  let id = ''
-  for (const line of page.split('\n')) {
-    id = /^## (.*)/.exec(line)?.[1] ?? id
-    if (line.startsWith('- ')) entries.add(`${id}: ${line.slice(2)}`)
-    const [, row, files = ''] = /^\| ([A-Z]+\d+) \| (.*) \|$/.exec(line) ?? []
-    if (row !== undefined) for (const file of files.split(', ')) entries.add(`${row}: ${file}`)
-  }
-  return entries
-}
+mkdirSync(dirname(EVIDENCE), { recursive: true })
+writeFileSync(EVIDENCE, evidence())
 
-const current = evidence()
-if (process.argv.includes('--write')) writeFileSync(EVIDENCE, current)
-const known = entriesOf(current)
 const problems = [
   ...[...explained].filter((id) => !proven.has(id)).map((id) => `${id} is explained and stands in the name of no test`),
   ...[...proven]
     .filter((id) => !explained.has(id))
     .map((id) => `${id} stands in the name of a test and is explained nowhere`),
-  ...[...entriesOf(readFileSync(EVIDENCE, 'utf8'))]
-    .filter((entry) => !known.has(entry))
-    .map((entry) => `${EVIDENCE} names a test that does not exist; run npm run docs:guarantees: ${entry}`),
 ]
 for (const problem of problems) console.error(problem)
 if (problems.length > 0) process.exitCode = 1
-else console.log(`${explained.size} ids are explained, ${claims.length} tests and cases were read`)
+else console.log(`${explained.size} ids are explained, ${claims.length} tests and cases were read: see ${EVIDENCE}`)

@@ -25,7 +25,7 @@ export function idsOf(text: string): ReadonlySet<string> {
 /** The claims of all tests and conformance cases, in order of their files. */
 export function readClaims(): readonly Claim[] {
   return [
-    ...filesBelow('src', '.cases.ts'),
+    ...filesBelow('tools', '.cases.ts'),
     ...filesBelow('test', '.cases.ts'),
     ...filesBelow('test', '.test.ts'),
   ].flatMap(claimsOf)

@@ -32,14 +32,14 @@ const pool = new pg.Pool()`,
 import amqp from 'amqplib'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from 'effectively-once/rabbitmq'
 declare const url: string`,
-  'src/contracts/broker/conformance/index.ts': `
+  'tools/conformance/broker/index.ts': `
 import { type BrokerHarness, brokerConformance } from 'effectively-once/testing'
 import { test } from 'vitest'
 declare const harness: BrokerHarness`,
   'src/client/operation.ts': `
 import { createOperation, memoryStorage } from 'effectively-once/client'
 const storage = memoryStorage()`,
-  'src/tools/drill/runner/in-tests.ts': `import { assertPassed, drill } from 'effectively-once/testing'`,
+  'tools/drill/runner/in-tests.ts': `import { assertPassed, drill } from 'effectively-once/testing'`,
   'src/fingerprint/canonical-value.ts': `import { canonicalJson } from 'effectively-once'`,
   'src/fingerprint/fingerprint.ts': `import { fingerprint } from 'effectively-once'`,
   'src/fingerprint/request.ts': `
@@ -69,7 +69,7 @@ import { type Context, Hono } from 'hono'
 import { idempotency, onceOf } from 'effectively-once/hono'
 type Env = { Variables: { tenant: string } }
 const app = new Hono<Env>()`,
-  // Stands for @types/koa, which needs skipLibCheck. test/plugins uses the real types.
+  // Stands for @types/koa, which needs skipLibCheck. test/adapters/frameworks/plugins uses the real types.
   'src/adapters/frameworks/koa/index.ts': `${APPLICATION}
 import { idempotency, type KoaContext, onceOf } from 'effectively-once/koa'
 declare namespace Koa {
@@ -133,18 +133,18 @@ declare const connectionString: string, email: string`,
 import pg from 'pg'
 import { postgres } from 'effectively-once/postgres'
 declare const connectionString: string`,
-  'src/tools/testing/provider/fake-provider.ts': `
+  'tools/testing/provider/fake-provider.ts': `
 import assert from 'node:assert/strict'
 import { fakeProvider } from 'effectively-once/testing'`,
 }
 
-/** The examples of all docstrings in `src`, written as modules below `folder`, which must be inside the package. */
+/** The examples of all docstrings in `src` and `tools`, written as modules below `folder`, which must be inside the package. */
 export function writeDocstringExamples(folder: string): readonly { readonly name: string; readonly file: string }[] {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
-  const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
+  const sources = ['src', 'tools']
+    .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) => join(folder, path)))
     .filter((path) => path.endsWith('.ts'))
-    .map((path) => join('src', path))
   return sources.sort().flatMap((path) =>
     examplesIn(readFileSync(path, 'utf8')).map(({ line, code }) => {
       const name = `${path}:${line}`

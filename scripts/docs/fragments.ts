@@ -15,7 +15,7 @@ declare const scope: () => string, intent: (transfer: Transfer) => Omit<Transfer
   'docs/guides/client.md': `
 import { createOperation } from 'effectively-once/client'
 declare const url: string, body: { cents: number }`,
-  // The classes stand for the client that Prisma generates. test/libraries uses the real one.
+  // The classes stand for the client that Prisma generates. test/adapters/stores/postgres/libraries uses the real one.
   'docs/integrations/database-libraries.md': `
 import { joinPool, outside } from 'effectively-once/postgres'
 declare class PrismaPg { constructor(pool: pg.Pool) }

@@ -9,18 +9,18 @@ import ts from 'typescript'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
+import { ERASE_OPTIONS } from '../../src/domain/admin/erasure/options.ts'
+import { PURGE_OPTIONS } from '../../src/domain/admin/purge/options.ts'
 import { EFFECT_OPTIONS } from '../../src/domain/effect/settings.ts'
-import { ERASE_OPTIONS } from '../../src/domain/erasure/options.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
 import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
 import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/settings.ts'
-import { WORKER_OPTIONS } from '../../src/domain/job/worker-options.ts'
+import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
 import { STATEMENT_OPTIONS, TRANSACTION_OPTIONS } from '../../src/domain/operation/options.ts'
 import { OUTBOX_OPTIONS } from '../../src/domain/outbox/options.ts'
-import { RELAY_OPTIONS } from '../../src/domain/outbox/relay-options.ts'
+import { RELAY_OPTIONS } from '../../src/domain/relay/options.ts'
 import { HORIZON_OPTIONS } from '../../src/domain/retention/horizon.ts'
-import { PURGE_OPTIONS } from '../../src/domain/retention/options.ts'
 import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
 import { ROUTE_OPTIONS } from '../../src/http/option-table.ts'
 import { WEBHOOK_OPTIONS } from '../../src/http/webhook/options.ts'
@@ -66,8 +66,8 @@ const SECTIONS: readonly Section[] = [
   { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions', START_OPTIONS] },
   {
     title: 'once.worker',
-    options: ['src/domain/job/worker-options.ts', 'WorkerOptions', WORKER_OPTIONS],
-    events: ['src/domain/job/events.ts', 'WorkerReport'],
+    options: ['src/domain/job/worker/options.ts', 'WorkerOptions', WORKER_OPTIONS],
+    events: ['src/domain/job/worker/events.ts', 'WorkerReport'],
   },
   {
     title: 'once.schedule',
@@ -76,8 +76,8 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'once.relay',
-    options: ['src/domain/outbox/relay-options.ts', 'RelayOptions', RELAY_OPTIONS],
-    events: ['src/domain/outbox/events.ts', 'RelayReport'],
+    options: ['src/domain/relay/options.ts', 'RelayOptions', RELAY_OPTIONS],
+    events: ['src/domain/relay/events.ts', 'RelayReport'],
   },
   {
     title: 'once.consumer',
@@ -92,8 +92,8 @@ const SECTIONS: readonly Section[] = [
     options: ['src/adapters/brokers/rabbitmq/options.ts', 'RabbitQueueOptions', QUEUE_OPTIONS],
   },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
-  { title: 'once.admin.purge', options: ['src/domain/retention/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
-  { title: 'once.admin.erase', options: ['src/domain/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
+  { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
+  { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
 ]
 
 const INTRODUCTION = `# Options and events

@@ -9,13 +9,13 @@
  */
 import { parseArgs } from 'node:util'
 import { type Pair, pairs } from '../../examples/zoo/pairs.ts'
-import type { Advice } from '../../src/tools/drill/advice/advise.ts'
-import { type DrillOptions, drill } from '../../src/tools/drill/drill.ts'
-import { adviceFor } from '../../src/tools/drill/report/findings.ts'
-import { steps, verdictText } from '../../src/tools/drill/report/story.ts'
-import type { WindowResult } from '../../src/tools/drill/run/campaign.ts'
-import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
-import { startRabbit } from '../../src/tools/testing/services/rabbitmq.ts'
+import type { Advice } from '../../tools/drill/advice/advise.ts'
+import { type DrillOptions, drill } from '../../tools/drill/drill.ts'
+import { adviceFor } from '../../tools/drill/report/findings.ts'
+import { steps, verdictText } from '../../tools/drill/report/story.ts'
+import type { WindowResult } from '../../tools/drill/run/campaign.ts'
+import { startPostgres } from '../../tools/services/postgres.ts'
+import { startRabbit } from '../../tools/services/rabbitmq.ts'
 import { withThird } from '../ci/third.ts'
 
 const PAIR_MS_MAX = 20_000

@@ -1,14 +1,14 @@
 /** Mutants of messages that are sent at most once, of consumers without marks, and of replies. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const ALREADY_DONE = 'test/inbox/already-done.heavy.test.ts'
+const ALREADY_DONE = 'test/domain/inbox/already-done.heavy.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [
-  ...inFile('src/domain/outbox/at-most-once.ts', {
+  ...inFile('src/domain/relay/at-most-once.ts', {
     'at-most-once-sent-without-the-lane': [
       'if (!this.#own.answered(await deleteRows(this.#settings, this.#own.lease, rows), at)) return',
       'this.#own.answered(await deleteRows(this.#settings, this.#own.lease, rows), at)',
-      'test/outbox/at-most-once.heavy.test.ts',
+      'test/domain/relay/at-most-once.heavy.test.ts',
       'a relay that loses its lane between the read and the delete',
     ],
   }),
@@ -20,11 +20,11 @@ export const consumerMutants: readonly Mutant[] = [
       'another constraint of the table stays a failure',
     ],
   }),
-  ...inFile('src/domain/inbox/fallback.ts', {
+  ...inFile('src/domain/inbox/fallback/fallback.ts', {
     'reply-skipped-for-redelivered-requests': [
       "verdicts[index] === 'duplicate' && !this.isRequest(one)",
       "verdicts[index] === 'duplicate' && one !== undefined",
-      'test/inbox/replies.heavy.test.ts',
+      'test/domain/inbox/replies.heavy.test.ts',
       'memory R65: duplicates that are delivered again together',
     ],
   }),

@@ -2,19 +2,19 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 export const drillResultMutants: readonly Mutant[] = [
-  ...inFile('src/tools/drill/run/tally.ts', {
+  ...inFile('tools/drill/run/tally.ts', {
     'interrupted-drill-keeps-late-verdicts': [
       'add(results: readonly WindowResult[]): void { if (this.ended.aborted) return',
       'add(results: readonly WindowResult[]): void {',
-      'test/drill/outcome.test.ts',
+      'test/tools/drill/outcome.test.ts',
       'arrive after an interruption are dropped',
     ],
   }),
-  ...inFile('src/tools/drill/report/certificate.ts', {
+  ...inFile('tools/drill/report/certificate.ts', {
     'partial-drill-is-certified': [
       'passed: result.passed && complete,',
       'passed: result.passed,',
-      'test/drill/outcome.test.ts',
+      'test/tools/drill/outcome.test.ts',
       'does not look like that of a whole one',
     ],
   }),

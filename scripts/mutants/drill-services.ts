@@ -2,19 +2,19 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 export const drillServiceMutants: readonly Mutant[] = [
-  ...inFile('src/tools/drill/resources/redis-locks.ts', {
+  ...inFile('tools/drill/resources/redis-locks.ts', {
     'drill-expires-the-mark-of-finished-work': [
       '> leftMs + ageMs',
       '> leftMs',
-      'test/drill/protocol-steps.test.ts',
+      'test/tools/drill/protocol-steps.test.ts',
       'is a lock only if finished work deletes it',
     ],
   }),
-  ...inFile('src/tools/drill/run/find-windows.ts', {
+  ...inFile('tools/drill/run/find-windows.ts', {
     'drill-overlooks-unknown-bytes-between-kills': [
       '{ unreadBefore = 0, unreadAfter = unreadBefore } = boundary',
       '[unreadBefore, unreadAfter] = [0, 0]',
-      'test/drill/protocol-steps.test.ts',
+      'test/tools/drill/protocol-steps.test.ts',
       'between them are not equal',
     ],
   }),

@@ -1,10 +1,10 @@
 /** Mutants of jobs that finish the operation of a caller. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const FINISH = 'test/http/finish.test.ts'
+const FINISH = 'test/http/flows/finish.test.ts'
 
 export const finishMutants: readonly Mutant[] = [
-  ...inFile('src/domain/job/history.ts', {
+  ...inFile('src/domain/job/step/history.ts', {
     'finish-renamed-step-charges-again': [
       'if (skipped !== undefined) throw',
       'if (false) throw',
@@ -12,7 +12,7 @@ export const finishMutants: readonly Mutant[] = [
       'another name in any order',
     ],
   }),
-  ...inFile('src/domain/job/op.ts', {
+  ...inFile('src/domain/job/step/op.ts', {
     'finish-fallback-after-other-steps': [
       'this.#history.isShared && isOnceError(error)',
       'false',
@@ -20,7 +20,7 @@ export const finishMutants: readonly Mutant[] = [
       'a fallback after the error',
     ],
   }),
-  ...inFile('src/domain/job/attempt.ts', {
+  ...inFile('src/domain/job/owner/attempt.ts', {
     'finish-retry-repeats-step-of-job': [
       '(unordered && finisherOf(job?.kind) !== undefined)',
       'false',
@@ -40,7 +40,7 @@ export const finishMutants: readonly Mutant[] = [
       'stops at other steps although it has failures left',
     ],
   }),
-  ...inFile('src/domain/job/may-take.ts', {
+  ...inFile('src/domain/job/owner/may-take.ts', {
     'finish-retry-is-another-kind': [
       'ownKind(job) !== ownKind(caller)',
       'job.kind !== caller.kind',
@@ -52,10 +52,10 @@ export const finishMutants: readonly Mutant[] = [
     'finish-unchecked-request-begun': ['!hasBegun(steps)', 'false', FINISH, 'failed before its first step'],
     'finish-key-expires-with-the-job': ['...ofKind, retentionMs,', '...ofKind,', FINISH, 'by the options of the route'],
   }),
-  ...inFile('src/domain/job/finish/caller.ts', {
+  ...inFile('src/domain/operation/caller.ts', {
     'finish-payload-readable': ['ring === undefined ? data', 'true ? data', FINISH, 'stay encrypted if the route'],
   }),
-  ...inFile('src/domain/job/finish/hand-over.ts', {
+  ...inFile('src/domain/admin/repair/hand-over.ts', {
     'finish-operator-without-keys': [
       'part !== undefined && ring === undefined',
       'false',

@@ -2,17 +2,17 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 export const formMutants: readonly Mutant[] = [
-  ...inFile('src/http/form/cookies.ts', {
+  ...inFile('src/http/response/form-cookies.ts', {
     'restored-form-signs-in-later': [
       '<= REPEATED_MS ? cookies : []',
       '>= 0 ? cookies : []',
-      'test/http/form-details.test.ts',
+      'test/http/form/form-details.test.ts',
       'repeated for one minute only',
     ],
     'shared-form-key-signs-in-another': [
       'browser !== browserOf(sender, cookies)',
       'browser === undefined',
-      'test/http/form-details.test.ts',
+      'test/http/form/form-details.test.ts',
       'another browser with the same key gets no cookies',
     ],
   }),
@@ -20,7 +20,7 @@ export const formMutants: readonly Mutant[] = [
     'weak-key-in-use-is-refused': [
       ' || (await isInUse(engine, id, tx))',
       '',
-      'test/operation/weak-keys.test.ts',
+      'test/domain/operation/weak-keys.test.ts',
       'refuses it unless it is in use already',
     ],
   }),

@@ -1,7 +1,7 @@
 /** Mutants of guarded routes and fingerprints: the timing of responses, access to them, and the equality of requests. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const SCENARIOS = 'test/http/scenarios.test.ts'
+const SCENARIOS = 'test/http/flows/scenarios.test.ts'
 const FAILURES = 'test/http/failures.test.ts'
 const REQUEST = 'test/fingerprint/request.test.ts'
 const on = (name: string): string => `routes on memory node ${name}`
@@ -19,7 +19,7 @@ export const httpMutants: readonly Mutant[] = [
     'decorator-without-a-guard-is-silent': [
       'next.handle().pipe(tap({ complete }))',
       'next.handle()',
-      'test/http/nestjs-module.test.ts',
+      'test/adapters/frameworks/nestjs-module.test.ts',
       'only a class without it is reported',
     ],
   }),
@@ -27,7 +27,7 @@ export const httpMutants: readonly Mutant[] = [
     'traced-handler-runs-unguarded': [
       'isSameRoute(method, handler)',
       'method === handler',
-      'test/http/nestjs-module.test.ts',
+      'test/adapters/frameworks/nestjs-module.test.ts',
       'keeps its guard after tracing',
     ],
   }),
@@ -35,7 +35,7 @@ export const httpMutants: readonly Mutant[] = [
     'route-before-the-plugin-runs-unguarded': [
       "app.addHook('onRequest', refuseMissedRoute)",
       '',
-      'test/http/fastify-plugin.test.ts',
+      'test/adapters/frameworks/fastify-plugin.test.ts',
       'added before the plugin had loaded is refused',
     ],
   }),
@@ -61,11 +61,11 @@ export const httpMutants: readonly Mutant[] = [
       'routes on memory koa SC19, B03: a caller that hangs up (end) in the moment of the answer',
     ],
   }),
-  ...inFile('src/domain/job/late-save.ts', {
+  ...inFile('src/domain/job/owner/late-save.ts', {
     'told-answers-held-without-bound': [
       'if (heldBytes + bytes > HELD_BYTES_MAX) return undefined',
       '',
-      'test/http/outage.heavy.test.ts',
+      'test/http/reports/outage.heavy.test.ts',
       'T6: answers that wait to be stored are bounded',
     ],
   }),
@@ -119,7 +119,7 @@ export const httpMutants: readonly Mutant[] = [
       on('a time-ordered key from before the retention is refused if the route checks that'),
     ],
   }),
-  ...inFile('src/http/request/attempt.ts', {
+  ...inFile('src/http/flows/attempt.ts', {
     'route-left-out-of-the-scope': [
       'route === undefined ? tenant : [...tenant, route]',
       'tenant',
@@ -131,13 +131,13 @@ export const httpMutants: readonly Mutant[] = [
     'renamed-route-forgets-its-keys': [
       '(names[0] ?? operation)',
       'operation',
-      'test/http/route-names.test.ts',
+      'test/http/routes/route-names.test.ts',
       'two spellings that start at once agree on one name',
     ],
     'former-names-of-a-route-ignored': [
       'names.filter((other) => other !== name)',
       '[]',
-      'test/http/route-names.test.ts',
+      'test/http/routes/route-names.test.ts',
       'records under each name from before table file 0015 are found',
     ],
   }),
@@ -145,7 +145,7 @@ export const httpMutants: readonly Mutant[] = [
     'formatted-refusal-ends-doubt': [
       "if (rule !== undefined && rule !== 'refused') return false",
       '',
-      'test/http/first-deployment.test.ts',
+      'test/http/flows/first-deployment.test.ts',
       'the client stays in doubt after an error handler',
     ],
   }),
@@ -153,7 +153,7 @@ export const httpMutants: readonly Mutant[] = [
     'refusal-of-a-double-submit-stored': [
       'storeIf: () => false',
       'storeIf: () => true',
-      'test/http/first-deployment.test.ts',
+      'test/http/flows/first-deployment.test.ts',
       'a refused request without a key may be sent again at once',
     ],
   }),
@@ -161,7 +161,7 @@ export const httpMutants: readonly Mutant[] = [
     'late-write-after-a-timeout-answer-commits': [
       'status < 500 && status !== 408',
       'true',
-      'test/postgres/guarded-late.test.ts',
+      'test/adapters/stores/postgres/guarded/late.test.ts',
       'cannot duplicate the writes of its retry',
     ],
   }),
@@ -185,7 +185,7 @@ export const httpMutants: readonly Mutant[] = [
     'copy-of-a-body-has-another-length': [
       'chunk === null && size === length ? bytes : undefined',
       'bytes',
-      'test/http/node-internals.test.ts',
+      'test/http/node/node-internals.test.ts',
       'is whole for guard and parser',
     ],
   }),

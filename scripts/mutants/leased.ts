@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { inFile, type Mutant } from './mutant.ts'
 
-const SUITE = 'test/conformance/job.test.ts'
-const JOBS = 'test/postgres/jobs.test.ts'
+const SUITE = 'test/tools/conformance/job.test.ts'
+const JOBS = 'test/adapters/stores/postgres/job/jobs.test.ts'
 const STALE = 'SC3, SC5, SC47, B23: after a takeover every write of the former owner is fenced'
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
@@ -84,7 +84,7 @@ export const leasedMutants: readonly Mutant[] = [
       'for share)',
       ')',
       'I5: a step that is committing when its lease ends is not taken over before',
-      'test/postgres/jobs-races.test.ts',
+      'test/adapters/stores/postgres/job/races.test.ts',
     ],
   }),
   ...inStatement('leases', 'take_over', {
@@ -146,7 +146,7 @@ export const leasedMutants: readonly Mutant[] = [
     'group-completes-without-fence': [
       'o.token = u.token and o.fence = coalesce(u.fence, p_fence[1])\n',
       'o.token = u.token\n',
-      'test/postgres/jobs-faults.heavy.test.ts',
+      'test/adapters/stores/postgres/job/faults.heavy.test.ts',
       'pipelined pool I3: of many operations that are completed at once, those with another fence are fenced',
     ],
     'renew-without-fence': [
@@ -158,7 +158,7 @@ export const leasedMutants: readonly Mutant[] = [
     'group-of-steps-without-fence': [
       'from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence',
       'from given u join :schema.operation o on o.id = u.id and o.token = u.token',
-      'test/postgres/jobs-faults.heavy.test.ts',
+      'test/adapters/stores/postgres/job/faults.heavy.test.ts',
       'pipelined pool of many steps that are written at once, those with another fence are fenced',
     ],
     'step-begins-without-lease': [
@@ -176,7 +176,7 @@ export const leasedMutants: readonly Mutant[] = [
     'step-without-transaction-id': [
       '  if p_xid is not null and pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then\n    raise',
       '  if false then\n    raise',
-      'test/postgres/jobs.test.ts',
+      'test/adapters/stores/postgres/job/jobs.test.ts',
       'B110: a step whose work gets commit past tx is not stored',
     ],
     'uncommitted-job-is-told': [
@@ -196,13 +196,13 @@ export const leasedMutants: readonly Mutant[] = [
     'proof-ignores-a-changed-effect': [
       'and :seen::text = row(',
       "and '' <> row(",
-      'test/postgres/jobs-resolution.test.ts',
+      'test/adapters/stores/postgres/job/resolution.test.ts',
       'the effect gets its answer',
     ],
     'proof-ignores-a-new-owner': [
       'where :operation::text = case',
       "where '' <> case",
-      'test/postgres/jobs-resolution.test.ts',
+      'test/adapters/stores/postgres/job/resolution.test.ts',
       'the operation gets an owner',
     ],
   }),
@@ -224,31 +224,31 @@ export const leasedMutants: readonly Mutant[] = [
     'doubt-ignored': [
       "return hasReconcile ? 'reconcile' : 'unknown'",
       "return 'call'",
-      'test/effect/decide.test.ts',
+      'test/domain/effect/decide.test.ts',
       'I10, I11, R17: with doubt nothing is called but by a key that is alive',
     ],
     'earlier-doubt-forgotten': [
       'return { refused: false, doubt: !settled, keySpoiled: false }',
       'return { refused: false, doubt: false, keySpoiled: false }',
-      'test/effect/decide.test.ts',
+      'test/domain/effect/decide.test.ts',
       'R44, B86, B87: transient of the attempt, doubt before: true',
     ],
     'spoiled-key-sent-again': [
       'if (keyed && keyAlive && !keySpoiled) return',
       'if (keyed && keyAlive) return',
-      'test/effect/decide.test.ts',
+      'test/domain/effect/decide.test.ts',
       'I10, I11, R17: with doubt nothing is called but by a key that is alive',
     ],
     'expired-key-sent-again': [
       'if (keyed && keyAlive && !keySpoiled) return',
       'if (keyed && !keySpoiled) return',
-      'test/effect/decide.test.ts',
+      'test/domain/effect/decide.test.ts',
       'I10, I11, R17: with doubt nothing is called but by a key that is alive',
     ],
     'not-applied-believed-at-once': [
       'if (left > 0) return',
       'if (left > Number.POSITIVE_INFINITY) return',
-      'test/effect/decide.test.ts',
+      'test/domain/effect/decide.test.ts',
       'not while the last attempt may still be under way',
     ],
   }),
@@ -256,25 +256,25 @@ export const leasedMutants: readonly Mutant[] = [
     'late-answer-dropped': [
       'if (!isStored) await this.#submitAnswer(known, value)',
       '',
-      'test/job/late-answer.test.ts',
+      'test/domain/job/late-answer.test.ts',
       'I5, I11: an owner that finds itself replaced when it stores its answer has the answer stored as proof',
     ],
     'changed-own-key-is-sent': [
       'return resumed(effect, state,',
       'return resumed({ ...effect, providerKey: key ?? effect.providerKey }, state,',
-      'test/effect/own-key.test.ts',
+      'test/domain/effect/own-key.test.ts',
       'memory R16, I10: with keyed, a key that changes between attempts is reported, and the first one is sent again',
     ],
     'key-made-anew-for-each-attempt': [
       'idempotencyKey: known.providerKey,\n      attempt: known.attempts,\n      signal,',
       'idempotencyKey: this.#keyOf(known.attempts),\n      attempt: known.attempts,\n      signal,',
-      'test/job/run-memory.test.ts',
+      'test/domain/job/run-memory.test.ts',
       'R16, I10: a keyed effect whose answer was lost is charged once',
     ],
     'look-believed-against-the-provider': [
       'if (known.looks === LOOKS_REFUTED) {',
       'if (false) {',
-      'test/job/contradictions.test.ts',
+      'test/domain/job/contradictions.test.ts',
       'I11: an effect that the provider calls applied is not repeated because a look does not find it',
     ],
   }),
@@ -282,7 +282,7 @@ export const leasedMutants: readonly Mutant[] = [
     'large-result-fails-the-effect': [
       'const { stored, told } = encodeDone(plain, bytesMax)',
       'const stored = { outcome: encodeOutcome(plain, bytesMax), outcomeVersion: 1 }; const told = stored',
-      'test/job/large-results.test.ts',
+      'test/domain/job/large-results.test.ts',
       'I11, at-most-once: a result that is too large to be kept is no failure: the operation goes on with it',
     ],
   }),
@@ -290,7 +290,7 @@ export const leasedMutants: readonly Mutant[] = [
     'declined-fetch-taken-for-a-result': [
       'if (!isFetched(result) || result.ok) return result',
       'if (!isFetched(result) || result.status > 0) return result',
-      'test/job/strange-calls.test.ts',
+      'test/domain/job/strange-calls.test.ts',
       'I11: a failed Response of fetch is classified, and not taken for a result',
     ],
   }),
@@ -298,43 +298,43 @@ export const leasedMutants: readonly Mutant[] = [
     'request-shared-between-attempts': [
       'return JSON.parse(request) as Request',
       'return (((frozen as unknown as Record<string, unknown>)[request] ??= JSON.parse(request)) as Request)',
-      'test/job/run-memory.test.ts',
+      'test/domain/job/run-memory.test.ts',
       'I10: changes that an attempt makes to its request are not sent by the next attempt',
     ],
   }),
-  ...inFile('src/domain/job/attempt.ts', {
+  ...inFile('src/domain/job/owner/attempt.ts', {
     'steps-left-running-forgotten': [
       'if (!run.isIdle) await',
       'if (false) await',
-      'test/job/left-running.test.ts',
+      'test/domain/job/left-running.test.ts',
       'I11: an operation does not succeed while a charge that its handler has not waited for may have happened',
     ],
   }),
-  ...inFile('src/domain/job/op.ts', {
+  ...inFile('src/domain/job/step/op.ts', {
     'step-of-a-stopped-owner-ends-the-process': [
       'if (this.#held.stopped !== undefined) void handled(answer)',
       '',
-      'test/job/left-running.test.ts',
+      'test/domain/job/left-running.test.ts',
       'R31: a memo that its handler does not wait for yet ends no process when the operation is given back',
     ],
     'another-request-under-a-stored-intent': [
       'stored.effect.requestHash !== settings.requestHash',
       'false',
-      'test/job/operation.test.ts',
+      'test/domain/job/operation.test.ts',
       'changed code does not run over the stored history of another one',
     ],
   }),
-  ...inFile('src/domain/job/history.ts', {
+  ...inFile('src/domain/job/step/history.ts', {
     'order-of-steps-not-compared': [
       'if (this.#ordered && there !== undefined && there.name !== name) {',
       'if (false) {',
-      'test/job/history.test.ts',
+      'test/domain/job/history.test.ts',
       'another name in its place is STEP_CHANGED',
     ],
     'step-left-out-unnoticed': [
       'if (!this.#started.has(name)) throw',
       'if (false) throw',
-      'test/job/history.test.ts',
+      'test/domain/job/history.test.ts',
       'ending without a stored step is STEP_CHANGED',
     ],
   }),
@@ -342,13 +342,13 @@ export const leasedMutants: readonly Mutant[] = [
     'outage-counted-as-lost-at-work': [
       ' || !wasAtWork(error)) return',
       ') return',
-      'test/runners/lost-connection.test.ts',
+      'test/adapters/runners/lost-connection.test.ts',
       'SC50: an outage makes no job poison, however often it is delivered meanwhile',
     ],
     'lost-connection-not-counted': [
       "if (guarded.mode !== 'atomic' || !isOnceError(error) || !wasAtWork(error)) return undefined",
       "if (guarded.mode === 'atomic' || !isOnceError(error) || !wasAtWork(error)) return undefined",
-      'test/runners/lost-connection.test.ts',
+      'test/adapters/runners/lost-connection.test.ts',
       'SC54: a job whose statement crashes the server is poison after 10 deliveries, and not before',
     ],
   }),
@@ -370,21 +370,21 @@ export const leasedMutants: readonly Mutant[] = [
     'handler-begins-behind-stop': [
       'if (engine.runs.isStopping) throw new Stopping()',
       '',
-      'test/job/stop.test.ts',
+      'test/domain/job/stop.test.ts',
       'a run that is claiming when the process stops gives its lease back: its handler does not start',
     ],
   }),
-  ...inFile('src/domain/job/lease.ts', {
+  ...inFile('src/domain/lease/lease.ts', {
     'own-deadline-ignored': [
       'if (late >= 0) this.lose(',
       'if (late >= 1e9) this.lose(',
-      'test/job/held-lease.test.ts',
+      'test/domain/job/held-lease.test.ts',
       'I5, SC7: an owner that was held up past its lease notices before it does anything else',
     ],
     'deadline-counted-from-the-answer': [
       '          held.extend(startedMs)',
       '          held.extend(performance.now())',
-      'test/job/held-lease.test.ts',
+      'test/domain/job/held-lease.test.ts',
       'B25: a renewal counts from before it was sent',
     ],
   }),

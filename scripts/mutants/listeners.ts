@@ -1,7 +1,7 @@
 /** Mutants of listeners: no message is confirmed before it is stored, and no start ends a subscription by accident. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const LISTEN = 'test/listener/listen.test.ts'
+const LISTEN = 'test/domain/listener/listen.test.ts'
 
 export const listenerMutants: readonly Mutant[] = [
   ...inFile('src/domain/listener/fan-out.ts', {

@@ -1,5 +1,5 @@
 /**
- * Locate: finds the place of a mutant, also after its code was formatted again or moved to another file of `src`.
+ * Locate: finds the place of a mutant, also after its code was formatted again or moved to another source file.
  *
  * A text that occurs twice is never guessed at, because the wrong place could fail the same test.
  */
@@ -16,7 +16,7 @@ export interface BrokenFile {
 }
 
 export function readSources(root: string): Sources {
-  const files = ['src', 'sql']
+  const files = ['src', 'tools', 'sql']
     .flatMap((folder) =>
       readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name)),
     )
@@ -26,7 +26,7 @@ export function readSources(root: string): Sources {
 
 /**
  * The first search that finds the text decides: letter by letter in the mutant's file, in any layout there, and in any
- * layout in all of `src`. Migrations are left out of the last one: they never move, and later ones repeat their text.
+ * layout in all of `src` and `tools`. Migrations are left out of the last one: they never move, and later ones repeat their text.
  *
  * @throws if that search finds the text twice, or no search finds it.
  */
@@ -37,7 +37,7 @@ export function brokenFile(
   const searches: readonly (readonly [RegExp, (path: string) => boolean])[] = [
     [new RegExp(escaped(find), 'g'), (path) => path === file],
     [inAnyLayout(find), (path) => path === file],
-    [inAnyLayout(find), (path) => path.startsWith('src') && file.startsWith('src')],
+    [inAnyLayout(find), (path) => !path.startsWith('sql') && !file.startsWith('sql')],
   ]
   for (const [pattern, isSearched] of searches) {
     const places = [...sources]

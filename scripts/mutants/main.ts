@@ -7,7 +7,7 @@
  * line is `mutants: 41/41 killed`; the exit code is 1 if one survives, is stale, or its test fails by itself.
  */
 import { parseArgs } from 'node:util'
-import { startPostgres } from '../../src/tools/testing/services/postgres.ts'
+import { startPostgres } from '../../tools/services/postgres.ts'
 import { withThird } from '../ci/third.ts'
 import { mutants as all } from './all.ts'
 import type { Mutant } from './mutant.ts'

@@ -1,11 +1,11 @@
 /** Mutants of outbox, relay and inbox: fences, order, confirms, marks, acknowledgements, audit. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const OUTBOX = 'test/conformance/outbox.test.ts'
-const INBOX = 'test/conformance/inbox.test.ts'
-const RELAY = 'test/outbox/relay.test.ts'
-const REFUSED = 'test/outbox/relay-refused.test.ts'
-const CONSUMER = 'test/inbox/consumer.test.ts'
+const OUTBOX = 'test/tools/conformance/outbox.test.ts'
+const INBOX = 'test/tools/conformance/inbox.test.ts'
+const RELAY = 'test/domain/relay/relay.test.ts'
+const REFUSED = 'test/domain/relay/relay-refused.test.ts'
+const CONSUMER = 'test/domain/inbox/consumer.test.ts'
 const outbox = (name: string): string => `postgres, pipelined pool ${name}`
 const inbox = (name: string): string => `postgres, pipelined pool ${name}`
 
@@ -101,11 +101,11 @@ export const messageMutants: readonly Mutant[] = [
     'outbox-acts-wait-for-locks': [
       "'2s', true)) is not null\n  returning",
       "'0', true)) is not null\n  returning",
-      'test/postgres/message-acts.heavy.test.ts',
+      'test/adapters/stores/postgres/message-acts.heavy.test.ts',
       'I16: an act on messages that cannot be done now',
     ],
   }),
-  ...inFile('src/domain/outbox/window.ts', {
+  ...inFile('src/domain/relay/window.ts', {
     'relay-reads-on-from-the-last-seq': [
       '    for (const row of rows) {\n      this.#ahead.push(row)',
       "    for (const row of rows) {\n      if (row.seq <= Number(Reflect.get(this, 'last') ?? 0)) continue\n      Reflect.set(this, 'last', row.seq)\n      this.#ahead.push(row)",
@@ -127,11 +127,11 @@ export const messageMutants: readonly Mutant[] = [
     'read-ahead-sent-after-a-lost-connection': [
       'this.#confirmedPosition = -1\n    this.dropAhead()',
       'this.#confirmedPosition = -1',
-      'test/outbox/relay-order.test.ts',
+      'test/domain/relay/relay-order.test.ts',
       'I8: messages lost with a connection are sent again before any that were read ahead',
     ],
   }),
-  ...inFile('src/domain/outbox/sender.ts', {
+  ...inFile('src/domain/relay/sender.ts', {
     'marked-before-the-confirm': [
       '    publisher.publish(message,',
       "    this.#report(flight, window.answer(flight, { kind: 'confirmed' }))\n    publisher.publish(message,",
@@ -139,15 +139,15 @@ export const messageMutants: readonly Mutant[] = [
       'R24, B51, SC32: an unroutable message stays pending',
     ],
   }),
-  ...inFile('src/domain/outbox/own-lease.ts', {
+  ...inFile('src/domain/relay/own-lease.ts', {
     'relay-goes-on-after-its-lane-is-lost': [
       '      this.#lost = true\n      return false\n    }\n    this.#deadline',
       '    }\n    this.#deadline',
-      'test/outbox/relay-several.test.ts',
+      'test/domain/relay/relay-several.test.ts',
       'R25, I5: a relay whose lane was taken over publishes no more of it, and its late answers change nothing',
     ],
   }),
-  ...inFile('src/domain/inbox/dispatcher.ts', {
+  ...inFile('src/domain/inbox/dispatch/dispatcher.ts', {
     'acknowledged-before-the-commit': [
       '    return this.#attempts.run(',
       '    if (envelope.delivery !== undefined) this.#acknowledge([envelope.delivery])\n    return this.#attempts.run(',
@@ -155,7 +155,7 @@ export const messageMutants: readonly Mutant[] = [
       'R31, SC43: nothing is acknowledged before the commit',
     ],
   }),
-  ...inFile('src/domain/inbox/suspects.ts', {
+  ...inFile('src/domain/inbox/dispatch/suspects.ts', {
     'redelivery-runs-before-it-is-written-down': [
       'if (envelope.claim === undefined) {',
       'if (envelope.claim === null) {',
@@ -163,17 +163,17 @@ export const messageMutants: readonly Mutant[] = [
       'I15: redelivered messages run alone, each claimed before it runs',
     ],
   }),
-  ...inFile('src/domain/inbox/local-queue.ts', {
+  ...inFile('src/domain/inbox/dispatch/local-queue.ts', {
     'message-that-is-let-go-holds-up-its-next-delivery': [
       '      this.#release(envelope)\n    }\n    return undefined',
       '    }\n    return undefined',
-      'test/inbox/local-queue.test.ts',
+      'test/domain/inbox/local-queue.test.ts',
       'R31: a message whose channel is lost while it waits for another try holds up no later delivery of it',
     ],
     'claimed-messages-in-batches': [
       'const alone = envelope.claim !== undefined',
       'const alone = false',
-      'test/inbox/local-queue.test.ts',
+      'test/domain/inbox/local-queue.test.ts',
       'I8: two takers never hold one key, and each key comes out in the order of arrival',
     ],
   }),
@@ -185,11 +185,11 @@ export const messageMutants: readonly Mutant[] = [
       inbox('I16: a discarded delivery is gone with an audit row'),
     ],
   }),
-  ...inFile('src/domain/inbox/fallback.ts', {
+  ...inFile('src/domain/inbox/fallback/fallback.ts', {
     'acknowledged-although-the-claim-is-lost': [
       'return envelope.delivery === undefined ? DONE :',
       'return envelope.delivery !== null ? DONE :',
-      'test/inbox/lost-claim.test.ts',
+      'test/domain/inbox/lost-claim.test.ts',
       'on memory I9, I15: a redelivered message whose claim is lost while it runs is applied all the same',
     ],
   }),
@@ -241,35 +241,35 @@ export const messageMutants: readonly Mutant[] = [
       inbox('R33, SC42: the same id with other content is a mismatch, alone and in a batch'),
     ],
   }),
-  ...inFile('src/domain/inbox/identity.ts', {
+  ...inFile('src/domain/inbox/message/identity.ts', {
     'consumer-left-out-of-the-mark': [
       'const text = parts + lengthPrefixed(consumer) + lengthPrefixed(source)',
       'const text = parts + lengthPrefixed(source)',
-      'test/inbox/identity.test.ts',
+      'test/domain/inbox/identity.test.ts',
       'SC41: another consumer, another namespace or another id is another mark',
     ],
   }),
-  ...inFile('src/domain/outbox/lane.ts', {
+  ...inFile('src/domain/relay/lane.ts', {
     'next-row-claimed-before-the-last-is-settled': [
       'lane.#own.aloneLeft > 0 && lane.#window.confirmed > 0',
       'false',
-      'test/outbox/lane-turn.test.ts',
+      'test/domain/relay/lane-turn.test.ts',
       'I15: after crashes, each row is settled before the next one is sent',
     ],
   }),
-  ...inFile('src/domain/outbox/outage.ts', {
+  ...inFile('src/domain/relay/outage.ts', {
     'bad-message-taken-for-a-bad-connection': [
       'return this.#disconnects > FLAPS_MAX',
       'return false',
-      'test/outbox/relay-flapping.heavy.test.ts',
+      'test/domain/relay/relay-flapping.heavy.test.ts',
       'B45, I12: a message that ends every connection is set aside, and later ones are published',
     ],
   }),
-  ...inFile('src/domain/inbox/decide.ts', {
+  ...inFile('src/domain/inbox/fallback/decide.ts', {
     'worked-on-elsewhere-and-kept': [
       'if (busy > BUSY_MAX)',
       'if (busy > 1e9)',
-      'test/inbox/standstill.test.ts',
+      'test/domain/inbox/standstill.test.ts',
       'on memory B79, R34: messages that a frozen consumer works on do not take the place of others',
     ],
   }),
@@ -277,15 +277,15 @@ export const messageMutants: readonly Mutant[] = [
     'acts-wait-for-locks': [
       `'2s', true)) is not null then`,
       `'0', true)) is not null then`,
-      'test/postgres/message-acts.heavy.test.ts',
+      'test/adapters/stores/postgres/message-acts.heavy.test.ts',
       'I16: an act on messages that cannot be done now is reported as busy, and is not done later either',
     ],
   }),
-  ...inFile('src/domain/outbox/relay.ts', {
+  ...inFile('src/domain/relay/relay.ts', {
     'failed-look-waits-for-the-next-poll': [
       'sleepMs = lookAgainMs(failures, this.#settings.pollMs)',
       'sleepMs = this.#settings.pollMs',
-      'test/failed-looks.test.ts',
+      'test/domain/failed-looks.test.ts',
       'a relay that could not ask for its lanes takes them when the store answers again',
     ],
   }),

@@ -1,13 +1,13 @@
 /** Mutants of operations in one transaction: gate, record, COMMIT and its lost answer, identity. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const SUITE = 'test/conformance/operation.test.ts'
-const RETENTION = 'test/conformance/retention.test.ts'
+const SUITE = 'test/tools/conformance/operation.test.ts'
+const RETENTION = 'test/tools/conformance/retention.test.ts'
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
-const POOL = 'test/postgres/guarded-pool.test.ts'
-const LATE = 'test/postgres/guarded-late.test.ts'
-const LIBRARIES = 'test/libraries/libraries.heavy.test.ts'
+const POOL = 'test/adapters/stores/postgres/guarded/pool.test.ts'
+const LATE = 'test/adapters/stores/postgres/guarded/late.test.ts'
+const LIBRARIES = 'test/adapters/stores/postgres/libraries/libraries.heavy.test.ts'
 const pool = (name: string): string => `a guarded pool with { max: 1 } ${name}`
 
 export const operationMutants: readonly Mutant[] = [
@@ -109,7 +109,7 @@ export const operationMutants: readonly Mutant[] = [
     'forgotten-statement-ends-the-process': [
       'if (answer !== undefined) void handled(answer)',
       '',
-      'test/operation/forgotten.test.ts',
+      'test/domain/operation/forgotten.test.ts',
       'pipelined pool I4: a statement that is waited for later, left unawaited, does not crash the process in a repeat',
     ],
   }),
@@ -117,15 +117,15 @@ export const operationMutants: readonly Mutant[] = [
     'forgotten-time-ends-the-process': [
       'handled(opened.now())',
       'opened.now()',
-      'test/operation/forgotten.test.ts',
+      'test/domain/operation/forgotten.test.ts',
       'pipelined pool I4: the time, left unawaited, does not crash the process in a repeat',
     ],
   }),
-  ...inFile('src/domain/inbox/attempt.ts', {
+  ...inFile('src/domain/inbox/apply/attempt.ts', {
     'forgotten-version-ends-the-consumer': [
       'handled(this.#ifNewer(transaction, entity, version))',
       'this.#ifNewer(transaction, entity, version)',
-      'test/operation/forgotten.test.ts',
+      'test/domain/operation/forgotten.test.ts',
       'pipelined pool I9: calls that a handler does not await do not crash the process when its message comes again',
     ],
   }),
@@ -139,13 +139,13 @@ export const operationMutants: readonly Mutant[] = [
     'gate-looks-up-as-of-before-the-lock': [
       'returns text language plpgsql volatile as $gate$',
       'returns text language plpgsql stable as $gate$',
-      'test/operation/gate.test.ts',
+      'test/domain/operation/gate.test.ts',
       'I4: the gate sees a record committed after the statement that asks it began',
     ],
     'claim-looks-up-as-of-before-the-lock': [
       'returns text language plpgsql volatile as $claim$',
       'returns text language plpgsql stable as $claim$',
-      'test/operation/gate.test.ts',
+      'test/domain/operation/gate.test.ts',
       'I4: the claim sees a record committed after the statement that asks it began',
     ],
     'gate-without-lock-of-the-payload': [
@@ -169,7 +169,7 @@ export const operationMutants: readonly Mutant[] = [
     'begin-that-failed-is-not-noticed': [
       "begin\n  if pg_catalog.current_setting('transaction_deferrable') <> 'on'\n    or",
       'begin\n  if false\n    or',
-      'test/operation/gate.test.ts',
+      'test/domain/operation/gate.test.ts',
       'B105, I1: the gate ends the session when BEGIN failed in front of a statement that is on its way alone',
     ],
   }),
@@ -183,7 +183,7 @@ export const operationMutants: readonly Mutant[] = [
     'unusual-record-without-transaction-id': [
       ':transactionId::xid8 is null or',
       'true or',
-      'test/operation/gate.test.ts',
+      'test/domain/operation/gate.test.ts',
       'I1: a record that is not of the usual kind is also written only in its own transaction',
     ],
     'gate-statement-without-lock-of-the-key': [
@@ -209,19 +209,19 @@ export const operationMutants: readonly Mutant[] = [
     'late-cancel-undoes-the-commit': [
       'results.length === all.length',
       'false',
-      'test/operation/late-cancel.heavy.test.ts',
+      'test/domain/operation/late-cancel.heavy.test.ts',
       'stock pool SC48: a step that has committed returns its result, also if a cancel request came too late',
     ],
     'callback-overtakes-a-statement': [
       ' && this.#deferred === 0',
       '',
-      'test/operation/statement-order.test.ts',
+      'test/domain/operation/statement-order.test.ts',
       'stock pool a statement from the callback of the first one runs after those that were sent before it',
     ],
     'tag-of-commit-not-looked-at': [
       "results.pop()?.command === 'COMMIT'",
       'results.pop() !== undefined',
-      'test/operation/gate.test.ts',
+      'test/domain/operation/gate.test.ts',
       'I1: a COMMIT that is answered with ROLLBACK is not a commit',
     ],
   }),
@@ -243,13 +243,13 @@ export const operationMutants: readonly Mutant[] = [
     'messages-without-transaction-id': [
       'pg_current_xact_id_if_assigned();',
       'pg_current_xact_id_if_assigned() or true;',
-      'test/outbox/insert.test.ts',
+      'test/domain/outbox/insert.test.ts',
       '1 rows are not inserted when the work ended our transaction',
     ],
     'notify-in-the-transaction': [
       'pg_current_xact_id_if_assigned();',
       "pg_current_xact_id_if_assigned() and pg_catalog.pg_notify('effectively_once_outbox', '') is not null;",
-      'test/outbox/bell.test.ts',
+      'test/domain/outbox/bell.test.ts',
       'no transaction of the application notifies',
     ],
   }),
@@ -257,7 +257,7 @@ export const operationMutants: readonly Mutant[] = [
     'replaced-open-is-skipped': [
       'store.openStep === store.ownOpen && ',
       '',
-      'test/transaction/legacy.test.ts',
+      'test/domain/transaction/legacy.test.ts',
       'calls a method that was replaced',
     ],
   }),
@@ -265,19 +265,19 @@ export const operationMutants: readonly Mutant[] = [
     'lost-connection-blames-the-work': [
       "rollback()) === 'lost'",
       'rollback()) === null',
-      'test/transaction/ends.test.ts',
+      'test/domain/transaction/ends.test.ts',
       'B47: a lost connection is not a failure of the work',
     ],
     'wrapped-conflict-blames-the-work': [
       '? thrown : this.#transaction.conflict',
       '? thrown : undefined',
-      'test/transaction/ends.test.ts',
+      'test/domain/transaction/ends.test.ts',
       'R13: a conflict that the work turns into an error of its own',
     ],
     'swallowed-conflict-is-final': [
       'if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)',
       '',
-      'test/operation/gate.test.ts',
+      'test/domain/operation/gate.test.ts',
       'R13: a refusal by a work that swallowed a serialization failure is not final',
     ],
   }),
@@ -285,7 +285,7 @@ export const operationMutants: readonly Mutant[] = [
     'rejection-keeps-the-writes': [
       "if (state === 'succeeded') return record",
       'if (state !== null) return record',
-      'test/operation/transaction.test.ts',
+      'test/domain/operation/transaction.test.ts',
       'R13: a rejection is stored, replayed, and its writes and messages are gone',
     ],
   }),
@@ -293,7 +293,7 @@ export const operationMutants: readonly Mutant[] = [
     'other-payload-gets-the-outcome': [
       '  refuseOther(record, asked, secrets)\n  if (!isFinished(record))',
       '  if (!isFinished(record))',
-      'test/operation/transaction.test.ts',
+      'test/domain/operation/transaction.test.ts',
       'R03, I4: the same key with another payload is refused and runs nothing',
     ],
   }),
@@ -301,13 +301,13 @@ export const operationMutants: readonly Mutant[] = [
     'length-prefix-dropped': [
       'text += `${Buffer.byteLength(part)}:${part}`',
       'text += part',
-      'test/operation/identity.test.ts',
+      'test/domain/operation/identity.test.ts',
       'SC12: no choice of delimiters makes two operations one',
     ],
     'scope-left-out-of-the-id': [
       'for (const part of parts) text +=',
       'for (const part of parts.slice(0, 0)) text +=',
-      'test/operation/identity.test.ts',
+      'test/domain/operation/identity.test.ts',
       'once.transaction: each has its own outcome, and neither sees the other',
     ],
   }),
@@ -321,7 +321,7 @@ export const operationMutants: readonly Mutant[] = [
     'purge-of-marks-whose-message-waits': [
       '::timestamptz)\n    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)\n    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)',
       '::timestamptz)',
-      'test/conformance/inbox.test.ts',
+      'test/tools/conformance/inbox.test.ts',
       on('B81, I13: marks of waiting and quarantined messages outlive their retention'),
     ],
   }),

@@ -2,19 +2,19 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 export const probeMutants: readonly Mutant[] = [
-  ...inFile('src/tools/probe/safety.ts', {
+  ...inFile('tools/probe/safety.ts', {
     'probe-reaches-any-service': [
       "refuseHost(template.origin, 'The service', permissions)",
       '',
-      'test/probe/refusals.test.ts',
+      'test/tools/probe/refusals.test.ts',
       'a service on another host is refused',
     ],
   }),
-  ...inFile('src/tools/probe/answers.ts', {
+  ...inFile('tools/probe/answers.ts', {
     'probe-compares-times': [
       '!TIME.test(String(value))',
       'value !== undefined',
-      'test/probe/answers.test.ts',
+      'test/tools/probe/answers.test.ts',
       'only members that tell operations apart are an outcome',
     ],
   }),

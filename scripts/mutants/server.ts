@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestProject } from 'vitest/node'
-import { makeTemplate } from '../../test/template.ts'
+import { makeTemplate } from '../../test/support/template.ts'
 
 /** Hands on the server that the runner has started; tests that need RabbitMQ are not for mutants. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {

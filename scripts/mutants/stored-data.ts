@@ -6,15 +6,15 @@ export const storedDataMutants: readonly Mutant[] = [
     'waiting-body-stored-readable': [
       'delivery: encryptedDelivery(row.delivery, row.mark.id, ring)',
       'delivery: row.delivery',
-      'test/encryption/everywhere.heavy.test.ts',
+      'test/domain/encrypted/everywhere.heavy.test.ts',
       'no column ever holds the card number of a listener',
     ],
   }),
-  ...inFile('src/domain/outbox/aside.ts', {
+  ...inFile('src/domain/relay/aside.ts', {
     'relay-without-key-quarantines': [
       'refuseLocked(rows)',
       '',
-      'test/encryption/keys.heavy.test.ts',
+      'test/domain/encrypted/keys.heavy.test.ts',
       'leaves a parked message as it is',
     ],
   }),

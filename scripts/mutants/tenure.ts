@@ -1,7 +1,7 @@
 /** Mutants of the rules for passing a client from one transaction to the next. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const TEST = 'test/postgres/tenure.test.ts'
+const TEST = 'test/adapters/stores/postgres/connection/tenure.test.ts'
 
 export const tenureMutants: readonly Mutant[] = [
   ...inFile('src/adapters/stores/postgres/connection/tenure.ts', {
@@ -84,7 +84,7 @@ export const tenureMutants: readonly Mutant[] = [
     'heir-hides-the-answer-to-commit': [
       "answered'), results))",
       "answered'), []))",
-      'test/operation/late-cancel.heavy.test.ts',
+      'test/domain/operation/late-cancel.heavy.test.ts',
       'pipelined pool SC48: a step that has committed returns its result, also if a cancel request came too late',
     ],
     'heir-is-rolled-back': [

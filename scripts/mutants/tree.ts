@@ -18,7 +18,7 @@ import { writeSqlModules } from '../build/sql-modules.ts'
 import { brokenFile, readSources, type Sources } from './locate.ts'
 import type { Mutant } from './mutant.ts'
 
-const PARTS = ['src', 'sql', 'test', 'scripts', 'examples', 'package.json', 'tsconfig.json']
+const PARTS = ['src', 'tools', 'sql', 'test', 'scripts', 'examples', 'package.json', 'tsconfig.json']
 
 export class Tree {
   readonly root: string = mkdtempSync(join(tmpdir(), 'effectively-once-mutants-'))

@@ -4,7 +4,7 @@ import { defineConfig, type ViteUserConfig } from 'vitest/config'
 const config: ViteUserConfig = defineConfig({
   test: {
     globalSetup: ['scripts/mutants/server.ts'],
-    include: ['src/**/*.test.ts', 'test/**/*.test.ts'],
+    include: ['test/**/*.test.ts'],
     // A mutant that makes a test hang has to fail before the runner's bound.
     testTimeout: 20_000,
     hookTimeout: 30_000,

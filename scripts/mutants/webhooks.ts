@@ -6,7 +6,7 @@ export const webhookMutants: readonly Mutant[] = [
     'one-signed-item-passes-a-batch': [
       'items.every((item) => isSigned(item, key))',
       'items.some((item) => isSigned(item, key))',
-      'test/webhooks/providers.test.ts',
+      'test/adapters/webhooks/providers.test.ts',
       'adyen: one item with a wrong signature refuses the whole post',
     ],
   }),
@@ -14,7 +14,7 @@ export const webhookMutants: readonly Mutant[] = [
     'accounts-share-event-ids': [
       'if (event.account !== undefined) parts.push',
       'if (event.account === "") parts.push',
-      'test/webhooks/route.test.ts',
+      'test/http/webhook/route.test.ts',
       'the same id of other providers, scopes, endpoints and accounts is another event',
     ],
   }),

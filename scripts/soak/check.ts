@@ -7,7 +7,7 @@
  * that wrote it; that payload was sent before any outcome was returned; and a mismatch was returned only for another
  * payload, after a different one had been sent.
  */
-import { judge } from '../../test/torture/oracle.ts'
+import { judge } from '../../test/support/crash/oracle.ts'
 import type { Answered, Asked, Entry, Route } from './history.ts'
 
 /** The state after the last call. */

@@ -13,7 +13,7 @@ import { idempotency, type NodeListener } from '../../src/adapters/frameworks/no
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
-import { type At, type Charge, chargeAndBook, LEASE_MS } from '../../test/job/charge.ts'
+import { type At, type Charge, chargeAndBook, LEASE_MS } from '../../test/support/scenes/charge.ts'
 import { DEADLY, EXCHANGE, KEYS_OF_ORDERS, PROJECTION, SCOPE, TOPIC } from './names.ts'
 
 const env = process.env

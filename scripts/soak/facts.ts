@@ -1,7 +1,7 @@
 /** Facts: the final state of the database, the provider and the broker. */
 import type pg from 'pg'
 import { identify } from '../../src/domain/operation/identity.ts'
-import type { FakeProvider } from '../../src/tools/testing/provider/index.ts'
+import type { FakeProvider } from '../../tools/testing/provider/index.ts'
 import type { Facts } from './check.ts'
 import type { KeptEffect, KeptFacts } from './check-kept.ts'
 import type { Entry } from './history.ts'

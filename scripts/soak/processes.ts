@@ -1,8 +1,8 @@
 /** Processes: kept running, killed and stopped. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { pause } from '../../src/shared/waiting.ts'
-import type { PostgresService } from '../../src/tools/testing/services/postgres.ts'
-import { crashBackend, crashServer, isRunning } from '../../test/services/crash.ts'
+import { crashBackend, crashServer, isRunning } from '../../test/support/services/crash.ts'
+import type { PostgresService } from '../../tools/services/postgres.ts'
 
 /** Longer than any lease of the soak. */
 const STOPPED_MS = 2_500

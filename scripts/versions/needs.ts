@@ -19,7 +19,7 @@ export interface Provided {
   readonly versions: string
   /** A folder for the front of `PATH`. */
   readonly path?: string
-  /** See test/services/versions.ts. */
+  /** See test/support/services/versions.ts. */
   readonly env?: Readonly<Record<string, string>>
   /** The tests run in this folder instead of the project's. */
   readonly cwd?: string

@@ -1,5 +1,5 @@
 /** Moment: a step of a path is sent or answered, with the changes that it made outside the process. */
-import type { Boundary } from '../../src/tools/drill/run/boundary.ts'
+import type { Boundary } from '../../tools/drill/run/boundary.ts'
 
 /** The state of the database after a step. */
 export interface Snapshot {

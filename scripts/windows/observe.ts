@@ -5,9 +5,9 @@
  * update may match nothing. Publishes, acknowledgements and calls are judged by their answers.
  */
 import { createHash } from 'node:crypto'
-import type { DrillPlace } from '../../src/tools/drill/file/format.ts'
-import { type FaultContext, inject } from '../../src/tools/drill/run/faults.ts'
-import type { Actor } from '../../src/tools/drill/run/run.ts'
+import type { DrillPlace } from '../../tools/drill/file/format.ts'
+import { type FaultContext, inject } from '../../tools/drill/run/faults.ts'
+import type { Actor } from '../../tools/drill/run/run.ts'
 import type { Moment, Snapshot } from './moment.ts'
 import { type Death, Trigger } from './states.ts'
 import { Turns } from './turns.ts'

@@ -6,7 +6,7 @@
 import pg from 'pg'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type OnceOptions } from '../../src/index.ts'
-import { type DrillFile, type DrillProvider, defineDrill } from '../../src/tools/testing/index.ts'
+import { type DrillFile, type DrillProvider, defineDrill } from '../../tools/testing/index.ts'
 
 /** Paths of one file, by name. */
 export type Paths = Readonly<Record<string, DrillFile>>

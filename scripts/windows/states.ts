@@ -5,11 +5,11 @@
  * state, so they are one window. It is tried at both ends: right after the change that opens it, with the answer
  * withheld, and before the step that closes it is sent.
  *
- * The drill (src/tools/drill/run/find-windows.ts) places a fault at the nth statement of one trace. Our relays and
+ * The drill (tools/drill/run/find-windows.ts) places a fault at the nth statement of one trace. Our relays and
  * workers poll, so this file counts changes of rows instead: an empty poll moves no window. A change that only a
  * minority of runs makes, such as a renewal on a slow machine, depends on timing and neither opens nor closes a window.
  */
-import { type Boundary, boundaryText } from '../../src/tools/drill/run/boundary.ts'
+import { type Boundary, boundaryText } from '../../tools/drill/run/boundary.ts'
 import { changeOf, type Moment } from './moment.ts'
 
 /** The event that opens a window: the first step, the nth change of a name, or the final answer to a delivery. */

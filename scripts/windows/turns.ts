@@ -5,7 +5,7 @@
  * poll. That change would have another name in each run, and its window would be dropped as a matter of timing.
  */
 import { bounded } from '../../src/shared/waiting.ts'
-import type { Step } from '../../src/tools/drill/wire/codec.ts'
+import type { Step } from '../../tools/drill/wire/codec.ts'
 
 /** A statement may wait for a lock that only the next connection can release. */
 const TURN_MS_MAX = 500

@@ -5,7 +5,7 @@
  */
 
 import type { Kind } from '../domain/job/kind.ts'
-import type { Op } from '../domain/job/op.ts'
+import type { Op } from '../domain/job/step/op.ts'
 import type { WorkContext } from '../domain/transaction/context.ts'
 import type { Watch } from '../domain/transaction/watch.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'

@@ -5,7 +5,7 @@
  */
 
 import { ISOLATION } from '../domain/operation/options.ts'
-import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/operation/retention.ts'
+import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/retention/bounds.ts'
 import { HORIZON, WHEN_EXPIRED } from '../domain/retention/late-options.ts'
 import { WARN_AFTER_MS } from '../domain/transaction/watch.ts'
 import { IGNORE_MEMBERS } from '../fingerprint/members/option.ts'

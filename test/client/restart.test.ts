@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { programOf } from '../processes/program.ts'
+import { programOf } from '../support/processes/program.ts'
 import { type Shop, startShop } from './shop.ts'
 
 const SCRIPT = await programOf('client-sender.ts')

@@ -16,7 +16,7 @@ import {
 } from '../../src/adapters/frameworks/node/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { migratedDatabase } from '../database.ts'
+import { migratedDatabase } from '../support/database.ts'
 
 export interface Shop {
   /** Origin of the page and of the orders. */

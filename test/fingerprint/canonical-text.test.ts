@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { type CanonicalText, canonicalText, type LossReason } from '../../src/fingerprint/canonical-text.ts'
 import { canonicalJson } from '../../src/fingerprint/canonical-value.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 import { changed, choose, json, respelled } from './spelling.ts'
 import { vectorBytes, vectorCases } from './vectors.ts'
 

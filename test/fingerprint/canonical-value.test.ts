@@ -1,7 +1,7 @@
 import { createContext, runInContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { CANONICAL_CHARS_MAX, canonicalJson, canonicalParsedJson } from '../../src/fingerprint/canonical-value.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 import { json } from './spelling.ts'
 import { vectorBytes, vectorCases } from './vectors.ts'
 

@@ -7,7 +7,7 @@ import {
   fingerprintBytes,
   fingerprintParsed,
 } from '../../src/fingerprint/fingerprint.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 import { changed, choose, json, respelled } from './spelling.ts'
 import { vectorCases } from './vectors.ts'
 

@@ -8,7 +8,7 @@ import { RequestMembers } from '../../src/fingerprint/members/request.ts'
 import { opened } from '../../src/fingerprint/members/sealed.ts'
 import { differencesOf, MEMBERS_BYTES_MAX, MEMBERS_MAX, treeOf } from '../../src/fingerprint/members/tree.ts'
 import { matchesStored, storedFingerprint } from '../../src/fingerprint/stored.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 
 const SECRETS = { current: 'k1', keys: { k1: Buffer.alloc(32, 1) } }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { CANONICAL_BYTES_MAX } from '../../src/fingerprint/fingerprint.ts'
 import { plainJsonFingerprint } from '../../src/fingerprint/plain-json.ts'
 import { requestFingerprint } from '../../src/fingerprint/request.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 import { choose, json, respelled } from './spelling.ts'
 
 const JSON_TYPE = { 'content-type': 'application/json' }

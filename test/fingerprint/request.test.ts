@@ -5,7 +5,7 @@ import {
   type RequestFingerprintOptions,
   requestFingerprint,
 } from '../../src/fingerprint/request.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 import { json } from './spelling.ts'
 import { vectorCases } from './vectors.ts'
 

@@ -1,7 +1,7 @@
 /**
  * The same JSON value in another spelling, and almost the same value: material for properties.
  */
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 
 /** JSON values with any Unicode text, in keys too. */
 export const json: fc.Arbitrary<unknown> = fc.jsonValue({ stringUnit: 'binary', maxDepth: 5 })

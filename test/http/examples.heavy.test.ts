@@ -5,8 +5,8 @@ import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { createDatabase } from '../database.ts'
-import { answersOneOrder, placesOneOrder } from './order-example.ts'
+import { createDatabase } from '../support/database.ts'
+import { answersOneOrder, placesOneOrder } from '../support/http/order-example.ts'
 
 const LINES_MAX = 45
 const FOLDER = 'examples/frameworks'

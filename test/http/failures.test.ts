@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type HandlerContext, idempotency, type NodeRouteOptions } from '../../src/adapters/frameworks/node/index.ts'
 import { madeOrExisting, postgres, uniqueViolation } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { type TcpProxy, tcpProxy } from '../../src/tools/testing/services/tcp-proxy.ts'
-import { eventually } from '../eventually.ts'
-import { type Guard, openGuard } from '../operation/guard.ts'
-import { listen } from './adapters/node.ts'
-import { type Answered, send } from './client.ts'
+import { type TcpProxy, tcpProxy } from '../../tools/services/tcp-proxy.ts'
+import { eventually } from '../support/eventually.ts'
+import { listen } from '../support/http/adapters/node.ts'
+import { type Answered, send } from '../support/http/client.ts'
+import { type Guard, openGuard } from '../support/scenes/guard.ts'
 
 let guard: Guard
 let proxy: TcpProxy

@@ -1,11 +1,11 @@
 /** Hostile requests, made from a seed that is printed: only typed answers come back. */
 import { expect, test } from 'vitest'
-import { memory } from '../../src/adapters/stores/memory/index.ts'
 import type { Exchange } from '../../src/http/exchange.ts'
 import { Guard } from '../../src/http/guard.ts'
 import { createOnce } from '../../src/index.ts'
-import { seededRandom } from '../seeded-random.ts'
-import { sized } from '../sized.ts'
+import { memory } from '../../tools/memory/store/index.ts'
+import { seededRandom } from '../support/seeded-random.ts'
+import { sized } from '../support/sized.ts'
 
 const REQUESTS = sized(10_000, 200_000)
 const SEED = Number(process.env['FUZZ_SEED'] ?? 20_261_130)

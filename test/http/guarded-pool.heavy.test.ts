@@ -9,9 +9,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/express/index.ts'
 import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
-import { migratedDatabase } from '../database.ts'
-import { send } from './client.ts'
-import { ADAPTERS } from './everywhere.ts'
+import { migratedDatabase } from '../support/database.ts'
+import { send } from '../support/http/client.ts'
+import { ADAPTERS } from '../support/http/everywhere.ts'
 
 let database: Awaited<ReturnType<typeof migratedDatabase>>
 let pool: pg.Pool

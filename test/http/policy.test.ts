@@ -4,10 +4,10 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
 import { idempotency, type NodeRouteOptions } from '../../src/adapters/frameworks/node/index.ts'
-import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { keyTimeMs } from '../../src/domain/retention/age.ts'
 import { fateOf } from '../../src/http/response/outcome.ts'
 import { createOnce } from '../../src/index.ts'
+import { memory } from '../../tools/memory/store/index.ts'
 
 const once = createOnce({ store: memory() })
 const right: NodeRouteOptions = { scope: () => 'acme', operation: 'POST /orders' }

@@ -2,11 +2,11 @@
 import pg from 'pg'
 import { expect, inject, onTestFinished, test, vi } from 'vitest'
 import { idempotency, operationStatus } from '../../src/adapters/frameworks/fetch/index.ts'
-import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type ScopeInput, type Warning } from '../../src/index.ts'
-import { migratedDatabase } from '../database.ts'
-import { eventually } from '../eventually.ts'
+import { memory } from '../../tools/memory/store/index.ts'
+import { migratedDatabase } from '../support/database.ts'
+import { eventually } from '../support/eventually.ts'
 
 function route<Tx>(once: Once<Tx>, scope: ScopeInput, observe = false) {
   const options = { scope: () => scope, operation: 'POST /orders', observe }

@@ -11,7 +11,7 @@ import { identify } from '../../src/domain/operation/identity.ts'
 import { outageOf } from '../../src/http/reports/outage.ts'
 import { References } from '../../src/http/routes/references.ts'
 import { createOnce, type Once, type Warning } from '../../src/index.ts'
-import { createDatabase } from '../database.ts'
+import { createDatabase } from '../support/database.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>
 let pool: pg.Pool

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { decodeResponse, encodeResponse, lacksKey } from '../../src/domain/operation/stored-response.ts'
 import { keyRing } from '../../src/encryption/key-ring.ts'
 import type { WholeResponse } from '../../src/http/response/response.ts'
-import { fc } from '../seeded-fast-check.ts'
+import { fc } from '../support/seeded-fast-check.ts'
 
 const key = (fill: number) => new Uint8Array(32).fill(fill)
 const ring = keyRing({ current: 'a', keys: { a: key(1), b: key(2) } })

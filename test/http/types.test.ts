@@ -6,8 +6,8 @@ import * as onExpress from '../../src/adapters/frameworks/express/index.ts'
 import * as onFastify from '../../src/adapters/frameworks/fastify/index.ts'
 import * as onHono from '../../src/adapters/frameworks/hono/index.ts'
 import * as onKoa from '../../src/adapters/frameworks/koa/index.ts'
-import { memory } from '../../src/adapters/stores/memory/index.ts'
 import { createOnce } from '../../src/index.ts'
+import { memory } from '../../tools/memory/store/index.ts'
 
 const once = createOnce({ store: memory() })
 

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { causeOf } from '../../src/shared/cause.ts'
-import { type Database, migratedDatabase } from '../database.ts'
+import { type Database, migratedDatabase } from '../support/database.ts'
 
 let database: Database
 let pool: pg.Pool

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import { createOnce, type Warning } from '../../src/index.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
-import { memory } from '../../src/tools/testing/index.ts'
-import { consoleLines } from '../console-lines.ts'
+import { memory } from '../../tools/testing/index.ts'
+import { consoleLines } from '../support/console-lines.ts'
 
 const lines = consoleLines()
 

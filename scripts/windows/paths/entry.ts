@@ -1,5 +1,5 @@
 /** The module that the processes load. It exports the path that WINDOWS_PATH names. */
-import type { DrillFile } from '../../../src/tools/testing/index.ts'
+import type { DrillFile } from '../../../tools/testing/index.ts'
 import { paths } from './all.ts'
 
 export { paths }

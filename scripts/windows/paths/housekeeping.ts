@@ -1,7 +1,7 @@
 /** Paths of schedules, chunks, purges, migrations and the ledger. */
 import { createLedger, transfer } from '../../../src/adapters/ledger/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import { defineDrill } from '../../../src/tools/testing/index.ts'
+import { defineDrill } from '../../../tools/testing/index.ts'
 import { LEASE_MS, open, order, type Paths, path, rowsIn } from '../path.ts'
 
 const DAY_MS = 86_400_000

@@ -5,9 +5,9 @@ import { type HandlerContext, idempotency, type NodeRouteOptions } from '../../.
 import { createOperation, resumeOperations } from '../../../src/client/index.ts'
 import { fileStorage } from '../../../src/client/storages/file.ts'
 import { providers } from '../../../src/domain/effect/provider/index.ts'
-import { type DrillFile, defineDrill, type FakeProvider } from '../../../src/tools/testing/index.ts'
-import { fakeProvider } from '../../../src/tools/testing/provider/index.ts'
-import { chargeAndBook } from '../../../test/job/charge.ts'
+import { chargeAndBook } from '../../../test/support/scenes/charge.ts'
+import { type DrillFile, defineDrill, type FakeProvider } from '../../../tools/testing/index.ts'
+import { fakeProvider } from '../../../tools/testing/provider/index.ts'
 import { LEASE_MS, OUTCOMES, open, order, type Paths, path, rowsIn, setUp } from '../path.ts'
 
 const request = (key = 'k-1') => ({

@@ -3,7 +3,7 @@ import amqp from 'amqplib'
 import type pg from 'pg'
 import { rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import type { ConsumerOptions } from '../../../src/index.ts'
-import { type DrillFile, defineDrill } from '../../../src/tools/testing/index.ts'
+import { type DrillFile, defineDrill } from '../../../tools/testing/index.ts'
 import { LEASE_MS, open, order, type Paths, path, rowsIn, setUp } from '../path.ts'
 
 const QUEUE = 'orders'

@@ -14,9 +14,9 @@ import {
   type Op,
   rejected,
 } from '../../../src/index.ts'
-import type { DrillFile, FakeProvider } from '../../../src/tools/testing/index.ts'
-import { fakeProvider } from '../../../src/tools/testing/provider/index.ts'
-import { chargeAndBook, chargeEffect } from '../../../test/job/charge.ts'
+import { chargeAndBook, chargeEffect } from '../../../test/support/scenes/charge.ts'
+import type { DrillFile, FakeProvider } from '../../../tools/testing/index.ts'
+import { fakeProvider } from '../../../tools/testing/provider/index.ts'
 import { LEASE_MS, type Opened, OUTCOMES, open, order, type Paths, path, rowsIn, same } from '../path.ts'
 
 const operation = { scope: 'charges', key: 'charge-1', payload: {} }

@@ -2,7 +2,7 @@
 import amqp from 'amqplib'
 import { rabbitmq } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import type { RelayOptions } from '../../../src/index.ts'
-import type { DrillFile } from '../../../src/tools/testing/index.ts'
+import type { DrillFile } from '../../../tools/testing/index.ts'
 import { LEASE_MS, type Opened, type Paths, path, rowsIn } from '../path.ts'
 
 const QUEUE = 'events'

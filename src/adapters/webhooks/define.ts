@@ -4,8 +4,8 @@
  * @module
  */
 
-import { RETENTION_MAX_MS } from '../../domain/operation/retention.ts'
 import { plausible } from '../../domain/retention/age.ts'
+import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
 import { NO_BODY, type WholeResponse } from '../../http/response/response.ts'
 import type {
   ReadEvent,

@@ -2,7 +2,7 @@
  * Broker contract: a publisher for the relay, and a source for the consumer.
  *
  * An adapter takes the user's live objects, imports no vendor, and reports every expected failure as a named
- * result. Its conformance suite is src/contracts/broker/conformance.
+ * result. Its conformance suite is tools/conformance/broker.
  *
  * @module
  */

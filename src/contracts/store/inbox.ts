@@ -82,7 +82,7 @@ export interface KeptDelivery {
   readonly contentType: string | undefined
   readonly orderingKey: string | undefined
   readonly sentAtMs: number | undefined
-  /** JSON text: transport headers, transport message id and the ids found, see src/domain/inbox/stored-delivery.ts. */
+  /** JSON text: transport headers, transport message id and the ids found, see src/domain/inbox/message/stored-delivery.ts. */
   readonly transport: string
   readonly body: Uint8Array
 }

@@ -7,8 +7,8 @@
 import type { EffectCall, EffectChange, EffectProof, JobStore, NewStep, StepRecord } from '../../contracts/store/job.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { pause } from '../../shared/waiting.ts'
-import type { HeldLease } from '../job/lease.ts'
-import { reportNotStored } from '../job/trouble.ts'
+import type { HeldLease } from '../lease/lease.ts'
+import { reportNotStored } from '../lease/trouble.ts'
 import { type Caller, reportAnswerLost, reportUnaccounted } from './trouble.ts'
 
 export interface EffectPort extends Caller {

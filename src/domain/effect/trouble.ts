@@ -7,9 +7,9 @@
  */
 
 import { causeOf } from '../../shared/cause.ts'
+import { commandOf, LIST } from '../../shared/command.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { commandOf, LIST } from '../job/trouble.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 import { failureWords } from './provider/words.ts'
 

@@ -7,7 +7,7 @@
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted } from '../../encryption/text.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { ERASED_RESULT, UNREADABLE_RESULT } from '../inbox/stored-result.ts'
+import { ERASED_RESULT, UNREADABLE_RESULT } from '../inbox/message/stored-result.ts'
 
 export function encryptedResults(results: ReadonlyMap<string, string>, ring: KeyRing): ReadonlyMap<string, string> {
   return new Map([...results].map(([id, text]) => [id, encryptText(text, `result ${id}`, ring)]))

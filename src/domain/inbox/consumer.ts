@@ -1,6 +1,6 @@
 /**
  * Consumer: starts and stops a dispatcher and a poller, pauses them while the store is unavailable, and reports its health.
- * No message passes through this file; see ./dispatcher.ts.
+ * No message passes through this file; see ./dispatch/dispatcher.ts.
  *
  * @module
  */
@@ -13,17 +13,17 @@ import { checkAtStart, Loop, startsDespite } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
 import { Reporter } from '../../shared/reporter.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
-import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../outbox/connection-trouble.ts'
+import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watch.ts'
-import { requireConstraints } from './already-done.ts'
-import { Dispatcher } from './dispatcher.ts'
+import { requireConstraints } from './apply/already-done.ts'
+import { Dispatcher } from './dispatch/dispatcher.ts'
+import { Poller, type PollerHost } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
-import { kindOfError } from './message-events.ts'
+import { kindOfError } from './fallback/message-events.ts'
+import { withoutUnreadable } from './fallback/unreadable.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
-import { Poller, type PollerHost } from './poller.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { type ConsumerPart, ConsumerTrouble, consumerPart } from './trouble.ts'
-import { withoutUnreadable } from './unreadable.ts'
 
 /** Shortest pause between two looks of `drain` while the store is unavailable. */
 const DRAIN_PAUSE_MS = 20

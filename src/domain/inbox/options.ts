@@ -15,8 +15,8 @@ import type { Outbox } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { Horizons } from '../retention/horizon.ts'
 import type { ConsumerEvent, ConsumerState } from './events.ts'
-import type { Identify } from './identity.ts'
-import type { ReceivedMessage } from './message.ts'
+import type { Identify } from './message/identity.ts'
+import type { ReceivedMessage } from './message/message.ts'
 
 /** The argument of a handler. */
 export interface HandlerContext<Tx> {

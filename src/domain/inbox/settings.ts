@@ -13,13 +13,13 @@ import { describe, functionOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
-import type { AttemptSettings, Work } from './attempt.ts'
-import type { EnvelopeSettings } from './envelope.ts'
+import type { AttemptSettings, Work } from './apply/attempt.ts'
+import { batchWorkOf, OTHER_TYPES, workOf } from './apply/work.ts'
+import type { PollerSettings } from './dispatch/poller.ts'
 import { type ConsumerReport, consumerEvent } from './events.ts'
-import type { FallbackSettings } from './fallback.ts'
+import type { FallbackSettings } from './fallback/fallback.ts'
+import type { EnvelopeSettings } from './message/envelope.ts'
 import type { ConsumerHost, ConsumerOptions } from './options.ts'
-import type { PollerSettings } from './poller.ts'
-import { batchWorkOf, OTHER_TYPES, workOf } from './work.ts'
 
 export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings, FallbackSettings, PollerSettings {
   readonly source: Source

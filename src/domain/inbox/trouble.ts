@@ -5,9 +5,10 @@
  */
 
 import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
-import { LIST, type Part, quoted, type Reporters } from '../outbox/connection-trouble.ts'
-import { type Envelope, NAMELESS } from './envelope.ts'
+import { LIST } from '../../shared/command.ts'
+import { type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
 import type { ConsumerReport } from './events.ts'
+import { type Envelope, NAMELESS } from './message/envelope.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 /** The words and codes in which a listener differs. */

@@ -17,18 +17,18 @@ import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
 import type { Engine } from '../operation/engine.ts'
+import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import { handleOf } from '../operation/inner.ts'
 import { type Outcome, type RejectionOf, refuseOther, reused } from '../operation/operation.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../operation/outcome.ts'
 import type { Rejected } from '../operation/rejected.ts'
+import { newJob, type Wanted } from '../operation/wanted.ts'
 import { screenKey } from '../operation/weak-key.ts'
-import { expiredKeys, expiredOf } from '../retention/expiry.ts'
 import { ALL_SENDERS } from '../retention/horizon.ts'
 import { refuseOwnJob, workInTransaction } from '../transaction/running.ts'
 import { rememberRing } from './known-rings.ts'
-import type { Op } from './op.ts'
 import { owner, runWanted } from './run.ts'
 import {
   LEASE_OPTIONS,
@@ -39,7 +39,7 @@ import {
   type StartOptions,
   WAIT_OPTIONS,
 } from './settings.ts'
-import { newJob, type Wanted } from './wanted.ts'
+import type { Op } from './step/op.ts'
 
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
 export type KindHandler<Tx, Payload, Result> = (op: Op<Tx>, payload: Payload) => Result

@@ -9,7 +9,7 @@ import type { NewRecord } from '../../contracts/store/operation.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import type { Engine } from '../operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
-import { RETENTION_DEFAULT_MS } from '../operation/retention.ts'
+import { RETENTION_DEFAULT_MS } from '../retention/bounds.ts'
 
 /** Rejected with `{ code: 'REPLACED', by }`. */
 export function replacedRecord({ id, scope, fingerprint }: JobRecord, by: string): NewRecord {

@@ -1,7 +1,7 @@
 /**
  * Run: work with effects outside the database, for one caller.
  *
- * Reading order: ./claim.ts (getting the lease), ./attempt.ts (one ownership), ./op.ts (the handler's steps),
+ * Reading order: ./owner/claim.ts (getting the lease), ./owner/attempt.ts (one ownership), ./step/op.ts (the handler's steps),
  * ../effect/perform.ts (one call that leaves the database).
  *
  * @module
@@ -10,20 +10,20 @@
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
+import type { StoredCaller } from '../operation/caller.ts'
 import type { Engine } from '../operation/engine.ts'
+import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
 import { type Operation, type Outcome, outcomeOf, ownOutcome, type RejectionOf } from '../operation/operation.ts'
 import type { Rejected } from '../operation/rejected.ts'
+import type { Wanted } from '../operation/wanted.ts'
 import { screenKey } from '../operation/weak-key.ts'
-import { expiredKeys, expiredOf } from '../retention/expiry.ts'
 import { refuseNesting } from '../transaction/running.ts'
-import type { Attempted } from './attempt.ts'
-import type { StoredCaller } from './finish/caller.ts'
-import type { Op } from './op.ts'
-import type * as Owner from './owner.ts'
+import type { Attempted } from './owner/attempt.ts'
+import type * as Owner from './owner/owner.ts'
+import { Stopping } from './owner/stopping.ts'
 import { type RunOptions, type RunSettings, runSettings } from './settings.ts'
-import { Stopping } from './stopping.ts'
-import type { Wanted } from './wanted.ts'
+import type { Op } from './step/op.ts'
 
 /**
  * The outcome of an operation whose handler returns `W`. It is also rejected if a provider refuses an effect and the
@@ -31,7 +31,7 @@ import type { Wanted } from './wanted.ts'
  */
 export type OutcomeOfRun<W> = Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>
 
-export const owner: FirstUse<typeof Owner> = new FirstUse(() => import('./owner.ts'))
+export const owner: FirstUse<typeof Owner> = new FirstUse(() => import('./owner/owner.ts'))
 
 /** The flow of `once.run`; its promises are documented there. */
 export async function runLeased<Tx, T, R>(

@@ -6,9 +6,9 @@
 
 import { pause } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
+import { Stopping } from './owner/stopping.ts'
 import { owner } from './run.ts'
 import { STOP_OPTIONS, type StopOptions } from './settings.ts'
-import { Stopping } from './stopping.ts'
 
 const STOP_POLL_MS = 20
 /** How long aborted handlers, calls that ignore their signal, and claims without an answer are waited for. */

@@ -5,26 +5,13 @@
  */
 
 import type { ClaimableKind, Release } from '../../contracts/store/job.ts'
-import { causeOf } from '../../shared/cause.ts'
+import { commandOf, LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { type RefusedEffect, Suspended } from '../effect/failure.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/words.ts'
-import { finisherOf, LeftToCaller } from './finish/caller.ts'
-
-const COMMAND = 'npx --no effectively-once'
-export const LIST: string = `\`${COMMAND} list\``
+import { finisherOf, LeftToCaller } from '../operation/caller.ts'
+import { named, type Subject } from '../operation/subject.ts'
 export const PAYMENT_DECLINED = 402
-
-/** A job, or an operation of a caller, which has no kind. */
-export interface Subject {
-  readonly id: string
-  readonly kind: string | null
-}
-
-/** The command for an operator's act. */
-export function commandOf(act: string): string {
-  return `\`${COMMAND} ${act} --actor YOU --reason WHY\``
-}
 
 /** Reports an operation that was given back and now waits for a person or a provider. Its caller does not learn what to do. */
 export function reportWaiting(reporter: Reporter, subject: Subject, release: Release, cause: unknown): void {
@@ -117,21 +104,7 @@ export function reportUnclaimed(
   reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`)
 }
 
-/**
- * Reports a write of an owner that no caller sees fail. All such writes share one warning, because they fail together.
- *
- * @param act - Completes "cannot": `renew its lease`.
- */
-export function reportNotStored(reporter: Reporter, id: string, act: string, error: unknown): void {
-  const effect = 'If this lasts, its next attempt continues after the last stored step'
-  reporter.trouble('progress-not-stored', `Operation ${id} cannot ${act}: ${causeOf(error)}. ${effect}`)
-}
-
 export function reportOutcomeLost(reporter: Reporter, id: string): void {
   const cause = `The caller of operation ${id} got its response, but the database did not store it`
   reporter.trouble('outcome-not-stored', `${cause}. A retry continues after the last stored step; ${LIST} shows it`)
-}
-
-export function named({ id, kind }: Subject): string {
-  return kind === null ? `Operation ${id}` : `Job "${finisherOf(kind) ?? kind}" (${id})`
 }

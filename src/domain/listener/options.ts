@@ -8,10 +8,10 @@ import type { Broker } from '../../contracts/broker/contract.ts'
 import { AS_GIVEN, CALLBACK, integer, OptionTable } from '../../shared/option-table.ts'
 import type { ConsumerHealth, ConsumerOptions, HandlerContext, HandlerOf } from '../inbox/options.ts'
 import type { Job } from '../job/kind.ts'
-import type { WorkerHealth } from '../job/worker.ts'
-import type { DrainOptions } from '../job/worker-options.ts'
-import type { RelayHealth } from '../outbox/relay.ts'
-import type { RelayOptions } from '../outbox/relay-options.ts'
+import type { DrainOptions } from '../job/worker/options.ts'
+import type { WorkerHealth } from '../job/worker/worker.ts'
+import type { RelayOptions } from '../relay/options.ts'
+import type { RelayHealth } from '../relay/relay.ts'
 
 /** The payload of a job that a listener starts. */
 export interface JobMessage<Body = unknown> {

@@ -7,7 +7,7 @@
 
 import { isOnceError } from '../../shared/errors.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { Routing } from '../outbox/relay.ts'
+import type { Routing } from '../relay/relay.ts'
 import { FanOut, type FanOutHost } from './fan-out.ts'
 import { conflictOf, readSubscriptions, type Subscriptions } from './subscriptions.ts'
 

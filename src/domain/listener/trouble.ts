@@ -7,7 +7,7 @@
 import { Reporter } from '../../shared/reporter.ts'
 import type { ConsumerPart } from '../inbox/trouble.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { RelayPart } from '../outbox/trouble.ts'
+import type { RelayPart } from '../relay/trouble.ts'
 import { consumerOf, readSubscriptions } from './subscriptions.ts'
 
 /** A listener counts as absent if its oldest message has been due for this long, milliseconds. */

@@ -6,10 +6,10 @@
 
 import type { Delivery, OutgoingMessage } from '../../contracts/broker/contract.ts'
 import type { NewWaiting } from '../../contracts/store/inbox.ts'
-import { contentFingerprint } from '../inbox/content.ts'
-import { markId } from '../inbox/identity.ts'
-import { madeAtMs } from '../inbox/message-time.ts'
-import { toStored } from '../inbox/stored-delivery.ts'
+import { contentFingerprint } from '../inbox/message/content.ts'
+import { markId } from '../inbox/message/identity.ts'
+import { toStored } from '../inbox/message/stored-delivery.ts'
+import { madeAtMs } from '../inbox/message/time.ts'
 import { consumerOf } from './subscriptions.ts'
 
 /** No retention is shorter, because it covers a lease. */

@@ -16,7 +16,7 @@ import { parseExactly } from '../../shared/exact-json.ts'
 import { JSON_DEPTH_MAX, type JsonKey, JsonWalk, refusePart } from '../../shared/json-walk.ts'
 import { processWide } from '../../shared/process-wide.ts'
 
-/** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */
+/** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/released/stored). */
 export const OUTCOME_VERSION = 1
 
 /** Readers by format. */

@@ -43,7 +43,7 @@ export function isFinalStatus(status: number): boolean {
 /** `kept`, or the reason why the body was not stored. */
 export type BodyState = 'kept' | 'not-kept' | UnstorableReason
 
-/** Format of ResponseMeta written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */
+/** Format of ResponseMeta written now. A higher one comes with a reader of each earlier one, and with stored rows (test/released/stored). */
 export const META_VERSION = 1
 
 /** Stored as the record's outcome. */

@@ -13,7 +13,7 @@ import { decrypt, encrypt, type Format, keyIdOf } from '../../encryption/cipher.
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import type { HeaderList, WholeResponse } from './response.ts'
 
-/** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/fixtures/stored). */
+/** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/released/stored). */
 export const RESPONSE_VERSION = 1
 
 const PLAIN = 0

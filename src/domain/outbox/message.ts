@@ -50,7 +50,7 @@ const MEMBERS = [
   'correlationId',
 ]
 const DELIVERIES = ['at-least-once', 'at-most-once'] as const
-/** Goes before the encoding of a row that is published at most once (./at-most-once.ts). */
+/** Goes before the encoding of a row that is published at most once (../relay/at-most-once.ts). */
 export const AT_MOST_ONCE = 'at-most-once:'
 /** Longest topic, ordering key and content type, UTF-8 bytes: AMQP short strings. */
 export const SHORT_TEXT_BYTES_MAX = 255

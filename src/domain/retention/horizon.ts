@@ -9,7 +9,7 @@ import { OnceError } from '../../shared/errors.ts'
 import type { HorizonSource } from '../../shared/horizon-source.ts'
 import { choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { RETENTION_MAX_MS } from '../operation/retention.ts'
+import { RETENTION_MAX_MS } from './bounds.ts'
 
 /** Facts about your senders. An entry point with a `horizonMs` of its own ignores the two times. */
 export interface HorizonOptions {

@@ -5,7 +5,7 @@
  */
 
 import { choice, integer, type Rule } from '../../shared/option-table.ts'
-import { RETENTION_MAX_MS } from '../operation/retention.ts'
+import { RETENTION_MAX_MS } from './bounds.ts'
 
 export type WhenExpired = 'report' | 'keep' | 'refuse' | 'ignore'
 

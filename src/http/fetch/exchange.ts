@@ -7,9 +7,9 @@
 import { inOwnWords } from '../../shared/error-name.ts'
 import type { Exchange, GuardAnswer, HandlerContext, Raised, RequestBody } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
+import { whenReady } from '../hooks.ts'
+import { SetupError } from '../reports/setup-error.ts'
 import { type HeaderList, headOf, type Produced, sharedHeaders, type WholeResponse } from '../response/response.ts'
-import { whenReady } from '../routes/hooks.ts'
-import { SetupError } from '../routes/setup-error.ts'
 import { consumeBody, readClonedBody, withBody } from './body.ts'
 import { type Captured, captureResponse } from './capture.ts'
 

@@ -6,22 +6,22 @@
  */
 
 import type { Attempt } from '../../contracts/store/operation.ts'
-import { type CallerRules, encodeCaller, finishingKind } from '../../domain/job/finish/caller.ts'
 import { definedKind } from '../../domain/job/kind.ts'
 import { isSameRing } from '../../domain/job/known-rings.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
-import type { Wanted } from '../../domain/job/wanted.ts'
+import { type CallerRules, encodeCaller, finishingKind } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
+import type { Wanted } from '../../domain/operation/wanted.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { parseExactly } from '../../shared/exact-json.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
-import { comparedForm } from '../form/compared.ts'
+import { awaitHook } from '../hooks.ts'
 import type { FinishOptions } from '../options.ts'
 import type { Policy } from '../policy.ts'
+import { comparedForm } from '../request/compared-form.ts'
 import { hookBody, routeOf } from '../request/intent.ts'
-import { awaitHook } from '../routes/hooks.ts'
 
 /** The first backoff takes up to two seconds, and an idle worker polls every second. */
 const LOOK_AFTER_MS = 4_500

@@ -17,7 +17,6 @@ import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import type { Overdue } from '../reports/overdue.ts'
-import { newRouteAttempt, refuseGuardInWork } from '../request/attempt.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { type Intent, routeOf, tenantIfAny } from '../request/intent.ts'
 import { type Shares, sharesOf } from '../request/share.ts'
@@ -25,6 +24,7 @@ import { fateOf } from '../response/outcome.ts'
 import { unresolvedWithoutKey } from '../response/problem.ts'
 import { headOf } from '../response/response.ts'
 import { AtomicFlow } from './atomic.ts'
+import { newRouteAttempt, refuseGuardInWork } from './attempt.ts'
 
 export class KeylessFlow<Tx, Req> {
   readonly #engine: Engine<Tx>

@@ -6,14 +6,14 @@
 
 import type { Attempt } from '../../contracts/store/operation.ts'
 import { EffectRefused, providerPending, Suspended } from '../../domain/effect/failure.ts'
-import { LeftToCaller } from '../../domain/job/finish/caller.ts'
 import { refusedResponse } from '../../domain/job/finish/response.ts'
 import { reportRefusedCall } from '../../domain/job/finish/trouble.ts'
-import { STEP_NAME_MAX } from '../../domain/job/history.ts'
 import { rememberRing } from '../../domain/job/known-rings.ts'
-import { isBegun, isInEffect, type Op, resourceOf } from '../../domain/job/op.ts'
 import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
+import { STEP_NAME_MAX } from '../../domain/job/step/history.ts'
+import { isBegun, isInEffect, type Op, resourceOf } from '../../domain/job/step/op.ts'
+import { LeftToCaller } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
@@ -27,6 +27,7 @@ import {
   UNRECORDED,
 } from '../exchange.ts'
 import { type Accepting, prepareJob } from '../handler/accept.ts'
+import { isPromise } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { Abandoned } from '../reports/abandoned.ts'
 import { endingOfResponse, notStorable } from '../response/outcome.ts'
@@ -42,7 +43,6 @@ import {
   type WholeResponse,
 } from '../response/response.ts'
 import { recordedMarks } from '../response/retention.ts'
-import { isPromise } from '../routes/hooks.ts'
 import type { References } from '../routes/references.ts'
 import { RouteFinish } from './finish.ts'
 

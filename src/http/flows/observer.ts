@@ -12,6 +12,7 @@ import { identify } from '../../domain/operation/identity.ts'
 import type { RouteCounts } from '../../domain/operation/route-counts.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Exchange, GuardAnswer } from '../exchange.ts'
+import { awaitHook } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { fingerprintOfRequest, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/intent.ts'
@@ -21,7 +22,6 @@ import { fateOf } from '../response/outcome.ts'
 import { PLAIN_CODES } from '../response/problem.ts'
 import { type HeaderList, headerOf, isEventStream } from '../response/response.ts'
 import { countRefusal, reportCount } from '../routes/counts.ts'
-import { awaitHook } from '../routes/hooks.ts'
 
 /** Operations that one process remembers; the oldest is forgotten first. */
 const OBSERVED_MAX = 50_000

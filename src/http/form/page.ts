@@ -5,7 +5,7 @@
  */
 
 import type { FormRefusal } from '../options.ts'
-import type { FormEntry } from './entries.ts'
+import type { FormEntry } from '../request/form-entries.ts'
 
 interface Words {
   readonly title: string

@@ -13,10 +13,10 @@ import { identify } from '../../domain/operation/identity.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import type { AcceptedJob, Exchange } from '../exchange.ts'
+import { callScope } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { tenantOf } from '../request/intent.ts'
 import { acceptedScopePart } from '../response/job-status.ts'
-import { callScope } from '../routes/hooks.ts'
 import { routesOf } from '../routes/registry.ts'
 
 /** One request, and the route that it has reached. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Op } from '../../domain/job/op.ts'
+import type { Op } from '../../domain/job/step/op.ts'
 import { checkedResource } from '../../domain/operation/resource.ts'
 import type { WorkContext } from '../../domain/transaction/context.ts'
 import { handlerKey } from '../../domain/transaction/downstream-key.ts'

@@ -1,7 +1,7 @@
 /**
  * Internals: every private member and undocumented layout of Node.js that guarded routes depend on.
  *
- * Tested on Node.js 20.20 and 24.16. For another version, run test/http/node-internals.test.ts first: it has a test for
+ * Tested on Node.js 20.20 and 24.16. For another version, run test/http/node/node-internals.test.ts first: it has a test for
  * each function here.
  *
  * Public members are replaced too, always on one object and never on a prototype: those of the response in ./overlay.ts, of

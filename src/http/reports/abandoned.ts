@@ -6,10 +6,10 @@
  * @module
  */
 
-import { mayCheckUnasked } from '../../domain/inspection/unasked.ts'
-import { LIST } from '../../domain/job/trouble.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { mayCheckUnasked } from '../../domain/standstill/unasked.ts'
 import { withoutWork } from '../../domain/transaction/running.ts'
+import { LIST } from '../../shared/command.ts'
 
 const AFTER_START_MS = 1_000
 /** The caller of a younger request is probably about to retry. */

@@ -11,9 +11,9 @@ import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { RouteOptions } from '../options.ts'
-import { SetupError } from '../routes/setup-error.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { placeOfCaller } from './place.ts'
+import { SetupError } from './setup-error.ts'
 
 interface Matched {
   readonly method: string

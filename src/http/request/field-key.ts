@@ -5,7 +5,7 @@
  */
 
 import type { Exchange, RequestBody } from '../exchange.ts'
-import { type FormEntry, formEntries } from '../form/entries.ts'
+import { type FormEntry, formEntries } from './form-entries.ts'
 import { hookBody } from './intent.ts'
 import { KEY_LENGTH_MAX, type ParsedKey } from './key.ts'
 

@@ -16,8 +16,8 @@ import { encodeResponse } from '../../domain/operation/stored-response.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
-import { type FormSender, storedCookies } from '../form/cookies.ts'
 import type { Policy } from '../policy.ts'
+import { type FormSender, storedCookies } from './form-cookies.ts'
 import { headerOf, headOf, keptHeaders, type Produced, type UnstorableReason } from './response.ts'
 
 /**

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { mayCheckUnasked } from '../../domain/inspection/unasked.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { mayCheckUnasked } from '../../domain/standstill/unasked.ts'
 import { withoutWork } from '../../domain/transaction/running.ts'
 import { outageOf } from '../reports/outage.ts'
 

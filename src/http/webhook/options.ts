@@ -7,7 +7,7 @@
 import type { Isolation } from '../../contracts/store/operation.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { ISOLATION } from '../../domain/operation/options.ts'
-import { RETENTION_MAX_MS } from '../../domain/operation/retention.ts'
+import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
 import { WARN_AFTER_MS } from '../../domain/transaction/watch.ts'
 import type { EncryptionKeys } from '../../encryption/key-ring.ts'
 import { AS_GIVEN, CALLBACK, choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'

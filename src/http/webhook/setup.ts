@@ -6,7 +6,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { scopeParts } from '../../domain/operation/identity.ts'
-import { RETENTION_MAX_MS } from '../../domain/operation/retention.ts'
+import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
 import { duration } from '../../shared/duration.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe, shown } from '../../shared/options.ts'

@@ -9,8 +9,8 @@
  */
 
 import { Suspended } from '../../../domain/effect/failure.ts'
-import type { Op } from '../../../domain/job/op.ts'
-import { PutBack, Stopping } from '../../../domain/job/stopping.ts'
+import { PutBack, Stopping } from '../../../domain/job/owner/stopping.ts'
+import type { Op } from '../../../domain/job/step/op.ts'
 import type { Operation, Outcome } from '../../../domain/operation/operation.ts'
 import { isNotKept } from '../../../domain/operation/outcome.ts'
 import { wasAtWork } from '../../../domain/operation/transaction.ts'

@@ -7,7 +7,7 @@
  */
 
 import type { RefusedEffect } from '../../../domain/effect/failure.ts'
-import { Stopping } from '../../../domain/job/stopping.ts'
+import { Stopping } from '../../../domain/job/owner/stopping.ts'
 import { reportRefused } from '../../../domain/job/trouble.ts'
 import type { Outcome } from '../../../domain/operation/operation.ts'
 import { causeOf } from '../../../shared/cause.ts'

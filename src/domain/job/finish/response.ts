@@ -8,6 +8,7 @@
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { EffectRefused } from '../../effect/failure.ts'
+import type { ResponseRules } from '../../operation/caller.ts'
 import { Ending, endingOf } from '../../operation/ending.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 import {
@@ -20,7 +21,6 @@ import {
   type WholeResponse,
 } from '../../operation/response.ts'
 import { encodeResponse } from '../../operation/stored-response.ts'
-import type { ResponseRules } from './caller.ts'
 
 /** The largest `responseBytesMax` of a route. */
 const BODY_BYTES_MAX = 16_777_216

@@ -1,5 +1,5 @@
 /**
- * Reads the data and the steps that a caller has left (./caller.ts).
+ * Reads the data and the steps that a caller has left (../../operation/caller.ts).
  *
  * @module
  */
@@ -8,8 +8,8 @@ import { ENCRYPTED, type JobRecord, type StepRecord } from '../../../contracts/s
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import { type CallerData, callerPlace, type StoredCaller } from '../../operation/caller.ts'
 import { stepPlace } from '../encrypted.ts'
-import { type CallerData, callerPlace, type StoredCaller } from './caller.ts'
 
 /** Empty if an earlier release stored the operation. @throws {OnceError} RESULT_UNAVAILABLE. */
 export function callerOf({ payload }: JobRecord): StoredCaller {

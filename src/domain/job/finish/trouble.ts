@@ -4,11 +4,13 @@
  * @module
  */
 
+import { commandOf } from '../../../shared/command.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import type { EffectRefused } from '../../effect/failure.ts'
-import { commandOf, named, PAYMENT_DECLINED, type Subject } from '../trouble.ts'
-import { finisherOf } from './caller.ts'
+import { finisherOf } from '../../operation/caller.ts'
+import { named, type Subject } from '../../operation/subject.ts'
+import { PAYMENT_DECLINED } from '../trouble.ts'
 
 /** Reports a released job if it does not fit the steps that its caller has stored. */
 export function reportOtherSteps(

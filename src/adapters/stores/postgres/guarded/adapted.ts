@@ -5,9 +5,9 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { textOf, valuesOf, withText } from '../connection/call.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { inCode } from '../transaction/sql-code.ts'
-import { textOf, valuesOf, withText } from './call.ts'
 import { type Statements, statements } from './settings.sql.ts'
 
 /** These statements use none of our tables, so they need no schema. */

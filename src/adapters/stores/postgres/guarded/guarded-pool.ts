@@ -10,9 +10,9 @@
 
 import { outsideTransaction } from '../../../../domain/transaction/running.ts'
 import { RELEASE } from '../../../../shared/process-wide.ts'
+import { answered } from '../connection/call.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import type { Borrower } from './borrower.ts'
-import { answered } from './call.ts'
 import { currentTransaction } from './current.ts'
 import { watchedClient } from './late.ts'
 import { lentClient } from './lent-client.ts'

@@ -10,10 +10,10 @@
 
 import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
 import { OnceError } from '../../../../shared/errors.ts'
+import { textOf } from '../connection/call.ts'
 import { transactionAct } from '../transaction/transaction-control.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
 import { mayWrite } from '../transaction/written.ts'
-import { textOf } from './call.ts'
 import { withMembers } from './with-members.ts'
 
 /** Waits for the end of the transaction, and rejects if the code of `work` may not use a plain connection then. */

@@ -104,7 +104,7 @@ export class Turns {
         })
       }
       seen = this.#count
-      // Twice, because a callback gets its result in the first one (./call.ts).
+      // Twice, because a callback gets its result in the first one (../connection/call.ts).
       await new Promise(setImmediate)
       await new Promise(setImmediate)
     }

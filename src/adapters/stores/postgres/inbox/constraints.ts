@@ -6,8 +6,8 @@
 
 import { sqlState } from '../connection/classify.ts'
 import type { PgResult, PgStatement } from '../connection/handle.ts'
-import { causesOf } from '../libraries/causes.ts'
-import { memberOf } from '../libraries/members.ts'
+import { memberOf } from '../connection/members.ts'
+import { causesOf } from '../transaction/library-causes.ts'
 import { type Statements, statements } from './constraints.sql.ts'
 
 type Ask = (statement: PgStatement, doing: string) => Promise<PgResult>

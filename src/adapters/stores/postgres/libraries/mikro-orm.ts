@@ -4,10 +4,10 @@
  * @module
  */
 
+import { hasMethod } from '../connection/members.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { isKnex, type Knex, lendToKnex } from './knex.ts'
 import { refuseOtherDatabase } from './lender.ts'
-import { hasMethod } from './members.ts'
 
 interface Connection {
   getKnex(): Knex

@@ -11,9 +11,9 @@
 
 import { workInTransaction } from '../../../../domain/transaction/running.ts'
 import type { PgPool } from '../connection/handle.ts'
+import { hasMethod, memberOf } from '../connection/members.ts'
 import { poolFor, poolInside } from '../guarded/guarded-pool.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { hasMethod, memberOf } from './members.ts'
 
 interface Collector {
   readonly constructor: new (options: object) => Collector

@@ -4,10 +4,10 @@
  * @module
  */
 
+import { hasMethod, memberOf } from '../connection/members.ts'
 import type { Borrower } from '../guarded/borrower.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { builtOnBluebird, Lender, refuseOtherDatabase } from './lender.ts'
-import { hasMethod, memberOf } from './members.ts'
 
 interface Sequelize {
   readonly config: { readonly database?: string; readonly keepDefaultTimezone?: boolean }

@@ -8,9 +8,9 @@
  */
 
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
+import { hasMethod, memberOf } from '../connection/members.ts'
 import { bytesText } from '../connection/wire/array.ts'
-import { serverErrorIn } from './causes.ts'
-import { hasMethod, memberOf } from './members.ts'
+import { serverErrorIn } from '../transaction/library-causes.ts'
 import { notOpen } from './not-open.ts'
 
 type Rows = readonly { readonly json: string }[]

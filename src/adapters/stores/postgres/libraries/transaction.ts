@@ -10,7 +10,7 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 import type { PgClient } from '../connection/handle.ts'
-import { hasMethod, memberOf } from './members.ts'
+import { hasMethod, memberOf } from '../connection/members.ts'
 import { notOpen } from './not-open.ts'
 import { isPrisma } from './prisma.ts'
 import { type KyselyTransaction, type PrismaTransaction, throughKysely, throughPrisma } from './through-library.ts'

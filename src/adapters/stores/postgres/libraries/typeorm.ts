@@ -4,9 +4,9 @@
  * @module
  */
 
+import { hasMethod, memberOf } from '../connection/members.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { Lender, refuseOtherDatabase } from './lender.ts'
-import { hasMethod, memberOf } from './members.ts'
 
 type Obtain = () => Promise<readonly [connection: object, release: (error?: Error) => void]>
 

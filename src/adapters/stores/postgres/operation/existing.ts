@@ -11,8 +11,8 @@
 import { refuseUnknownOptions } from '../../../../shared/options.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgResult, PgStatement } from '../connection/handle.ts'
-import { causesOf } from '../libraries/causes.ts'
-import { memberOf } from '../libraries/members.ts'
+import { memberOf } from '../connection/members.ts'
+import { causesOf } from '../transaction/library-causes.ts'
 
 const UNIQUE_VIOLATION = '23505'
 

@@ -7,7 +7,7 @@
 import type { WorkFailure } from '../../../../contracts/store/operation.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import { causesOf } from '../libraries/causes.ts'
+import { causesOf } from './library-causes.ts'
 
 /** The transaction took longer than a limit that the application has set on its server: it would again. */
 const TIME_LIMIT = '25P04'

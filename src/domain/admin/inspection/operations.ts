@@ -1,0 +1,55 @@
+/**
+ * Lists of unfinished operations, of their history, and of calls that no result accounts for.
+ *
+ * @module
+ */
+import type { JobEvent, JobRecord, JobSummary } from '../../../contracts/store/job.ts'
+import type { UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
+import { loggable } from '../../../shared/loggable.ts'
+import { integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { checkId, idOf, type OperationReference } from '../reference.ts'
+
+export interface UnaccountedFilter {
+  /** Default 100; 1 to 1_000. */
+  readonly limit?: number | undefined
+}
+
+export async function unaccounted<Tx>(
+  engine: Engine<Tx>,
+  filter: UnaccountedFilter = {},
+): Promise<readonly UnaccountedEffect[]> {
+  refuseUnknownOptions('once.admin.unaccounted', filter, ['limit'])
+  return await engine.store.jobs.unaccounted(limitOf(filter))
+}
+
+export interface UnfinishedFilter {
+  /** Default: `unknown` and `parked`. */
+  readonly states?: readonly JobRecord['state'][] | undefined
+  /** Default 100; 1 to 1_000. */
+  readonly limit?: number | undefined
+  /** The last id of the previous page. */
+  readonly after?: string | undefined
+}
+
+export async function unfinished<Tx>(
+  engine: Engine<Tx>,
+  filter: UnfinishedFilter = {},
+): Promise<readonly JobSummary[]> {
+  refuseUnknownOptions('once.admin.unfinished', filter, ['states', 'limit', 'after'])
+  const states = filter.states ?? ['unknown', 'parked']
+  if (states.some((state) => !['processing', 'unknown', 'parked'].includes(state))) {
+    throw new TypeError('once.admin.unfinished states takes processing | unknown | parked')
+  }
+  const limit = limitOf(filter)
+  if (filter.after !== undefined) checkId(filter.after)
+  return (await engine.store.jobs.list({ states, limit, after: filter.after })).map((job) => loggable({ ...job }))
+}
+
+export async function history<Tx>(engine: Engine<Tx>, reference: OperationReference): Promise<readonly JobEvent[]> {
+  return (await engine.store.jobs.history(idOf(reference))).map((event) => loggable({ ...event }))
+}
+
+function limitOf({ limit }: { readonly limit?: number | undefined }): number {
+  return integerOption('limit', limit, { min: 1, max: 1_000, default: 100 })
+}

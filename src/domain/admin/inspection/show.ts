@@ -1,0 +1,138 @@
+/**
+ * Show: everything that is stored about one operation.
+ *
+ * @module
+ */
+
+import type { AuditEntry } from '../../../contracts/store/inspector.ts'
+import {
+  type JobEvent,
+  type JobRecord,
+  keyInPayload,
+  LOOKS_PROVEN,
+  type StepRecord,
+} from '../../../contracts/store/job.ts'
+import type { Store } from '../../../contracts/store/store.ts'
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../../encryption/text.ts'
+import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
+import { stepPlace } from '../../job/encrypted.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
+import { RESOURCE_STEP, resourceInOutcome } from '../../operation/resource.ts'
+import { peek } from '../peek.ts'
+import { idOf, isName, type OperationReference } from '../reference.ts'
+
+/** Names an operation, also by any key that a provider got for one of its effects. */
+export type ShowReference = OperationReference | { readonly providerKey: string }
+
+export interface ShowOptions {
+  /**
+   * Includes the requests and results of steps, which may contain personal data. With `encryption` of createOnce they are
+   * decrypted, which needs their key; other encrypted ones stay so. Default false.
+   */
+  readonly data?: boolean | undefined
+}
+
+/** A step of an operation. Only effects have a provider key, attempts and a request. */
+export interface ShownStep extends Pick<StepRecord, 'name' | 'type'> {
+  /** `intended`: the call has begun and has no result. `not-applied`: it is proven to have had no effect. */
+  readonly state: StepRecord['state'] | 'not-applied'
+  readonly providerKey?: string | undefined
+  readonly attempts?: number | undefined
+  readonly lastAttemptAgeMs?: number | undefined
+  /** JSON text, with the option `data`. A request is erased when its result is stored. */
+  readonly request?: string | undefined
+  readonly result?: string | undefined
+}
+
+/** One operation. It can be passed to `JSON.stringify`. */
+export interface ShownOperation {
+  readonly id: string
+  readonly scope: string
+  /** Null if it is encrypted or only its hash is stored, as for every finished operation. */
+  readonly key: string | null
+  readonly state: 'succeeded' | 'rejected' | JobRecord['state']
+  /** The thing that it creates: from `resource()`, a route's reference, or the member `resource` of its result. */
+  readonly resource?: string | undefined
+  /** Null if the operation has its outcome. */
+  readonly unfinished: Pick<
+    JobRecord,
+    'kind' | 'version' | 'ageMs' | 'leaseLeftMs' | 'dueInMs' | 'failures' | 'reason'
+  > | null
+  readonly steps: readonly ShownStep[]
+  readonly history: readonly Omit<JobEvent, 'fence'>[]
+  /** Null if the store has no inspector. */
+  readonly audit: readonly AuditEntry[] | null
+}
+
+export async function show(
+  { store, ring }: Pick<Engine<unknown>, 'store' | 'ring'>,
+  reference: ShowReference,
+  options: ShowOptions = {},
+): Promise<ShownOperation | undefined> {
+  refuseUnknownOptions('once.admin.show', options, ['data'])
+  const { data = false } = options
+  if (typeof data !== 'boolean') throw new TypeError(`once.admin.show data takes true or false, got ${describe(data)}`)
+  const id = await find(store, reference)
+  if (id === undefined) return undefined
+  const job = await store.jobs.find(id)
+  const record = job ?? (await peek(store, id))
+  if (record === undefined) return undefined
+  const steps = await store.jobs.steps(id, { mayBeStale: true })
+  const resource = resourceOf(record, steps, id, ring)
+  return {
+    id,
+    scope: record.scope,
+    key: 'key' in reference ? reference.key : keyInPayload(job?.payload ?? null),
+    state: record.state,
+    ...(resource === undefined ? {} : { resource }),
+    unfinished: job === undefined ? null : progressOf(job),
+    steps: steps.map((step) => shownStep(data ? opened(step, id, ring) : step, data)),
+    history: (await store.jobs.history(id)).map(({ atMs, event, detail }) => ({ atMs, event, detail })),
+    audit: (await (await store.inspector?.())?.audit(id)) ?? null,
+  }
+}
+
+async function find({ jobs }: Store<unknown>, reference: ShowReference): Promise<string | undefined> {
+  if (typeof reference !== 'object' || reference === null || !('providerKey' in reference)) return idOf(reference)
+  if (jobs.effect === undefined) throw new TypeError('once.admin.show: this store cannot search by providerKey')
+  const { providerKey } = reference
+  return isName('once.admin.show providerKey', providerKey) ? (await jobs.effect({ providerKey }))?.id : undefined
+}
+
+/** undefined also if it was erased, or needs a key that this process lacks. */
+function resourceOf(
+  record: object,
+  steps: readonly StepRecord[],
+  id: string,
+  ring: KeyRing | undefined,
+): string | undefined {
+  try {
+    const step = steps.find(({ name }) => name === RESOURCE_STEP)
+    if (step !== undefined) return (JSON.parse(opened(step, id, ring).result ?? 'null') as string | null) ?? undefined
+    return 'outcome' in record ? resourceInOutcome(decodeOutcome(record as EncodedOutcome)) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function progressOf(job: JobRecord): ShownOperation['unfinished'] {
+  const { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason } = job
+  return { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason }
+}
+
+/** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
+function opened(step: StepRecord, id: string, ring: KeyRing | undefined): StepRecord {
+  const open = (part: 'result' | 'request', text: string | null) =>
+    isEncrypted(text) && isEncryptedEverywhere(text) ? decryptText(text, stepPlace(part, id, step.name), ring) : text
+  const effect = step.effect && { ...step.effect, request: open('request', step.effect.request) ?? 'null' }
+  return { ...step, result: open('result', step.result), effect }
+}
+
+function shownStep({ name, type, state, result, effect }: StepRecord, withData: boolean): ShownStep {
+  const { providerKey, attempts, lastAttemptAgeMs, looks, request } = effect ?? {}
+  const shown = state === 'intended' && looks === LOOKS_PROVEN ? 'not-applied' : state
+  const data = withData ? { request, result: result ?? undefined } : {}
+  return { name, type, state: shown, providerKey, attempts, lastAttemptAgeMs, ...data }
+}

@@ -1,0 +1,169 @@
+/**
+ * Resolve: a proven result is attached to an unknown effect or operation, by a webhook, by a program or by a person.
+ *
+ * Every resolution names its result, its actor and its reason; the audit row is written in the same transaction. (R46,
+ * I11, I16)
+ *
+ * @module
+ */
+
+import type { EffectProof, EffectReference, JobRecord, ResolveAnswer } from '../../../contracts/store/job.ts'
+import type { NewRecord } from '../../../contracts/store/operation.ts'
+import { futileRedrive, type OperationResolving, type RedriveAnswer } from '../../../contracts/store/repair.ts'
+import { randomUUID } from '../../../shared/crypto.ts'
+import { isReconciled, type Reconciled } from '../../effect/options.ts'
+import { callerOf } from '../../job/finish/stored.ts'
+import { finisherOf } from '../../operation/caller.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
+import { type ActOptions, checkAct, flagOf } from '../act.ts'
+import { peek } from '../peek.ts'
+import {
+  checkReference,
+  effectOf,
+  idOf,
+  isName,
+  type OperationReference,
+  type ResolveReference,
+  type WholeOperation,
+} from '../reference.ts'
+import { outcomeFromOutside, proofFromOutside } from './encrypted-proof.ts'
+import { afterProof, explain, nextLine, openCallsOf, undoLine } from './explain.ts'
+import {
+  didYouMean,
+  EXTRA_CALL,
+  NOT_LISTED,
+  notRedriven,
+  openCalls,
+  operationEnded,
+  REFUSED,
+  UNLISTED,
+} from './notices.ts'
+
+/** Attaches a proof: `found(value)` or `notApplied()`. */
+export async function resolve<Tx>(
+  engine: Engine<Tx>,
+  reference: ResolveReference,
+  proof: Reconciled<unknown>,
+  act: ActOptions,
+): Promise<ResolveAnswer> {
+  checkAct(act)
+  if (!isReconciled(proof) || proof.kind === 'stillUnknown') {
+    throw new TypeError('once.admin.resolve takes found(value) or notApplied() as proof')
+  }
+  const value = proof.kind === 'found' ? encodeOutcome(proof.value, engine.outcomeBytesMax) : null
+  checkReference(reference)
+  const flags = reference as WholeOperation
+  const despiteCalls = flagOf('once.admin.resolve wholeOperation', flags.wholeOperation)
+  const final = flagOf('once.admin.resolve final', flags.final)
+  if ('providerKey' in reference || reference.effect !== undefined) {
+    if (despiteCalls || final)
+      throw new TypeError('once.admin.resolve takes wholeOperation and final only without a call')
+    return await resolveEffect(engine, effectOf('once.admin.resolve', reference), effectProof(proof, value), act)
+  }
+  const id = idOf(reference)
+  const { actor, reason } = act
+  const answer = await resolveOperation(engine, id, effectProof(proof, value), { actor, reason, despiteCalls, final })
+  await explain(engine, act, { answer }, async () => {
+    if (answer === 'openCall') return [openCalls(id, await openCallsOf(engine, id))]
+    if (answer !== 'resolved') return [REFUSED[answer]]
+    return [operationEnded(proof.kind === 'found'), await undoLine(engine, 'operation.resolve', id)]
+  })
+  return answer
+}
+
+async function resolveEffect<Tx>(
+  engine: Engine<Tx>,
+  effect: EffectReference | undefined,
+  proof: EffectProof,
+  act: ActOptions,
+): Promise<ResolveAnswer> {
+  const { jobs } = engine.store
+  const answer =
+    effect === undefined
+      ? 'notFound'
+      : await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, proof), act)
+  // A webhook has no reader for this answer.
+  if (answer === 'unaccounted' && act.onNotice === undefined) engine.reporter.trouble('call-unaccounted', EXTRA_CALL)
+  if (answer === 'ambiguous' && act.onNotice === undefined) {
+    engine.reporter.trouble('provider-key-shared', `once.admin.resolve: ${REFUSED.ambiguous}`)
+  }
+  await explain(engine, act, { answer }, async () => {
+    if (effect === undefined || answer === 'openCall') return [REFUSED.notFound]
+    if (answer === 'resolved') return await afterProof(engine, effect, proof.state === 'notApplied')
+    const calls = answer === 'notFound' && 'id' in effect ? await openCallsOf(engine, effect.id) : []
+    return calls.length === 0 ? [REFUSED[answer]] : [REFUSED[answer], didYouMean(calls)]
+  })
+  return answer
+}
+
+async function resolveOperation<Tx>(
+  engine: Engine<Tx>,
+  id: string,
+  proof: EffectProof,
+  options: OperationResolving,
+): Promise<ResolveAnswer> {
+  const { jobs, repairs } = engine.store
+  const job = await jobs.find(id)
+  if (job === undefined) return (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided'
+  const { scope, fingerprint } = job
+  const named = { id, scope, token: randomUUID(), fingerprint, retentionMs: retentionOf(job) }
+  const empty = { outcomeVersion: OUTCOME_VERSION, outcome: null }
+  const record: NewRecord =
+    proof.state === 'notApplied'
+      ? { ...named, ...empty, state: 'rejected', notApplied: true }
+      : {
+          ...named,
+          ...(await outcomeFromOutside(engine, job, { ...empty, outcome: proof.result })),
+          state: 'succeeded',
+        }
+  if (repairs !== undefined) return await repairs.resolveOperation(record, options)
+  const isOpen = !options.despiteCalls && job.leaseLeftMs === null && (await openCallsOf(engine, id)).length > 0
+  return isOpen ? 'openCall' : await jobs.resolveOperation(record, options)
+}
+
+/** A key that expired before the time that its caller was promised would let a late retry charge again. */
+function retentionOf(job: JobRecord): number {
+  const hasCaller = job.kind === null || finisherOf(job.kind) !== undefined
+  return Math.max(RETENTION_DEFAULT_MS, (hasCaller ? callerOf(job).retentionMs : undefined) ?? 0)
+}
+
+/** Makes a job due again, or lets a caller retry a parked operation, with a fresh budget. (SC54) */
+export async function redrive<Tx>(
+  engine: Engine<Tx>,
+  reference: OperationReference,
+  act: ActOptions,
+): Promise<RedriveAnswer> {
+  checkAct(act)
+  const id = idOf(reference)
+  const { jobs, repairs } = engine.store
+  const job = repairs === undefined ? await jobs.find(id) : undefined
+  const answer = (job && futileRedrive(job)) ?? (await (repairs ?? jobs).redrive(id, act))
+  await explain(engine, act, { answer }, async () =>
+    answer === 'redriven'
+      ? [await nextLine(engine, id), await undoLine(engine, 'operation.redrive', id)]
+      : [notRedriven(answer, id, await openCallsOf(engine, id))],
+  )
+  return answer
+}
+
+/** A person has undone or accepted the call with this key. */
+export async function accountFor<Tx>(
+  engine: Engine<Tx>,
+  { providerKey }: { readonly providerKey: string },
+  act: ActOptions,
+): Promise<'accounted' | 'notFound' | 'busy'> {
+  checkAct(act)
+  const isKey = isName('once.admin.accountFor providerKey', providerKey)
+  const answer = isKey ? await engine.store.jobs.accountFor(providerKey, act) : 'notFound'
+  await explain(engine, act, { answer }, async () => {
+    if (answer === 'accounted') return [UNLISTED, await undoLine(engine, 'effect.account', providerKey)]
+    return [answer === 'busy' ? REFUSED.busy : NOT_LISTED]
+  })
+  return answer
+}
+
+function effectProof(proof: Reconciled<unknown>, result: string | null): EffectProof {
+  return proof.kind === 'found' ? { state: 'done', result, resultVersion: OUTCOME_VERSION } : { state: 'notApplied' }
+}

@@ -1,0 +1,284 @@
+/**
+ * Attempt: the transaction of one message or one batch. The question writes the marks, so there is no further record.
+ *
+ * A handler that fails uses up an attempt of its message; a store that does not answer does not. (I9, B47, B67)
+ *
+ * @module
+ */
+
+import type { InboxOpenOptions } from '../../../contracts/store/inbox.ts'
+import { openInbox } from '../../../contracts/store/open.ts'
+import type { InboxTransaction, InboxVerdict } from '../../../contracts/store/transaction.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { type ErrorCode, OnceError } from '../../../shared/errors.ts'
+import { handled } from '../../../shared/forgotten.ts'
+import { pause } from '../../../shared/waiting.ts'
+import type { WorkContext } from '../../transaction/context.ts'
+import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
+import type { Envelope } from '../message/envelope.ts'
+import type { BatchContext, ConsumerHost } from '../options.ts'
+import { keepEventIds, violates } from './already-done.ts'
+import type { Replies, Results } from './replies.ts'
+
+type Verdicts = readonly InboxVerdict[]
+
+/** The ends of ../../transaction/flow.ts, grouped by the consumer's reaction. */
+export type AttemptResult =
+  | {
+      readonly kind: 'committed'
+      readonly verdicts: Verdicts
+      readonly outputs: number
+      readonly stale: boolean
+      readonly results?: Results | undefined
+    }
+  | { readonly kind: 'refused'; readonly verdicts: Verdicts }
+  | { readonly kind: 'failed' | 'connectionLost'; readonly error: unknown }
+  /** The store failed. `trouble`: it cannot be asked at all. `unfit`: it does not accept these messages. */
+  | { readonly kind: 'trouble' | 'unfit'; readonly error: unknown }
+  | { readonly kind: 'unresolved' | 'fenced' | 'stopped' }
+
+/** Ends that call for a new transaction. `doubtful`: a batch that did not wait for its marks has a known message. */
+type Repeat = { readonly kind: 'doubtful' } | { readonly kind: 'conflict'; readonly error: unknown }
+
+export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'> {
+  readonly consumer: string
+  readonly handlerTimeoutMs: number
+  readonly stopKeyOnWaiting: boolean
+  /** Ask the store before any of the handler's code runs. */
+  readonly eager: boolean
+  /** A violation of one of these unique constraints means that the message was applied before. */
+  readonly constraints?: readonly string[] | undefined
+  /** With `constraints`: called with each failure of a single message that is not such a violation. */
+  readonly onOtherFailure?: ((error: unknown) => void) | undefined
+}
+
+/** Calls the handler with the messages that are new. */
+export type Work<Tx> = (context: Required<WorkContext<Tx>>, ifNewer: IfNewer, fresh: readonly Envelope[]) => unknown
+export type IfNewer = BatchContext<unknown>['ifNewer']
+
+const CONFLICTS_MAX = 5
+/** Duplicates come in bursts, so after one this many batches wait for their marks. */
+const CAREFUL_BATCHES = 32
+
+/** Runs the transactions of one consumer, and aborts them when it stops. */
+export class Attempts<Tx> implements StopSource {
+  readonly replies: Replies | undefined
+  readonly #host: ConsumerHost<Tx>
+  readonly #settings: AttemptSettings
+  /** A list and not a Set, for the reason given in ../../operation/in-flight.ts. */
+  readonly #listeners: ((reason: Error) => void)[] = []
+  /** The messages of each running attempt, oldest first. */
+  readonly #running: (readonly Envelope[])[] = []
+  #reason: OnceError | undefined
+  #carefulBatches = 0
+
+  constructor(host: ConsumerHost<Tx>, settings: AttemptSettings, replies?: Replies) {
+    this.replies = replies
+    this.#host = host
+    this.#settings = settings
+  }
+
+  get oldest(): readonly Envelope[] | undefined {
+    return this.#running[0]
+  }
+
+  /** One attempt, which may take several transactions. Never rejects. */
+  async run(envelopes: readonly Envelope[], work: Work<Tx>): Promise<AttemptResult> {
+    if (this.#reason !== undefined) return { kind: 'stopped' }
+    const timeoutMs = this.#settings.handlerTimeoutMs
+    let eager = this.#needsMarksFirst(envelopes)
+    this.#running.push(envelopes)
+    try {
+      for (let conflicts = 0; ; ) {
+        const guard = new MessageGuard(this.#host, envelopes, work, this.#settings, this, eager)
+        const result = await runGuarded(this.#host, guard, { eager, timeoutMs, workKind: 'consumer' })
+        if (result.kind === 'doubtful') {
+          this.#carefulBatches = CAREFUL_BATCHES
+          eager = true
+          continue
+        }
+        if (result.kind === 'failed' && envelopes.length === 1 && (await this.#isAlreadyDone(result.error))) {
+          return { kind: 'refused', verdicts: ['duplicate'] }
+        }
+        if (result.kind !== 'conflict') return result
+        conflicts += 1
+        if (conflicts > CONFLICTS_MAX) {
+          const message = `The transaction was rolled back by conflicts ${conflicts} times`
+          return { kind: 'failed', error: result.error ?? new OnceError('TOO_BUSY', message) }
+        }
+        await pause(Math.random() * 10 * 2 ** conflicts)
+      }
+    } catch (error) {
+      // A user's own store may throw from `open` instead of rejecting.
+      return { kind: isTrouble(error) ? 'trouble' : 'unfit', error }
+    } finally {
+      this.#running.splice(this.#running.indexOf(envelopes), 1)
+    }
+  }
+
+  /** Only for one message. The violation in a batch does not show which of its messages was applied, so the batch is split. */
+  async #isAlreadyDone(error: unknown): Promise<boolean> {
+    const { constraints, onOtherFailure } = this.#settings
+    if (constraints === undefined) return false
+    if (await violates(this.#host.store, error, constraints)) return true
+    onOtherFailure?.(error)
+    return false
+  }
+
+  #needsMarksFirst(envelopes: readonly Envelope[]): boolean {
+    const careful = envelopes.length > 1 && this.#carefulBatches > 0
+    if (careful) this.#carefulBatches -= 1
+    const { eager, stopKeyOnWaiting } = this.#settings
+    return careful || eager || stopKeyOnWaiting || envelopes.some((envelope) => envelope.marksFirst)
+  }
+
+  listen(listener: (reason: Error) => void): void {
+    if (this.#reason === undefined) this.#listeners.push(listener)
+    else listener(this.#reason)
+  }
+
+  ignore(listener: (reason: Error) => void): void {
+    const index = this.#listeners.indexOf(listener)
+    if (index !== -1) this.#listeners.splice(index, 1)
+  }
+
+  /** Aborts the running transactions, and those that start later. */
+  stop(): void {
+    this.#reason = new OnceError('TOO_BUSY', 'The consumer was stopped')
+    for (const listener of this.#listeners.splice(0)) listener(this.#reason)
+  }
+}
+
+class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult | Repeat, InboxTransaction<Tx>> {
+  readonly stop: Attempts<Tx>
+  readonly #host: ConsumerHost<Tx>
+  readonly #envelopes: readonly Envelope[]
+  readonly #work: Work<Tx>
+  readonly #settings: AttemptSettings
+  readonly #marksFirst: boolean
+  #verdicts: Verdicts | undefined
+  /** `ifNewer` has returned false. */
+  #stale = false
+  #results: Results | undefined
+
+  constructor(
+    host: ConsumerHost<Tx>,
+    envelopes: readonly Envelope[],
+    work: Work<Tx>,
+    settings: AttemptSettings,
+    stop: Attempts<Tx>,
+    marksFirst: boolean,
+  ) {
+    this.stop = stop
+    this.#host = host
+    this.#envelopes = envelopes
+    this.#work = work
+    this.#settings = settings
+    this.#marksFirst = marksFirst
+  }
+
+  open(): Promise<InboxTransaction<Tx>> {
+    const { stopKeyOnWaiting, retentionMs, idleTimeoutMs, isolation, unmarked } = this.#settings
+    const runs = this.#envelopes.map((envelope) => ({
+      mark: envelope.mark,
+      // The waiting row of a request stays until its reply is sent. The mark alone keeps other owners from applying it.
+      claim: this.stop.replies?.isRequest(envelope) === true ? undefined : envelope.claim,
+      stopKey: stopKeyOnWaiting ? envelope.key : undefined,
+      override: envelope.override,
+    }))
+    const marksFirst = this.#marksFirst
+    return openInbox(this.#host.store, runs, { retentionMs, idleTimeoutMs, isolation, marksFirst, unmarked })
+  }
+
+  work(context: Required<WorkContext<Tx>>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
+    this.#verdicts = verdicts
+    const fresh =
+      verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
+    const { unmarked, constraints } = this.#settings
+    if (unmarked === true) keepEventIds(context.outbox, fresh, constraints === undefined)
+    const value = this.#work(context, (entity, version) => handled(this.#ifNewer(transaction, entity, version)), fresh)
+    const { replies } = this.stop
+    if (replies === undefined) return value
+    return Promise.resolve(value).then((returned) => {
+      if (transaction.keepResults === undefined) throw inOwnWords(new TypeError('replies: the store keeps no results'))
+      this.#results = replies.resultsOf(returned, fresh)
+      transaction.keepResults(this.#results)
+    })
+  }
+
+  record(): undefined {}
+
+  report(end: End<Verdicts, undefined>): AttemptResult | Repeat {
+    switch (end.kind) {
+      case 'committed': {
+        const verdicts = this.#verdicts ?? this.#envelopes.map(() => 'new' as const)
+        return { kind: 'committed', verdicts, outputs: end.outputs, stale: this.#stale, results: this.#results }
+      }
+      case 'refused':
+        if (!this.#marksFirst && this.#envelopes.length > 1) return { kind: 'doubtful' }
+        return { kind: 'refused', verdicts: end.verdict }
+      case 'failed':
+      case 'timedOut':
+      case 'endedByWork':
+        return { kind: 'failed', error: end.error }
+      case 'storeFailed':
+        if (isTrouble(end.error)) return { kind: 'trouble', error: end.error }
+        // An error at the commit, such as a deferred constraint, comes from the handler's writes.
+        return { kind: end.during === 'commit' ? 'failed' : 'unfit', error: end.error }
+      case 'conflict':
+      case 'connectionLost':
+        return { kind: end.kind, error: end.error }
+      case 'unresolved':
+      case 'fenced':
+      case 'stopped':
+        return { kind: end.kind }
+      case 'exists':
+      case 'discarded':
+        return { kind: 'unfit', error: new Error(`a message cannot end as ${end.kind}`) }
+    }
+  }
+
+  async #ifNewer(transaction: InboxTransaction<Tx>, entity: unknown, version: unknown): Promise<boolean> {
+    const newer = await transaction.ifNewer(this.#settings.consumer, checkedEntity(entity), checkedVersion(version))
+    if (!newer) this.#stale = true
+    return newer
+  }
+}
+
+const TROUBLE: ReadonlySet<ErrorCode> = new Set([
+  'STORE_UNAVAILABLE',
+  'TOO_BUSY',
+  'REPLICA_REFUSED',
+  'SCHEMA_MISSING',
+  'SCHEMA_NEWER',
+])
+
+/** Whether an error of the store says that it cannot be asked, not that a message is bad. */
+export function isTrouble(error: unknown): boolean {
+  return error instanceof OnceError && TROUBLE.has(error.code)
+}
+
+const ENTITY_BYTES_MAX = 255
+const BIGINT_MAX = 9_223_372_036_854_775_807n
+
+function checkedEntity(entity: unknown): string {
+  if (typeof entity !== 'string' || entity === '' || entity.includes('\0') || !entity.isWellFormed()) {
+    throw new TypeError('ifNewer: entity takes a non-empty string without U+0000 and lone surrogates')
+  }
+  if (Buffer.byteLength(entity) > ENTITY_BYTES_MAX) {
+    throw new TypeError(`ifNewer: entity has more than ${ENTITY_BYTES_MAX} bytes`)
+  }
+  return entity
+}
+
+function checkedVersion(version: unknown): bigint {
+  if (typeof version === 'number' && !Number.isSafeInteger(version)) {
+    throw new TypeError('ifNewer: version takes a whole number; give large ones as bigint')
+  }
+  if (typeof version !== 'number' && typeof version !== 'bigint') {
+    throw new TypeError(`ifNewer: version takes a number or a bigint, got ${typeof version}`)
+  }
+  const exact = BigInt(version)
+  if (exact > BIGINT_MAX || exact < -BIGINT_MAX) throw new TypeError('ifNewer: version does not fit 64 bits')
+  return exact
+}

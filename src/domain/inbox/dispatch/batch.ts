@@ -1,0 +1,107 @@
+/**
+ * Batch: many messages in one transaction. A batch that fails is split until the failing message is alone. (SC41, SC46)
+ *
+ * @module
+ */
+
+import type { AttemptResult, Attempts, Work } from '../apply/attempt.ts'
+import { type Disposition, DONE, type Fallback, LOSSES_MAX, refused } from '../fallback/fallback.ts'
+import type { MessageEvents } from '../fallback/message-events.ts'
+import type { Envelope } from '../message/envelope.ts'
+
+export interface BatchHost<Tx> {
+  readonly attempts: Attempts<Tx>
+  readonly fallback: Fallback<Tx>
+  readonly events: MessageEvents
+  readonly work: Work<Tx>
+}
+
+type Dispositions = Map<Envelope, Disposition>
+
+/** Adds a disposition to `into` for each message that was tried. None of the messages may be claimed. */
+export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope[], into: Dispositions): Promise<void> {
+  const [first] = batch
+  if (first === undefined) return
+  if (batch.some(isHeld)) {
+    for (const envelope of batch.filter(isHeld))
+      into.set(envelope, await host.fallback.settle(envelope, { kind: 'expired' }))
+    return await runBatch(
+      host,
+      batch.filter((envelope) => !isHeld(envelope)),
+      into,
+    )
+  }
+  const startedMs = performance.now()
+  const result = await host.attempts.run(batch, host.work)
+  if (batch.length > 1 && result.kind === 'failed') return await split(host, batch, result.error, into)
+  if (batch.length > 1 && isBlockedByOne(result, first.losses)) {
+    for (const envelope of batch) envelope.marksFirst = true
+    const singles = batch.map((envelope) => [envelope])
+    return await runInOrder(host, singles, into)
+  }
+  if (result.kind !== 'committed' && result.kind !== 'refused') {
+    for (const envelope of batch) into.set(envelope, await host.fallback.settle(envelope, result))
+    return
+  }
+  const durationMs = performance.now() - startedMs
+  const waitingForKey: Envelope[] = []
+  const answers: Promise<unknown>[] = []
+  for (const [index, envelope] of batch.entries()) {
+    const verdict = result.verdicts[index] ?? 'busy'
+    if (verdict === 'new' && result.kind === 'committed') {
+      host.events.applied(envelope, result, durationMs)
+      if (!host.fallback.isRequest(envelope)) into.set(envelope, DONE)
+      else
+        answers.push(
+          host.fallback
+            .answer(envelope, result.results?.get(envelope.mark.id))
+            .then((answered) => into.set(envelope, answered)),
+        )
+    } else if (verdict === 'behind') {
+      waitingForKey.push(envelope)
+    } else {
+      into.set(envelope, await host.fallback.settle(envelope, refused(verdict)))
+    }
+  }
+  if (answers.length > 0) await Promise.all(answers)
+  if (waitingForKey.length > 0) await host.fallback.waitTogether(waitingForKey, into)
+}
+
+function isHeld({ expired }: Envelope): boolean {
+  return expired?.isHeld === true
+}
+
+/** True if one message may block the others: it is busy elsewhere, the store rejects it, or it keeps ending the session. */
+function isBlockedByOne(result: AttemptResult, losses: number): boolean {
+  if (result.kind === 'committed' || result.kind === 'refused') return result.verdicts.includes('busy')
+  return result.kind === 'unfit' || (result.kind === 'connectionLost' && losses >= LOSSES_MAX)
+}
+
+/** Removes messages with unreadable bodies. Otherwise runs the two halves. */
+async function split<Tx>(
+  host: BatchHost<Tx>,
+  batch: readonly Envelope[],
+  error: unknown,
+  into: Dispositions,
+): Promise<void> {
+  host.events.split(batch.length, error)
+  const readable: Envelope[] = []
+  for (const envelope of batch) {
+    const { undecodable } = envelope.message
+    if (undecodable === undefined) readable.push(envelope)
+    else into.set(envelope, await host.fallback.settle(envelope, { kind: 'failed', error: undecodable }))
+  }
+  if (readable.length < batch.length) return await runBatch(host, readable, into)
+  const middle = Math.ceil(batch.length / 2)
+  await runInOrder(host, [batch.slice(0, middle), batch.slice(middle)], into)
+}
+
+/** Skips a message if an earlier one of its key is unfinished. That one is only in memory, so the gate cannot see it. (I8) */
+async function runInOrder<Tx>(host: BatchHost<Tx>, parts: readonly Envelope[][], into: Dispositions): Promise<void> {
+  const stoppedKeys = new Set<string | undefined>()
+  for (const part of parts) {
+    const ready = part.filter(({ key }) => key === undefined || !stoppedKeys.has(key))
+    await runBatch(host, ready, into)
+    for (const envelope of ready) if (into.get(envelope)?.kind !== 'done') stoppedKeys.add(envelope.key)
+  }
+}

@@ -1,0 +1,409 @@
+/**
+ * Dispatcher: takes a message from its delivery to its acknowledgement. (I9, R30, R31)
+ *
+ * A delivery goes into the local queue, `next` decides when it starts, and an attempt runs its transaction. It is
+ * acknowledged after that commit, or after the fallback has stored it. The methods are in that order.
+ *
+ * @module
+ */
+
+import type { ConnectionState, Delivery, Subscription } from '../../../contracts/broker/contract.ts'
+import type { ClaimDueOptions, ClaimedDue, InboxStore, WaitingClaim } from '../../../contracts/store/inbox.ts'
+import { randomUUID } from '../../../shared/crypto.ts'
+import { bounded } from '../../../shared/waiting.ts'
+import { Attempts } from '../apply/attempt.ts'
+import { Replies } from '../apply/replies.ts'
+import { OTHER_TYPES } from '../apply/work.ts'
+import type { ConsumerReport } from '../events.ts'
+import { type Disposition, DONE, Fallback, type NotApplied } from '../fallback/fallback.ts'
+import { MessageEvents } from '../fallback/message-events.ts'
+import { type Envelope, envelopeOfClaimed, examine, type Refusal } from '../message/envelope.ts'
+import type { ConsumerHost } from '../options.ts'
+import type { ConsumerSettings } from '../settings.ts'
+import { runBatch } from './batch.ts'
+import { LocalQueue } from './local-queue.ts'
+import { type DispatchState, LINGER_MS, next } from './next.ts'
+import type { ClaimHolder, PollerHost } from './poller.ts'
+import { Suspects } from './suspects.ts'
+
+export interface DispatcherHost {
+  readonly emit: (event: ConsumerReport) => void
+  /** The store is unavailable. The host calls `suspend`, and `resume` when the store is back. */
+  readonly storeFailed: (error: unknown) => void
+  /** Asks for a look at the waiting rows before the next poll. */
+  readonly pollSoon: () => void
+  readonly notReleased: (error: unknown) => void
+  readonly readable: NonNullable<PollerHost['readable']>
+  readonly stopping: AbortSignal
+}
+
+/** Unusable deliveries in one write to quarantine. */
+const REFUSE_MAX = 100
+/** Acknowledgements are collected for this long, or until they make up this share of the prefetch. */
+const ACK_DELAY_MS = 5
+const ACK_SHARE = 1 / 8
+/** How long `stop` waits for aborted work to end. */
+const ABORT_BOUND_MS = 10_000
+
+export class Dispatcher<Tx> implements ClaimHolder {
+  readonly #settings: ConsumerSettings<Tx>
+  readonly #store: InboxStore<Tx>
+  readonly #host: DispatcherHost
+  readonly #owner: string = randomUUID()
+  readonly #attempts: Attempts<Tx>
+  readonly #fallback: Fallback<Tx>
+  readonly #replies: Replies | undefined
+  readonly #events: MessageEvents
+  readonly #suspects: Suspects<Tx>
+  readonly #queue = new LocalQueue()
+  #subscription: Subscription | undefined
+  #refusals: Refusal[] = []
+  readonly #acks: Delivery[] = []
+  #running = 0
+  #isRefusing = false
+  #isSuspended = false
+  #isScheduled = false
+  #lingered = false
+  #lastSettledMs: number | undefined
+  #lingerTimer: NodeJS.Timeout | undefined
+  #ackTimer: NodeJS.Timeout | undefined
+  readonly #pauseTimers = new Set<NodeJS.Timeout>()
+  readonly #idleWaiters = new Set<() => void>()
+
+  constructor(settings: ConsumerSettings<Tx>, consumer: ConsumerHost<Tx>, host: DispatcherHost) {
+    this.#settings = settings
+    this.#store = consumer.store
+    this.#host = host
+    this.#replies = settings.replies ? new Replies(consumer, settings.source, settings.batch !== undefined) : undefined
+    this.#attempts = new Attempts(consumer, settings, this.#replies)
+    this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined)
+    this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
+    this.#suspects = new Suspects(this.#queue, this.#fallback, {
+      mayStart: () => this.#mayStart(),
+      claim: (envelope) => this.#fallback.claim(envelope, this.#owner, settings.leaseMs),
+      claimStored: async () => {
+        const row = await this.#store
+          .claimSuspect(this.claimOptions())
+          .then(async (claimed) => claimed && (await host.readable([claimed]))[0])
+          .catch(host.storeFailed)
+        return row === undefined ? undefined : envelopeOfClaimed(row, settings)
+      },
+      process: (envelope) => this.#processOne(envelope),
+      finish: (envelopes, disposition) => this.#finish(envelopes, () => disposition),
+      storeFailed: host.storeFailed,
+    })
+  }
+
+  // ---- from the delivery to the acknowledgement
+
+  async subscribe(onState: (state: ConnectionState) => void, signal: AbortSignal): Promise<Subscription> {
+    const { source, prefetch } = this.#settings
+    const onDelivery = (delivery: Delivery) => this.#receive(delivery)
+    const onLost = (deliveries: readonly Delivery[]) => this.#loseDeliveries(deliveries)
+    this.#subscription = await source.subscribe({ prefetch, onDelivery, onLost, onState }, signal)
+    return this.#subscription
+  }
+
+  #receive(delivery: Delivery): void {
+    const examined = examine(delivery, this.#settings)
+    if ('reason' in examined) this.#refusals.push(examined)
+    else this.#queue.add(examined)
+    this.#schedule()
+  }
+
+  /** Dispatches after this turn of the event loop, so messages that arrive together join one batch. */
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    setImmediate(() => {
+      this.#isScheduled = false
+      this.#dispatch()
+      if (this.#running === 0) this.flush()
+    })
+  }
+
+  #dispatch(): void {
+    for (;;) {
+      switch (next(this.#state())) {
+        case 'take':
+          this.#endLinger()
+          this.#process(this.#queue.take(this.#settings.batch?.max ?? 1))
+          break
+        case 'resume':
+          this.#process(this.#queue.takeResumed())
+          break
+        case 'refuse':
+          this.#occupySlot(this.#refuse())
+          break
+        case 'suspects':
+          // The poller claims nothing while suspects run.
+          this.#occupySlot(this.#suspects.run().finally(this.#host.pollSoon))
+          break
+        case 'linger':
+          return this.#linger()
+        case 'wait':
+          return
+      }
+    }
+  }
+
+  #state(): DispatchState {
+    const { batch, prefetch, concurrency } = this.#settings
+    return {
+      blocked: this.#suspects.isRunning || !this.#mayStart(),
+      running: this.#running,
+      concurrency,
+      hasRefusals: this.#refusals.length > 0 && !this.#isRefusing,
+      hasSuspects: this.#queue.hasSuspects || this.#suspects.inStore,
+      hasResumed: this.#queue.hasResumed,
+      queued: this.#queue.queued,
+      waitingForKey: this.#queue.waitingForKey,
+      batchSize: Math.min(batch?.max ?? 1, Math.ceil(prefetch / concurrency)),
+      lingered: this.#lingered,
+      sinceSettledMs: performance.now() - (this.#lastSettledMs ?? 0),
+    }
+  }
+
+  #process(envelopes: readonly Envelope[]): void {
+    const { batch } = this.#settings
+    const [first] = envelopes
+    if (first === undefined) return
+    if (batch === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first))
+    const host = { attempts: this.#attempts, fallback: this.#fallback, events: this.#events, work: batch.work }
+    const dispositions = new Map<Envelope, Disposition>()
+    const finish = () => this.#finish(envelopes, (envelope) => dispositions.get(envelope))
+    this.#occupySlot(runBatch(host, envelopes, dispositions).then(finish))
+  }
+
+  #processOne(envelope: Envelope): Promise<void> {
+    const { attemptsMax, batch, workFor } = this.#settings
+    if ((envelope.claim?.attempts ?? 0) > attemptsMax) return this.#notApplied(envelope, { kind: 'exhausted' })
+    const work = batch?.work ?? workFor(envelope.message.type)
+    if (work === undefined) return this.#notApplied(envelope, { kind: 'noHandler' })
+    if (envelope.expired?.isHeld === true && work !== OTHER_TYPES.ignore)
+      return this.#notApplied(envelope, { kind: 'expired' })
+    envelope.marksFirst ||= work === OTHER_TYPES.quarantine
+    const startedMs = performance.now()
+    return this.#attempts.run([envelope], work).then((result) => {
+      if (result.kind !== 'committed') return this.#notApplied(envelope, result)
+      if (work === OTHER_TYPES.ignore) this.#events.ignored(envelope)
+      else this.#events.applied(envelope, result, performance.now() - startedMs)
+      if (!this.#fallback.isRequest(envelope)) return this.#finish([envelope], () => DONE)
+      const answering = this.#fallback.answer(envelope, result.results?.get(envelope.mark.id))
+      return answering.then((disposition) => this.#finish([envelope], () => disposition))
+    })
+  }
+
+  #occupySlot(work: Promise<void>): void {
+    this.#running += 1
+    const free = () => {
+      this.#running -= 1
+      this.#schedule()
+    }
+    // Not `finally`, which makes three more promises for each message.
+    void work.then(free, (error: unknown) => {
+      free()
+      throw error
+    })
+  }
+
+  #finish(envelopes: readonly Envelope[], dispositionOf: (envelope: Envelope) => Disposition | undefined): void {
+    const done: Envelope[] = []
+    const unfinished: Envelope[] = []
+    for (const envelope of envelopes) {
+      if (dispositionOf(envelope)?.kind === 'done') done.push(envelope)
+      else unfinished.push(envelope)
+    }
+    if (done.length > 0) this.#acknowledge(this.#queue.settle(done))
+    // The next waiting row of its key may run now.
+    if (done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
+    if (unfinished.length > 0) this.#keep(unfinished, dispositionOf)
+  }
+
+  /** Many acknowledgements cost the broker as much as one. A crash during the delay only causes duplicates. */
+  #acknowledge(deliveries: readonly Delivery[]): void {
+    this.#lastSettledMs = performance.now()
+    for (const delivery of deliveries) this.#acks.push(delivery)
+    if (this.#acks.length >= this.#settings.prefetch * ACK_SHARE) this.#sendAcks()
+    else if (deliveries.length > 0) this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ACK_DELAY_MS)
+  }
+
+  #sendAcks(): void {
+    clearTimeout(this.#ackTimer)
+    this.#ackTimer = undefined
+    const deliveries = this.#acks.splice(0)
+    if (deliveries.length === 0) return
+    const late = deliveries.length - (this.#subscription?.ack(deliveries) ?? 0)
+    if (late > 0) this.#host.emit({ event: 'lateAck', consumer: this.#settings.consumer, count: late })
+  }
+
+  // ---- detours
+
+  async #notApplied(envelope: Envelope, result: NotApplied): Promise<void> {
+    const disposition = await this.#fallback.settle(envelope, result)
+    this.#finish([envelope], () => disposition)
+  }
+
+  #linger(): void {
+    this.#lingerTimer ??= setTimeout(() => {
+      this.#lingered = true
+      this.#schedule()
+    }, LINGER_MS)
+  }
+
+  #endLinger(): void {
+    clearTimeout(this.#lingerTimer)
+    this.#lingerTimer = undefined
+    this.#lingered = false
+  }
+
+  /** Only the first unfinished message of a key may pause. The later ones wait for it in line. (I8) */
+  #keep(unfinished: readonly Envelope[], dispositionOf: (envelope: Envelope) => Disposition | undefined): void {
+    const keys = new Set<string | undefined>()
+    const pausing = new Map<Envelope, Extract<Disposition, { kind: 'again' }>>()
+    let storeError: unknown
+    for (const envelope of unfinished) {
+      const disposition = dispositionOf(envelope)
+      if (disposition?.kind === 'again' && !keys.has(envelope.key)) pausing.set(envelope, disposition)
+      if (disposition?.kind === 'trouble') storeError = disposition.error
+      if (envelope.key !== undefined) keys.add(envelope.key)
+    }
+    this.#queue.putBack(unfinished.filter((envelope) => !pausing.has(envelope)))
+    for (const [envelope, { afterMs, reclaim }] of pausing) {
+      if (reclaim === true) this.#queue.dropClaim(envelope)
+      this.#queue.pause(envelope)
+      this.#afterPause(afterMs, () => this.#queue.resume(envelope))
+    }
+    if (storeError !== undefined) this.#host.storeFailed(storeError)
+  }
+
+  #afterPause(ms: number, resume: () => void): void {
+    const timer = setTimeout(() => {
+      this.#pauseTimers.delete(timer)
+      resume()
+      this.#schedule()
+    }, ms)
+    this.#pauseTimers.add(timer)
+  }
+
+  #loseDeliveries(deliveries: readonly Delivery[]): void {
+    const started = this.#queue.loseDeliveries(deliveries)
+    const lost = new Set(deliveries)
+    this.#refusals = this.#refusals.filter((refusal) => !lost.has(refusal.delivery))
+    if (lost.size > 0) this.#host.emit({ event: 'lost', consumer: this.#settings.consumer, count: lost.size, started })
+    this.#schedule()
+  }
+
+  /** Uses one slot, and none during its pause, so deliveries that the store rejects cannot block good messages. */
+  async #refuse(): Promise<void> {
+    this.#isRefusing = true
+    let pauseMs = 0
+    for (const [refusal, disposition] of await this.#fallback.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
+      if (disposition.kind === 'done') this.#acknowledge([refusal.delivery])
+      else this.#refusals.push(refusal)
+      if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
+      if (disposition.kind === 'again') pauseMs = disposition.afterMs
+    }
+    this.#afterPause(pauseMs, () => {
+      this.#isRefusing = false
+    })
+  }
+
+  // ---- called by the poller
+
+  claimOptions(): Omit<ClaimDueOptions, 'limit'> {
+    const { consumer, leaseMs, types, stopKeyOnWaiting: headsOnly } = this.#settings
+    return { consumer, owner: this.#owner, leaseMs, types, headsOnly, except: this.#queue.startedIds() }
+  }
+
+  claimRoom(): number {
+    return this.#suspects.isRunning || !this.#mayStart() ? 0 : this.#settings.concurrency - this.claims().length
+  }
+
+  claims(): readonly WaitingClaim[] {
+    return this.#queue.claims()
+  }
+
+  addClaimed({ claimed, suspects }: ClaimedDue): void {
+    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings))
+    this.#suspects.inStore ||= suspects
+    this.#schedule()
+  }
+
+  loseClaims(claims: readonly WaitingClaim[]): void {
+    this.#queue.loseClaims(claims)
+  }
+
+  // ---- called by the consumer
+
+  /** `lastSettledMs` is monotonic time, and undefined before the first message. */
+  load(): { running: number; queued: number; isIdle: boolean; lastSettledMs: number | undefined } {
+    const queued = this.#queue.size + this.#refusals.length
+    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore
+    return { running: this.#running, queued, isIdle, lastSettledMs: this.#lastSettledMs }
+  }
+
+  get oldestAttempt(): readonly Envelope[] | undefined {
+    return this.#attempts.oldest
+  }
+
+  get isSuspended(): boolean {
+    return this.#isSuspended
+  }
+
+  /** No work starts until `resume`. */
+  suspend(): void {
+    this.#isSuspended = true
+  }
+
+  resume(): void {
+    this.#isSuspended = false
+    this.#schedule()
+  }
+
+  /** Gives running work `graceMs` to end, then aborts it. Claims of unfinished messages go back to the store. */
+  async stop(graceMs: number): Promise<void> {
+    const notStarted = this.#clear()
+    if ((await bounded(this.#runningEnds(), graceMs)).kind === 'timeout') {
+      this.#attempts.stop()
+      await bounded(this.#runningEnds(), ABORT_BOUND_MS)
+    }
+    const claims = [...notStarted, ...this.#clear()].flatMap((envelope) => envelope.claim ?? [])
+    if (claims.length > 0) await this.#store.release(claims, 0).catch(this.#host.notReleased)
+    this.#sendAcks()
+    if (this.#replies !== undefined) await bounded(Promise.allSettled([this.#replies.close()]), ABORT_BOUND_MS)
+  }
+
+  /** Resolves the next time that no work is running, or when `signal` aborts. */
+  async nextIdle(signal?: AbortSignal): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const wake = () => {
+        this.#idleWaiters.delete(wake)
+        signal?.removeEventListener('abort', wake)
+        resolve()
+      }
+      this.#idleWaiters.add(wake)
+      signal?.addEventListener('abort', wake)
+    })
+  }
+
+  /** Sends the collected acknowledgements, and wakes the callers of `nextIdle`. */
+  flush(): void {
+    this.#sendAcks()
+    for (const wake of this.#idleWaiters) wake()
+  }
+
+  #mayStart(): boolean {
+    return !this.#isSuspended && !this.#host.stopping.aborted
+  }
+
+  #clear(): readonly Envelope[] {
+    for (const timer of this.#pauseTimers) clearTimeout(timer)
+    this.#refusals = []
+    return this.#queue.clear()
+  }
+
+  async #runningEnds(): Promise<void> {
+    while (this.#running > 0) await this.nextIdle()
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * Poller: a consumer's background work on the store. It claims waiting rows when they are due, renews the claims, and
+ * purges old marks. It holds no messages.
+ *
+ * A claim is committed and counted before its message runs (I15). It lasts until its owner settles it, gives it back, or
+ * stops renewing it for longer than the lease (B77).
+ *
+ * @module
+ */
+
+import type {
+  ClaimDueOptions,
+  ClaimedDue,
+  ClaimedWaiting,
+  InboxStore,
+  WaitingClaim,
+} from '../../../contracts/store/inbox.ts'
+import type { Loop } from '../../../shared/loop.ts'
+import { backoffMs, lookAgainMs, pause } from '../../../shared/waiting.ts'
+
+/** First pause after a failed purge. Later pauses grow, because a purge is never urgent. */
+const PURGE_AGAIN_MIN_MS = 1_000
+
+/** Extra rows that a quick look reads, because other processes may be claiming the first ones. */
+const FRONT_EXTRA = 16
+
+export interface PollerSettings {
+  readonly leaseMs: number
+  readonly pollMs: number
+  /** Every message of this consumer is a waiting row, so there may be very many. */
+  readonly expectsBacklog?: boolean
+  /** How long marks stay after their retention, so that a late repeat is reported as expired. */
+  readonly graceMs: number
+  readonly purgeEveryMs: number
+  readonly purgeMax: number
+}
+
+/** The dispatcher, as the poller sees it. */
+export interface ClaimHolder {
+  /** How many more claims it can take now. */
+  claimRoom(): number
+  claimOptions(): Omit<ClaimDueOptions, 'limit'>
+  addClaimed(due: ClaimedDue): void
+  /** The claims to renew. */
+  claims(): readonly WaitingClaim[]
+  loseClaims(claims: readonly WaitingClaim[]): void
+}
+
+export interface PollerHost {
+  readonly store: Pick<InboxStore<never>, 'claimDue' | 'renew' | 'purgeMarks'>
+  readonly loop: Pick<Loop, 'signal' | 'wake'>
+  readonly holder: ClaimHolder
+  /** Returns the rows that a handler can get, and deals with the others (../fallback/unreadable.ts). */
+  readonly readable?: (rows: readonly ClaimedWaiting[]) => Promise<readonly ClaimedWaiting[]>
+  readonly purged: (count: number) => void
+  readonly storeAnswered?: () => void
+  readonly storeFailed: (error: unknown) => void
+}
+
+export class Poller {
+  readonly #settings: PollerSettings
+  readonly #host: PollerHost
+  #claiming: Promise<number | undefined> | undefined
+  #nextPurgeMs: number
+  #purgeFailures = 0
+  #isBusy = false
+  /** When a look at all rows last found nothing, by the monotonic clock. */
+  #foundNothingMs = Number.NEGATIVE_INFINITY
+
+  constructor(settings: PollerSettings, host: PollerHost) {
+    this.#settings = settings
+    this.#host = host
+    this.#nextPurgeMs = performance.now() + Math.random() * settings.purgeEveryMs
+  }
+
+  /** The look for due rows that is on its way. */
+  get question(): unknown {
+    return this.#claiming
+  }
+
+  /** Resolves after the loop is stopped. */
+  async run(): Promise<void> {
+    await Promise.all([this.#poll(), this.#renew()])
+  }
+
+  /** Claims due rows. @returns how many, or undefined if the store was not asked or did not answer. */
+  async claimNow(): Promise<number | undefined> {
+    // A look that began before this call may have missed a row.
+    if (this.#claiming !== undefined) await this.#claiming
+    this.#claiming ??= this.#claim().finally(() => {
+      this.#claiming = undefined
+    })
+    return await this.#claiming
+  }
+
+  async #poll(): Promise<void> {
+    const { loop, holder } = this.#host
+    while (!loop.signal.aborted) {
+      const claimed = (await this.claimNow()) ?? 0
+      await this.#purge()
+      if (claimed === 0 || holder.claimRoom() <= 0) await loop.wake.sleep(withJitter(this.#settings.pollMs))
+    }
+  }
+
+  async #claim(): Promise<number | undefined> {
+    const { holder, storeFailed } = this.#host
+    const limit = holder.claimRoom()
+    if (limit <= 0) return undefined
+    const due = await this.#claimRows({ ...holder.claimOptions(), limit })
+      .then(async (all) => ({ ...all, claimed: (await this.#host.readable?.(all.claimed)) ?? all.claimed }))
+      .catch(storeFailed)
+    if (due === undefined) return undefined
+    this.#host.storeAnswered?.()
+    holder.addClaimed(due)
+    return due.claimed.length
+  }
+
+  /**
+   * A look at all rows takes longer the more there are, so a busy consumer with a backlog first looks at the oldest ones.
+   * If those wait for a running message of their key, a look at all that found nothing is only repeated after a poll.
+   */
+  async #claimRows(options: ClaimDueOptions): Promise<ClaimedDue> {
+    const { store, holder } = this.#host
+    const isWorking = holder.claims().length > 0
+    if (this.#settings.expectsBacklog === true && this.#isBusy) {
+      const front = await store.claimDue({ ...options, among: options.limit + FRONT_EXTRA })
+      if (front.claimed.length > 0 || front.suspects) return front
+      if (isWorking && performance.now() < this.#foundNothingMs + this.#settings.pollMs) return front
+    }
+    const all = await store.claimDue(options)
+    this.#isBusy = isWorking || all.claimed.length > 0
+    if (all.claimed.length === 0) this.#foundNothingMs = performance.now()
+    return all
+  }
+
+  async #renew(): Promise<void> {
+    const { store, loop, holder, storeFailed } = this.#host
+    const { leaseMs } = this.#settings
+    const everyMs = leaseMs / 3
+    for (let failures = 0; ; ) {
+      await pause(failures === 0 ? everyMs : lookAgainMs(failures, everyMs), loop.signal)
+      if (loop.signal.aborted) return
+      const claims = holder.claims()
+      try {
+        const renewed = new Set(claims.length === 0 ? [] : await store.renew(claims, leaseMs))
+        holder.loseClaims(claims.filter((claim) => !renewed.has(claim.id)))
+        failures = 0
+      } catch (error) {
+        failures += 1
+        storeFailed(error)
+      }
+    }
+  }
+
+  async #purge(): Promise<void> {
+    const { store, loop, purged, storeFailed } = this.#host
+    const { graceMs, purgeEveryMs, purgeMax } = this.#settings
+    if (performance.now() < this.#nextPurgeMs || loop.signal.aborted) return
+    try {
+      const { removed, after } = await store.purgeMarks({ graceMs, limit: purgeMax })
+      if (removed > 0) purged(removed)
+      this.#purgeFailures = 0
+      // If marks are left, the next poll goes on with them.
+      this.#nextPurgeMs = performance.now() + (after === undefined ? withJitter(purgeEveryMs) : 0)
+    } catch (error) {
+      this.#purgeFailures += 1
+      const pauseMs = backoffMs(this.#purgeFailures, { minMs: PURGE_AGAIN_MIN_MS, maxMs: purgeEveryMs })
+      this.#nextPurgeMs = performance.now() + pauseMs
+      storeFailed(error)
+    }
+  }
+}
+
+function withJitter(ms: number): number {
+  return ms * (0.75 + Math.random() / 2)
+}

@@ -1,0 +1,318 @@
+/**
+ * Fallback: deals with a message that was not applied. It stores the message in waiting or quarantine, as ./decide.ts says,
+ * and returns `done` only after that write has committed. (I9, R31, R34)
+ *
+ * @module
+ */
+
+import type {
+  DeliveryClaim,
+  InboxQuarantineReason,
+  InboxStore,
+  InboxVerdict,
+  NewQuarantine,
+  NewWaiting,
+} from '../../../contracts/store/inbox.ts'
+import type { Difference } from '../../../fingerprint/difference.ts'
+import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
+import { describeError } from '../../../shared/error-name.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { type AttemptResult, isTrouble } from '../apply/attempt.ts'
+import type { Replies } from '../apply/replies.ts'
+import type { Envelope, Refusal } from '../message/envelope.ts'
+import { afterFailure, afterVerdict, type Decision, type RetryLimits, type WaitDecision } from './decide.ts'
+import type { MessageEvents } from './message-events.ts'
+import { judgeMismatch } from './mismatch.ts'
+
+/**
+ * The dispatcher's next move with a message.
+ * - `done`: its outcome is committed. Acknowledge it.
+ * - `again`: try it again after a pause. With `reclaim` its claim is gone, and it needs a new one.
+ * - `trouble`: the store is unavailable. Keep it, unacknowledged.
+ * - `stopped`: the consumer has aborted it. Give it back.
+ */
+export type Disposition =
+  | { readonly kind: 'done' | 'stopped' }
+  | { readonly kind: 'again'; readonly afterMs: number; readonly reclaim?: boolean }
+  | { readonly kind: 'trouble'; readonly error: unknown }
+
+/**
+ * Why a message was not applied. `exhausted`: the process died during its last permitted attempt. `expired`: it is older than
+ * the retention, and `whenExpired` keeps it.
+ */
+export type NotApplied =
+  | Exclude<AttemptResult, { kind: 'committed' }>
+  | { readonly kind: 'noHandler' | 'exhausted' | 'expired' }
+
+export interface FallbackSettings extends RetryLimits {
+  /** A message that waits for another one is due again after this time. */
+  readonly pollMs: number
+  readonly secrets?: FingerprintSecrets | undefined
+}
+
+export const DONE: Disposition = { kind: 'done' }
+/**
+ * This many lost connections during one message count as an outage. Further ones count as failed attempts, because a
+ * message that always ends its session must not block the others for ever. (B47, R34)
+ */
+export const LOSSES_MAX = 3
+const UNRESOLVED_PAUSE_MS = 200
+/** Longest pause of a message that the store rejects. */
+const REJECTED_PAUSE_MS_MAX = 5_000
+
+export class Fallback<Tx> {
+  readonly #store: InboxStore<Tx>
+  readonly #settings: FallbackSettings
+  readonly #events: MessageEvents
+  readonly #replies: Replies | undefined
+
+  constructor(store: InboxStore<Tx>, settings: FallbackSettings, events: MessageEvents, replies?: Replies) {
+    this.#replies = replies
+    this.#store = store
+    this.#settings = settings
+    this.#events = events
+  }
+
+  /** Never rejects. */
+  settle(envelope: Envelope, result: NotApplied): Promise<Disposition> {
+    return this.#settle(envelope, result).catch((error: unknown) => this.#storeFailed(error, envelope))
+  }
+
+  /** Whether the message is only done after its reply. */
+  isRequest(envelope: Envelope): boolean {
+    return this.#replies?.isRequest(envelope) === true
+  }
+
+  /** For a request that was applied just now. Never rejects. */
+  answer(envelope: Envelope, result: string | undefined): Promise<Disposition> {
+    return this.#answer(envelope, result).catch((error: unknown) => this.#storeFailed(error, envelope))
+  }
+
+  /** Stores messages that must wait for earlier ones of their keys: in one statement, in their order. */
+  async waitTogether(envelopes: readonly Envelope[], into: Map<Envelope, Disposition>): Promise<void> {
+    const wait = { kind: 'wait', reason: 'behind', dueInMs: this.#settings.pollMs } as const
+    try {
+      const results = await this.#store.wait(envelopes.map((envelope) => waitingRow(envelope, wait)))
+      for (const [index, envelope] of envelopes.entries()) {
+        const isMismatch = results[index] === 'mismatch'
+        if (!isMismatch) this.#events.waiting(envelope, wait, undefined)
+        into.set(envelope, isMismatch ? await this.settle(envelope, refused('mismatch')) : DONE)
+      }
+    } catch (error) {
+      // The store may have rejected only one of them.
+      for (const envelope of envelopes) {
+        into.set(
+          envelope,
+          isTrouble(error) ? { kind: 'trouble', error } : await this.settle(envelope, refused('behind')),
+        )
+      }
+    }
+  }
+
+  /** Quarantines unusable deliveries together, or one by one if the store rejects one of them. */
+  async refuse(refusals: readonly Refusal[]): Promise<[Refusal, Disposition][]> {
+    try {
+      await this.#store.quarantine(refusals.map(quarantineRow))
+      for (const refusal of refusals) this.#events.refused(refusal)
+      return refusals.map((refusal) => [refusal, DONE])
+    } catch (error) {
+      if (isTrouble(error) || refusals.length === 1) return refusals.map((one) => [one, this.#storeFailed(error)])
+      const dispositions: [Refusal, Disposition][] = []
+      for (const refusal of refusals) dispositions.push(...(await this.refuse([refusal])))
+      return dispositions
+    }
+  }
+
+  /** Stores a redelivered message before it runs, so its attempt is counted even if it crashes the process. (I15) */
+  async claim(
+    envelope: Envelope,
+    owner: string,
+    leaseMs: number,
+  ): Promise<Disposition | Extract<DeliveryClaim, { kind: 'claimed' }>> {
+    try {
+      const answer = await this.#store.claimDelivery(envelope.mark, envelope.stored(), { owner, leaseMs })
+      if (answer.kind === 'claimed') return answer
+      if (answer.kind === 'stored' || answer.kind === 'quarantined') return DONE
+      return await this.#verdict(envelope, answer.kind)
+    } catch (error) {
+      return this.#storeFailed(error, envelope)
+    }
+  }
+
+  /** Returns and reports the messages that were applied before and need no reply. @throws the error of the store. */
+  async findDuplicates(envelopes: readonly Envelope[]): Promise<readonly Envelope[]> {
+    const verdicts = await this.#store.lookup(envelopes.map((envelope) => envelope.mark))
+    const duplicates = envelopes.filter((one, index) => verdicts[index] === 'duplicate' && !this.isRequest(one))
+    for (const envelope of duplicates) this.#events.report('duplicate', envelope)
+    return duplicates
+  }
+
+  async #settle(envelope: Envelope, result: NotApplied): Promise<Disposition> {
+    switch (result.kind) {
+      case 'refused':
+        return await this.#verdict(envelope, result.verdicts[0] ?? 'busy')
+      case 'failed':
+        return await this.#failed(envelope, result.error)
+      case 'noHandler':
+        return await this.#wait(envelope, { kind: 'wait', reason: 'no-handler', dueInMs: 0 })
+      case 'exhausted':
+        // The last attempt of a request may have ended between its commit and its reply.
+        if (this.isRequest(envelope) && (await this.#store.lookup([envelope.mark]))[0] === 'duplicate') {
+          return await this.#verdict(envelope, 'duplicate')
+        }
+        return await this.#quarantine(envelope, 'exhausted')
+      case 'expired':
+        return await this.#expired(envelope)
+      case 'unresolved':
+        return await this.#unresolved(envelope)
+      case 'connectionLost':
+        envelope.losses += 1
+        if (envelope.losses > LOSSES_MAX) return await this.#failed(envelope, result.error)
+        return { kind: 'trouble', error: result.error }
+      case 'fenced':
+        return this.#fenced(envelope)
+      case 'trouble':
+      case 'unfit':
+        return this.#storeFailed(result.error, envelope)
+      case 'stopped':
+        return { kind: 'stopped' }
+    }
+  }
+
+  /** If the store is available and rejects one message, only that message is delayed. */
+  #storeFailed(error: unknown, envelope?: Envelope): Disposition {
+    if (isTrouble(error)) return { kind: 'trouble', error }
+    if (envelope !== undefined) this.#events.error(envelope, error)
+    return { kind: 'again', afterMs: Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs) }
+  }
+
+  async #expired(envelope: Envelope): Promise<Disposition> {
+    const [verdict = 'new'] = await this.#store.lookup([envelope.mark])
+    if (verdict !== 'new') return await this.#verdict(envelope, verdict)
+    return await this.#quarantine(envelope, 'expired', undefined, envelope.expired?.cause)
+  }
+
+  async #unresolved(envelope: Envelope): Promise<Disposition> {
+    this.#events.report('unresolved', envelope)
+    envelope.marksFirst = true
+    envelope.losses += 1
+    if (envelope.losses <= LOSSES_MAX) return { kind: 'again', afterMs: UNRESOLVED_PAUSE_MS }
+    // The commit may have succeeded, so look for the mark before counting a failure.
+    const [verdict] = await this.#store.lookup([envelope.mark])
+    if (verdict !== undefined && verdict !== 'new') return await this.#verdict(envelope, verdict)
+    return await this.#failed(envelope, new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit'))
+  }
+
+  async #verdict(envelope: Envelope, verdict: InboxVerdict): Promise<Disposition> {
+    if (verdict === 'new') return DONE
+    if (verdict === 'mismatch') return await this.#mismatch(envelope)
+    if (verdict === 'busy') envelope.busy += 1
+    if (verdict === 'duplicate') this.#events.report(verdict, envelope)
+    if (verdict === 'duplicate' && this.isRequest(envelope)) {
+      return await this.#answer(envelope, await this.#replies?.storedFor(envelope))
+    }
+    return await this.#carryOut(envelope, afterVerdict(verdict, envelope.busy, this.#settings.pollMs))
+  }
+
+  /** If the reply cannot be sent now, the request waits uncounted, and comes again as a duplicate. */
+  async #answer(envelope: Envelope, result: string | undefined): Promise<Disposition> {
+    const sent = result === undefined ? undefined : await this.#replies?.send(envelope, result)
+    if (sent !== undefined && sent.kind !== 'confirmed') {
+      const willRetry = sent.kind === 'refused' || sent.kind === 'disconnected'
+      this.#events.unanswered(envelope, sent.kind, sent.reason, willRetry)
+      if (willRetry)
+        return await this.#wait(envelope, { kind: 'wait', reason: 'behind', dueInMs: this.#settings.pollMs })
+    }
+    return await this.#carryOut(envelope, { kind: 'settle' })
+  }
+
+  async #mismatch(envelope: Envelope): Promise<Disposition> {
+    const judged = await judgeMismatch(this.#store, envelope, this.#settings.secrets)
+    if (judged === 'duplicate') return await this.#verdict(envelope, judged)
+    this.#events.mismatch(envelope, judged)
+    return await this.#quarantine(envelope, 'mismatch', undefined, judged)
+  }
+
+  /**
+   * The claim is gone. Usually another consumer has the message now. But the claim of a redelivery is written without
+   * waiting for the disk, so after a server crash the broker's copy may be the only one. It must not be acknowledged yet.
+   */
+  #fenced(envelope: Envelope): Disposition {
+    this.#events.report('leaseLost', envelope)
+    return envelope.delivery === undefined ? DONE : { kind: 'again', afterMs: UNRESOLVED_PAUSE_MS, reclaim: true }
+  }
+
+  async #failed(envelope: Envelope, error: unknown): Promise<Disposition> {
+    const { undecodable, attempt } = envelope.message
+    return await this.#carryOut(
+      envelope,
+      afterFailure(error, undecodable !== undefined, attempt, this.#settings),
+      error,
+    )
+  }
+
+  async #carryOut(envelope: Envelope, decision: Decision, error?: unknown): Promise<Disposition> {
+    switch (decision.kind) {
+      case 'settle':
+        if (envelope.claim !== undefined) await this.#store.discard(envelope.claim)
+        return DONE
+      case 'again':
+        envelope.marksFirst = true
+        return decision
+      case 'quarantine':
+        return await this.#quarantine(envelope, decision.reason, error)
+      case 'wait':
+        return await this.#wait(envelope, decision, error)
+    }
+  }
+
+  async #wait(envelope: Envelope, wait: WaitDecision, error?: unknown): Promise<Disposition> {
+    if (envelope.claim === undefined) {
+      const [result] = await this.#store.wait([waitingRow(envelope, wait, error)])
+      if (result === 'mismatch') return await this.#verdict(envelope, result)
+    } else {
+      const { reason, dueInMs } = wait
+      const result = await this.#store.postpone(envelope.claim, { reason, dueInMs, error: errorToStore(error) })
+      if (result === 'fenced') return this.#fenced(envelope)
+    }
+    this.#events.waiting(envelope, wait, error)
+    return DONE
+  }
+
+  /** @param cause - Explains the reason if no error does. */
+  async #quarantine(
+    envelope: Envelope,
+    reason: InboxQuarantineReason,
+    error?: unknown,
+    cause?: string | Difference,
+  ): Promise<Disposition> {
+    const { mark, message, claim } = envelope
+    const why = { reason, error: (typeof cause === 'object' ? cause.text : cause) ?? errorToStore(error) }
+    const attempts = claim?.attempts ?? (reason === 'exhausted' || error !== undefined ? message.attempt : 0)
+    if (claim === undefined) {
+      const { redelivered } = message
+      await this.#store.quarantine([{ ...why, mark, delivery: envelope.stored(), attempts, redelivered }])
+    } else if ((await this.#store.quarantineClaimed(claim, why)) === 'fenced') {
+      return this.#fenced(envelope)
+    }
+    this.#events.quarantined(envelope, reason, attempts, error, cause)
+    return DONE
+  }
+}
+
+export function refused(verdict: InboxVerdict): NotApplied {
+  return { kind: 'refused', verdicts: [verdict] }
+}
+
+function waitingRow(envelope: Envelope, { reason, dueInMs }: WaitDecision, error?: unknown): NewWaiting {
+  const attempts = reason === 'failed' ? envelope.message.attempt : 0
+  return { mark: envelope.mark, delivery: envelope.stored(), reason, attempts, dueInMs, error: errorToStore(error) }
+}
+
+function quarantineRow({ mark, stored, reason, error, delivery }: Refusal): NewQuarantine {
+  return { mark, delivery: stored, reason, attempts: 0, error, redelivered: delivery.redelivered }
+}
+
+function errorToStore(error: unknown): string | undefined {
+  return error === undefined ? undefined : describeError(error)
+}

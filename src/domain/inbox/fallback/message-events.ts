@@ -1,0 +1,122 @@
+/**
+ * Message events: builds the events about messages for `onEvent`. They contain names and numbers, never content. (T7)
+ *
+ * @module
+ */
+
+import type { InboxQuarantineReason } from '../../../contracts/store/inbox.ts'
+import type { Difference } from '../../../fingerprint/difference.ts'
+import { causeOf } from '../../../shared/cause.ts'
+import type { AttemptResult } from '../apply/attempt.ts'
+import type { ConsumerReport } from '../events.ts'
+import { type Envelope, type Refusal } from '../message/envelope.ts'
+import type { WaitDecision } from './decide.ts'
+
+export class MessageEvents {
+  readonly #consumer: string
+  readonly #emit: (event: ConsumerReport) => void
+  readonly #hasListener: boolean
+
+  /** @param hasListener - False without an `onEvent` callback. Then no event is built for an applied message. */
+  constructor(consumer: string, emit: (event: ConsumerReport) => void, hasListener: boolean) {
+    this.#hasListener = hasListener
+    this.#consumer = consumer
+    this.#emit = emit
+  }
+
+  applied(envelope: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, durationMs: number): void {
+    const { expired } = envelope
+    if (!this.#hasListener && expired === undefined) return
+    const { consumer, messageId: id, source } = envelope.mark
+    const { type, attempt } = envelope.message
+    const { outputs, stale } = result
+    // No spread, because this runs for every message.
+    const event = { event: 'applied', consumer, id, source, type, attempt, outputs, stale, durationMs } as const
+    this.#emit(expired === undefined ? event : { ...event, expired: true, cause: expired.cause })
+  }
+
+  ignored(envelope: Envelope): void {
+    const { attempt } = envelope.message
+    this.#emit({
+      event: 'applied',
+      ...about(envelope),
+      attempt,
+      outputs: 0,
+      stale: false,
+      durationMs: 0,
+      ignored: true,
+    })
+  }
+
+  /** For events that only name the message. */
+  report(event: 'duplicate' | 'leaseLost' | 'unresolved', envelope: Envelope): void {
+    this.#emit({ event, ...about(envelope) })
+  }
+
+  mismatch(envelope: Envelope, { paths }: Difference): void {
+    this.#emit({ event: 'mismatch', ...about(envelope), ...(paths && { differences: paths }) })
+  }
+
+  waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
+    this.#emit({
+      event: 'waiting',
+      ...about(envelope),
+      reason,
+      attempt: envelope.message.attempt,
+      dueInMs,
+      ...failure(error),
+    })
+  }
+
+  quarantined(
+    envelope: Envelope,
+    reason: InboxQuarantineReason,
+    attempts: number,
+    error: unknown,
+    cause?: string | Difference,
+  ): void {
+    this.#emit({
+      event: 'quarantined',
+      ...about(envelope),
+      reason,
+      attempts,
+      ...failure(error),
+      ...(typeof cause === 'string' ? { cause } : cause?.paths && { cause: cause.text, differences: cause.paths }),
+    })
+  }
+
+  unanswered(envelope: Envelope, errorName: string, cause: string, willRetry: boolean): void {
+    this.#emit({ event: 'unanswered', ...about(envelope), errorName, cause, willRetry })
+  }
+
+  refused({ mark, stored, reason, error: cause }: Refusal): void {
+    const { consumer, source, messageId: id } = mark
+    const type = stored.type ?? stored.topic
+    this.#emit({ event: 'quarantined', consumer, id, source, type, reason, attempts: 0, cause })
+  }
+
+  /** The store is available, but has rejected this message. */
+  error(envelope: Envelope, error: unknown): void {
+    this.#emit({ event: 'error', ...about(envelope), errorName: kindOfError(error), cause: causeOf(error) })
+  }
+
+  split(size: number, error: unknown): void {
+    this.#emit({ event: 'split', consumer: this.#consumer, size, errorName: kindOfError(error) })
+  }
+}
+
+function about(envelope: Envelope): { consumer: string; id: string; source: string; type: string } {
+  const { consumer, messageId, source } = envelope.mark
+  return { consumer, id: messageId, source, type: envelope.message.type }
+}
+
+function failure(error: unknown): { errorName: string | undefined; cause?: string } {
+  return error === undefined ? { errorName: undefined } : { errorName: kindOfError(error), cause: causeOf(error) }
+}
+
+/** Code or name of an error: for events, which must not carry content. */
+export function kindOfError(error: unknown): string {
+  if (typeof error !== 'object' || error === null) return typeof error
+  if ('code' in error && typeof error.code === 'string') return error.code
+  return error instanceof Error ? error.name : 'object'
+}

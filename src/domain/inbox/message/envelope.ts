@@ -1,0 +1,243 @@
+/**
+ * Envelope: a message together with the data that the consumer needs to process it. It is made from a delivery of the
+ * broker, or from a row of the waiting table.
+ *
+ * @module
+ */
+
+import type { Delivery } from '../../../contracts/broker/contract.ts'
+import type {
+  ClaimedWaiting,
+  InboxMark,
+  InboxQuarantineReason,
+  KeptDelivery,
+  WaitingClaim,
+} from '../../../contracts/store/inbox.ts'
+import { hash } from '../../../shared/crypto.ts'
+import { describeError, inOwnWords } from '../../../shared/error-name.ts'
+import { readJson, UndecodableBody } from './body.ts'
+import { type StructuredEvent, structuredEvent } from './cloud-event.ts'
+import { type BodySettings, inflatedBody } from './compression.ts'
+import { type ContentSettings, type MessageContent, messageContent } from './content.ts'
+import { type ExpiredMessage, type ExpirySettings, expiredInStore, expiredOnArrival } from './expired.ts'
+import { headersMatter, type Identify, identityOf, idsOf, type MessageIdentity, markId, shortened } from './identity.ts'
+import { DeliveredMessage, type ReceivedMessage } from './message.ts'
+import { standInFor } from './stand-in.ts'
+import { retoStored, storable, storedAgeMs, toStored } from './stored-delivery.ts'
+import { madeAtMs } from './time.ts'
+
+/** A message that can be handled. */
+export interface Envelope {
+  readonly mark: InboxMark
+  /** For the comparison with a stored mark that has another fingerprint. */
+  readonly content: MessageContent | undefined
+  readonly message: DeliveredMessage
+  /** Orders messages within this process. Undefined if no order is needed. */
+  readonly key: string | undefined
+  /** The broker's delivery, to be acknowledged; undefined when it comes from the waiting table. */
+  readonly delivery: Delivery | undefined
+  /** The form in which it goes to waiting or quarantine. */
+  readonly stored: () => KeptDelivery
+  /** An operator has allowed it to run although its mark has expired. */
+  readonly override: boolean
+  /** Set if it arrived later than the retention. */
+  readonly expired?: ExpiredMessage | undefined
+
+  // Changed only by the local queue.
+  /** Set while the message is a claimed row of the waiting table. */
+  claim: WaitingClaim | undefined
+  /** It may have crashed a process, so it is claimed first and runs alone. */
+  suspect: boolean
+
+  // Changed only while it is processed.
+  /** The handler waits for the store's verdict. */
+  marksFirst: boolean
+  /** How often another transaction was working on the same message. */
+  busy: number
+  /** How often the connection was lost while it ran. */
+  losses: number
+}
+
+/** A delivery that can never be handled. */
+export interface Refusal {
+  readonly delivery: Delivery
+  readonly reason: Extract<InboxQuarantineReason, 'no-identity' | 'undecodable'>
+  readonly error: string
+  readonly mark: Omit<InboxMark, 'messageId'> & { readonly messageId: string | undefined }
+  readonly stored: KeptDelivery
+}
+
+export interface EnvelopeSettings extends ContentSettings {
+  /** Absent if the age of messages is ignored. */
+  readonly expiry?: ExpirySettings | undefined
+  readonly consumer: string
+  readonly constraints?: readonly string[] | undefined
+  readonly identify: Identify | undefined
+  readonly typeOf: ((message: ReceivedMessage) => string) | undefined
+  readonly orderBy: true | ((message: ReceivedMessage) => string | null) | undefined
+}
+
+export const NAMELESS = 'nothing names the message'
+
+/** Returns an envelope to process, or a refusal to quarantine. Never throws. */
+export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelope | Refusal {
+  let event: StructuredEvent | undefined
+  let identity: MessageIdentity | undefined
+  let identified = false
+  try {
+    const body = () => inflatedBody(delivery, settings)
+    event = structuredEvent(delivery.contentType, body)
+    const headers = headersMatter(delivery.headers)
+    identity = identityOf(delivery, event, settings.identify, () => readJson(body()), headers)
+    identified = true
+    if (settings.constraints !== undefined) identity ??= standInFor(delivery)
+    if (identity === undefined) return refusal(delivery, event, settings, undefined, 'no-identity', NAMELESS)
+    const message = new DeliveredMessage(delivery, event, identity, settings, headers)
+    if (settings.typeOf !== undefined) message.type = checkedText('typeOf', settings.typeOf(message))
+    const content = messageContent(message, delivery, settings)
+    const { expiry } = settings
+    const expired = expiry && expiredOnArrival(message, madeAtMs(delivery, event, identity.id, headers), expiry)
+    return {
+      mark: {
+        id: markId(settings.consumer, identity.source, identity.id),
+        consumer: settings.consumer,
+        source: identity.source,
+        messageId: identity.id,
+        fingerprint: content.fingerprint,
+        memberDigests: content.memberDigests,
+      },
+      content,
+      message,
+      key: keyOf(message, settings.orderBy),
+      delivery,
+      stored: () =>
+        toStored(delivery, {
+          type: message.type,
+          orderingKey: keyOf(message, settings.orderBy) ?? message.orderingKey,
+          ids: idsOf(delivery, event),
+          ageMs: expired?.ageMs,
+        }),
+      claim: undefined,
+      override: false,
+      expired,
+      suspect: delivery.redelivered,
+      marksFirst: delivery.redelivered,
+      busy: 0,
+      losses: 0,
+    }
+  } catch (thrown) {
+    const error = readable(thrown)
+    // If `identify` throws, the message has no id. Every other error is about its content.
+    const reason = identified || error instanceof UndecodableBody ? 'undecodable' : 'no-identity'
+    return refusal(delivery, event, settings, identity, reason, describeError(error))
+  }
+}
+
+/** Uses the stored identity, even if `identify` has changed since. */
+export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSettings): Envelope {
+  const delivery = retoStored(claimed.delivery)
+  const { mark, claim } = claimed
+  const event = structuredOrNone(delivery, settings)
+  const message = new DeliveredMessage(delivery, event, { id: mark.messageId, source: mark.source }, settings)
+  message.type = claimed.delivery.type ?? typeOrNone(message, settings) ?? message.type
+  message.attempt = claim.attempts
+  message.redelivered = true
+  const content = contentOrNone(message, delivery, settings, mark)
+  return {
+    mark: content?.memberDigests === undefined ? mark : { ...mark, memberDigests: content.memberDigests },
+    content,
+    message,
+    key: settings.orderBy === undefined ? undefined : claimed.delivery.orderingKey,
+    delivery: undefined,
+    stored: () => claimed.delivery,
+    claim,
+    override: claimed.override,
+    expired: settings.expiry && expiredInStore(claimed, storedAgeMs(claimed.delivery), settings.expiry),
+    suspect: claimed.suspect,
+    marksFirst: true,
+    busy: 0,
+    losses: 0,
+  }
+}
+
+/** A damaged row must not throw here. Its handler finds the body undecodable. */
+function structuredOrNone(delivery: Delivery, settings: BodySettings): StructuredEvent | undefined {
+  try {
+    return structuredEvent(delivery.contentType, () => inflatedBody(delivery, settings))
+  } catch {
+    return undefined
+  }
+}
+
+function contentOrNone(
+  message: DeliveredMessage,
+  delivery: Delivery,
+  settings: EnvelopeSettings,
+  mark: InboxMark,
+): MessageContent | undefined {
+  if (settings.secrets === undefined && settings.ignoreMembers === undefined) return undefined
+  try {
+    return messageContent(message, delivery, settings, mark.fingerprint)
+  } catch {
+    return undefined
+  }
+}
+
+/** A message that was quarantined without a type gets one now, because `typeOf` may have been fixed since. */
+function typeOrNone(message: DeliveredMessage, { typeOf }: EnvelopeSettings): string | undefined {
+  try {
+    return typeOf === undefined ? undefined : checkedText('typeOf', typeOf(message))
+  } catch {
+    return undefined
+  }
+}
+
+function refusal(
+  delivery: Delivery,
+  event: StructuredEvent | undefined,
+  settings: EnvelopeSettings,
+  identity: MessageIdentity | undefined,
+  reason: Refusal['reason'],
+  error: string,
+): Refusal {
+  const digest = hash('sha256', delivery.body, 'hex')
+  return {
+    delivery,
+    reason,
+    error,
+    mark: {
+      id:
+        identity === undefined
+          ? markId(settings.consumer, digest, undefined)
+          : markId(settings.consumer, identity.source, identity.id),
+      consumer: settings.consumer,
+      source: identity?.source ?? '',
+      messageId: identity?.id,
+      fingerprint: Buffer.from(digest, 'hex'),
+    },
+    stored: toStored(delivery, { type: undefined, orderingKey: delivery.orderingKey, ids: idsOf(delivery, event) }),
+  }
+}
+
+function keyOf(message: DeliveredMessage, orderBy: EnvelopeSettings['orderBy']): string | undefined {
+  if (orderBy === undefined) return undefined
+  const key = orderBy === true ? message.orderingKey : orderBy(message)
+  return key === undefined || key === null ? undefined : shortened(storable(checkedText('orderBy', key)))
+}
+
+/** The user's function reads untrusted bodies, so it may return any value in spite of its type. */
+function checkedText(option: string, given: unknown): string {
+  if (typeof given !== 'string')
+    throw inOwnWords(new TypeError(`${option} must return text, but returned ${typeof given}`))
+  return given
+}
+
+/** Replaces a thrown value that throws when it is read (a getter, a proxy). */
+function readable(thrown: unknown): unknown {
+  try {
+    describeError(thrown)
+    return thrown
+  } catch {
+    return inOwnWords(new Error('an object was thrown that cannot be read'))
+  }
+}

@@ -1,0 +1,322 @@
+/**
+ * Attempt: one ownership of a leased operation, from a claimed lease to an outcome or to giving it back.
+ *
+ * Every end is reported to the store: completed, failed, unknown, handed back. `claims` counts the unreported ends,
+ * which are crashes (I15). A handler's return value is ignored if its lease was lost or one of its effects is open,
+ * even one that the handler did not await.
+ *
+ * @module
+ */
+
+import type { JobRecord, Lease, Release } from '../../../contracts/store/job.ts'
+import { type Attempt, isFinished, type NewRecord, type OperationRecord } from '../../../contracts/store/operation.ts'
+import { nameOfError, stored } from '../../../shared/error-name.ts'
+import { isFailover, withReason } from '../../../shared/error-reason.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import type { Reporter } from '../../../shared/reporter.ts'
+import { backoffMs, pause } from '../../../shared/waiting.ts'
+import { EffectRefused, providerPending, type RefusedEffect, Suspended } from '../../effect/failure.ts'
+import { afterOutage, isOutage, releaseLate } from '../../lease/late-release.ts'
+import type { HeldLease, LeaseKeeper } from '../../lease/lease.ts'
+import { reportNotStored } from '../../lease/trouble.ts'
+import { finisherOf, LeftToCaller } from '../../operation/caller.ts'
+import { Ending, endingOf } from '../../operation/ending.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { recordWith } from '../../operation/operation.ts'
+import { encodeDone } from '../../operation/outcome.ts'
+import { named, type Subject } from '../../operation/subject.ts'
+import { Watch } from '../../transaction/watch.ts'
+import { type OwnerEngine, ownerEngine, refuseEncrypted } from '../encrypted.ts'
+import type { LeaseSettings } from '../settings.ts'
+import { StepHistory } from '../step/history.ts'
+import { type Op, OpRun } from '../step/op.ts'
+import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
+import { saveLate } from './late-save.ts'
+import { PutBack, Stopping } from './stopping.ts'
+
+/** A claimed operation. */
+export interface Claimed {
+  readonly attempt: Attempt
+  readonly lease: Lease
+  /** Monotonic instant from before the statement that took the lease. */
+  readonly startedMs: number
+  /** The operation before this claim; undefined for the first claim. */
+  readonly job: JobRecord | undefined
+  readonly key: string
+  /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
+  readonly workerReporter?: Reporter
+}
+
+/** How an attempt ended. `released`: given back; `error` is thrown to its caller. */
+export type Attempted =
+  | {
+      readonly kind: 'completed'
+      readonly record: OperationRecord
+      /**
+       * The store could not take it yet (`saveLater`). Resolves with the record that is stored in the end; never
+       * rejects.
+       */
+      readonly saving?: Promise<OperationRecord | undefined>
+    }
+  | { readonly kind: 'released'; readonly state: JobRecord['state']; readonly reason: string; readonly error: unknown }
+  /** Replaced by another owner, or its lease was over: nothing of the late work is stored. */
+  | { readonly kind: 'lost'; readonly error: OnceError }
+
+/** Backoff between failed attempts of a job. */
+const FAILED = { minMs: 1_000, maxMs: 300_000 }
+/** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
+const UNREADABLE_MS = 5_000
+/** How often a write whose answer was lost is repeated at the end of an attempt. */
+const WRITES_MAX = 5
+const WRITE_PAUSE = { minMs: 20, maxMs: 1_000 }
+/** With `saveLater`: how long a caller waits for a store that does not take the outcome, milliseconds. */
+const SAVE_WAIT_MS = 1_000
+
+export async function runClaimed<Tx>(
+  engine: Engine<Tx>,
+  keeper: LeaseKeeper,
+  claimed: Claimed,
+  handler: (op: Op<Tx>) => unknown,
+  settings: LeaseSettings,
+): Promise<Attempted> {
+  const held = keeper.hold(claimed.lease, settings.leaseMs, claimed.startedMs)
+  const drop = () => keeper.drop(held)
+  try {
+    const owner = ownerEngine(engine, settings.encryption)
+    const ended = await new JobAttempt(owner, held, claimed, settings).run(handler)
+    if (ended.kind === 'completed' && ended.saving !== undefined) void ended.saving.then(drop)
+    else drop()
+    return ended
+  } catch (error) {
+    drop()
+    throw error
+  }
+}
+
+class JobAttempt<Tx> {
+  readonly #engine: OwnerEngine<Tx>
+  readonly #held: HeldLease
+  readonly #claimed: Claimed
+  readonly #settings: LeaseSettings
+
+  constructor(engine: OwnerEngine<Tx>, held: HeldLease, claimed: Claimed, settings: LeaseSettings) {
+    this.#engine = engine
+    this.#held = held
+    this.#claimed = claimed
+    this.#settings = settings
+  }
+
+  get #subject(): Subject {
+    return { id: this.#claimed.lease.id, kind: this.#claimed.job?.kind ?? null }
+  }
+
+  async run(handler: (op: Op<Tx>) => unknown): Promise<Attempted> {
+    try {
+      const ending = await this.#handle(handler)
+      return ending instanceof Ending ? await this.#complete(ending) : await this.#giveBack(ending.cause)
+    } catch (error) {
+      // Not an error of the handler: the store is unavailable, or the outcome cannot be stored.
+      return await this.#giveBack(error)
+    }
+  }
+
+  /** Runs the handler to its end, to the end of its time, or to the loss of its lease. */
+  async #handle(handler: (op: Op<Tx>) => unknown): Promise<Ending | { readonly cause: unknown }> {
+    const { job, lease, key, workerReporter } = this.#claimed
+    const { reporter } = this.#engine
+    const { version, unordered, timeoutMs, warnAfterMs, finishes = false } = this.#settings
+    const steps = job === undefined ? [] : await this.#engine.store.jobs.steps(lease.id)
+    refuseEncrypted(steps)
+    // Without an order, a retry would not notice the steps that a finishing job has stored under other names.
+    const isShared = finishes || (unordered && finisherOf(job?.kind) !== undefined)
+    const history = new StepHistory(steps, !unordered, isShared)
+    const watch = new Watch(warnAfterMs, () => {
+      // An effect reports its own provider, and a route its own requests.
+      const isReported = run.isInEffect || this.#settings.saveLater === true
+      if (!isReported) reportSlow(reporter, this.#subject, history.lastStarted, this.#settings)
+    })
+    const run: OpRun<Tx> = new OpRun(this.#engine, this.#held, history, watch, {
+      key,
+      version: job?.version ?? version,
+      retentionMs: this.#settings.retentionMs,
+    })
+    try {
+      const value: unknown = await this.#inTime(() => handler(run.op), timeoutMs)
+      await this.#leftRunning(run)
+      if (run.suspended !== undefined) return { cause: run.suspended }
+      const ending = endingOf(value)
+      history.end()
+      return ending
+    } catch (error) {
+      // An answer that arrives now saves the next owner from reconciling it.
+      await this.#leftRunning(run).catch(() => {})
+      if (run.suspended !== undefined) return { cause: run.suspended }
+      if (error instanceof EffectRefused) {
+        const refused: RefusedEffect = { effect: error.effect, ...error.refusal }
+        if (workerReporter !== undefined) reportRefused(reporter, named(this.#subject), refused)
+        return new Ending('rejected', refused)
+      }
+      return { cause: error }
+    }
+  }
+
+  /** Waits for steps that the handler has started and not waited for: their results belong to the operation. (I11) */
+  async #leftRunning(run: OpRun<Tx>): Promise<void> {
+    run.end()
+    if (!run.isIdle) await this.#inTime(() => run.idle(), this.#settings.timeoutMs)
+  }
+
+  /** Rejects after `timeoutMs` even if the handler ignores its signal. */
+  #inTime(handle: () => unknown, timeoutMs: number): Promise<unknown> {
+    const held = this.#held
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        held.stop(
+          withReason('timedOut', new OnceError('TOO_BUSY', `The handler ran longer than ${timeoutMs} ms (timeoutMs)`)),
+        )
+      }, timeoutMs)
+      const end = () => {
+        clearTimeout(timer)
+        held.ignore(fail)
+      }
+      const fail = (reason: Error) => {
+        end()
+        reject(reason)
+      }
+      held.listen(fail)
+      try {
+        Promise.resolve(handle()).then((value) => {
+          end()
+          resolve(value)
+        }, fail)
+      } catch (error) {
+        fail(error as Error)
+      }
+    })
+  }
+
+  async #complete(ending: Ending): Promise<Attempted> {
+    const { secrets, outcomeBytesMax, store } = this.#engine
+    const { attempt, lease, job } = this.#claimed
+    // The steps are committed, so a result that is too large must not fail the operation.
+    const { stored, told } = encodeDone(ending.value, outcomeBytesMax)
+    const options = { secrets, retentionMs: this.#settings.retentionMs }
+    const made = recordWith({ ...attempt, token: lease.token }, ending.state, stored, options)
+    // The fingerprint was stored by the first claim, and stays.
+    const plain = job === undefined ? made : { ...made, fingerprint: job.fingerprint }
+    const record: NewRecord =
+      ending.response === undefined
+        ? plain
+        : { ...plain, response: ending.response.bytes, responseRetentionMs: ending.response.retentionMs }
+    const completed = { kind: 'completed', record: told === stored ? record : { ...record, ...told } } as const
+    const { saveLater = false } = this.#settings
+    const sinceMs = performance.now()
+    let unresolved = false
+    for (let tries = 1; tries <= WRITES_MAX; tries++) {
+      if (saveLater && tries > 1 && (this.#held.isOver || performance.now() - sinceMs > SAVE_WAIT_MS)) break
+      this.#held.check()
+      const answer = await store.jobs.complete(lease, record).catch(saveLater ? () => 'unavailable' : unavailable)
+      if (answer === 'stored') return completed
+      // After a lost answer, our own earlier write may have ended the lease.
+      if (answer === 'fenced') return unresolved && (await this.#isCompleted()) ? completed : this.#lost()
+      unresolved ||= answer === 'unresolved'
+      await pause(backoffMs(tries, WRITE_PAUSE))
+    }
+    const saving = saveLater ? this.#saveLate(record) : undefined
+    if (saving !== undefined) return { ...completed, saving }
+    throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm that it stored the outcome')
+  }
+
+  #saveLate(record: NewRecord): Promise<OperationRecord | undefined> | undefined {
+    const { lease } = this.#claimed
+    const stopping = () => this.#held.isEnding
+    const { store, reporter } = this.#engine
+    return saveLate(store, { record, lease, leaseMs: this.#settings.leaseMs, stopping, reporter })
+  }
+
+  async #isCompleted(): Promise<boolean> {
+    const { id, token } = this.#claimed.lease
+    const record = await this.#engine.store.operations.lookup(id)
+    return record !== undefined && isFinished(record) && record.token === token
+  }
+
+  #lost(): Attempted {
+    this.#held.lose('another process took over, or the lease had expired')
+    return { kind: 'lost', error: this.#held.lost as OnceError }
+  }
+
+  async #giveBack(cause: unknown): Promise<Attempted> {
+    if (this.#held.lost !== undefined) return { kind: 'lost', error: this.#held.lost }
+    const release = isFailover(cause) ? afterOutage('REPLICA_REFUSED') : this.#releaseFor(cause)
+    try {
+      for (let tries = 1; ; tries++) {
+        const answer = await this.#engine.store.jobs.release(this.#claimed.lease, release)
+        if (answer === 'stored') return this.#released(release, cause)
+        // An earlier write whose answer was lost may have released it. Either way the lease is not ours any more.
+        if (answer === 'fenced') return tries > 1 ? this.#released(release, cause) : this.#lost()
+        if (tries === WRITES_MAX) throw new OnceError('STORE_UNAVAILABLE', `The answer was lost ${tries} times`)
+        await pause(backoffMs(tries, WRITE_PAUSE))
+      }
+    } catch (error) {
+      reportNotStored(this.#engine.reporter, this.#claimed.lease.id, 'give its lease back', error)
+      if (!isOutage(error)) return this.#released(release, cause)
+      // The store is away, which is the likely cause of the handler's error too.
+      const isOwnEnd = !release.failed || cause instanceof Suspended || cause instanceof LeftToCaller
+      const late = isOwnEnd ? release : afterOutage(release.reason)
+      void releaseLate(this.#engine.store.jobs, this.#held, late)
+      return this.#released(late, cause)
+    }
+  }
+
+  #released(release: Release, cause: unknown): Attempted {
+    const { state, reason } = release
+    const { workerReporter } = this.#claimed
+    reportWaiting(workerReporter ?? this.#engine.reporter, this.#subject, release, cause)
+    if (workerReporter !== undefined) reportFailed(workerReporter, this.#subject, release, cause)
+    const lease = cause instanceof Suspended || cause instanceof Stopping
+    return { kind: 'released', state, reason, error: lease ? this.#callerError(cause, state) : cause }
+  }
+
+  /** The error for the caller of an operation that was given back. */
+  #callerError(cause: Error, state: JobRecord['state']): unknown {
+    if (state === 'unknown') return new OnceError('OUTCOME_UNKNOWN', cause.message, { cause })
+    if (cause instanceof Stopping) return new OnceError('LEASE_LOST', cause.message, { cause })
+    return cause.cause ?? providerPending(cause.message, cause)
+  }
+
+  #releaseFor(cause: unknown): Release {
+    const { job } = this.#claimed
+    if (cause instanceof Stopping) return { state: 'processing', dueInMs: 0, failed: false, reason: 'stopping' }
+    if (cause instanceof PutBack) return { state: 'processing', dueInMs: 0, failed: false, reason: 'put back' }
+    if (cause instanceof Suspended && cause.state === 'unknown') {
+      return { state: 'unknown', dueInMs: cause.dueInMs, failed: false, reason: stored(cause.reason) }
+    }
+    if (isOnceError(cause, 'SECRET_MISSING')) {
+      // Not a failure of the operation: another process has the key, or will have it when the deploy is over.
+      if (job?.kind) this.#engine.reporter.report('secret-missing', `job ${job.kind}: ${cause.message}`, job.kind)
+      return { state: 'processing', dueInMs: UNREADABLE_MS, failed: false, reason: cause.code }
+    }
+    if (this.#settings.finishes === true && (cause instanceof LeftToCaller || isOnceError(cause, 'STEP_CHANGED'))) {
+      // Another attempt would end the same way, and parking would lock the caller out.
+      return { state: 'processing', dueInMs: null, failed: false, reason: nameOfError(cause) }
+    }
+    const failures = (job?.failures ?? 0) + 1
+    const reason = cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
+    if (failures >= this.#settings.failuresMax) {
+      // The failures of a finishing job must not lock out the caller, whose own handler may work.
+      return { state: this.#settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason }
+    }
+    // A refused request starts no finishing job. A refused retry does not cancel one.
+    if (cause instanceof LeftToCaller && (job?.dueInMs ?? null) === null) {
+      return { state: 'processing', dueInMs: null, failed: true, reason }
+    }
+    const wait = backoffMs(failures, FAILED)
+    const dueInMs = cause instanceof Suspended ? Math.max(cause.dueInMs ?? 0, wait) : wait
+    return { state: 'processing', dueInMs, failed: true, reason }
+  }
+}
+
+function unavailable(error: unknown): 'unavailable' {
+  if (isOnceError(error) && error.retryable) return 'unavailable'
+  throw error
+}

@@ -1,0 +1,207 @@
+/**
+ * Claim: a caller gets the lease of an operation, its stored outcome, or an error.
+ *
+ * A bare closure is resumed only here, when it is called again with the same key; defined kinds are also taken by
+ * workers (../worker/worker.ts). Waiting holds no connection.
+ *
+ * @module
+ */
+
+import type { JobRecord, NewJob } from '../../../contracts/store/job.ts'
+import { isFinished, type OperationRecord } from '../../../contracts/store/operation.ts'
+import { OTHER_KIND } from '../../../fingerprint/difference.ts'
+import { randomUUID } from '../../../shared/crypto.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { backoffMs, pause } from '../../../shared/waiting.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { refuseOther, reused, unfinished } from '../../operation/operation.ts'
+import { newJob, type Wanted } from '../../operation/wanted.ts'
+import type { RunSettings } from '../settings.ts'
+import type { Claimed } from './attempt.ts'
+import { mayTake } from './may-take.ts'
+
+export type ClaimedOrFound =
+  | { readonly kind: 'claimed'; readonly claimed: Claimed }
+  | { readonly kind: 'found'; readonly record: OperationRecord }
+
+const POLL = { minMs: 50, maxMs: 500 }
+/**
+ * Immediate retries when the operation changes between two statements. A locked row looks the same, for example while a
+ * step of the former owner commits slowly.
+ */
+const TURNS_MAX = 10
+
+/**
+ * @throws {OnceError} IDEMPOTENCY_KEY_REUSED, OPERATION_IN_PROGRESS, OPERATION_PARKED, STEP_CHANGED (other version),
+ *   STORE_UNAVAILABLE, RESULT_UNAVAILABLE.
+ */
+export async function claim<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettings): Promise<ClaimedOrFound> {
+  const untilMs = performance.now() + settings.waitMs
+  let result = await firstClaim(engine, wanted, settings)
+  for (let turns = 1, polls = 0; result.kind === 'busy'; result = await again(engine, wanted, settings)) {
+    const changed = result.retryAfterMs === 0
+    if (changed && turns < TURNS_MAX) {
+      turns += 1
+      continue
+    }
+    const left = untilMs - performance.now()
+    const isGivenUp = settings.signal?.aborted === true || isEnding(engine, wanted)
+    if (settings.whenInProgress === 'reject' || left <= 0 || isGivenUp) {
+      throw unfinished({ state: 'processing', leaseLeftMs: changed ? null : result.retryAfterMs })
+    }
+    polls += 1
+    await waited(engine, wanted, Math.min(left, backoffMs(polls, POLL)), settings.signal)
+  }
+  return result
+}
+
+/** A stopping process waits only for its own attempts. */
+function isEnding<Tx>({ runs, inFlight }: Engine<Tx>, { attempt }: Wanted): boolean {
+  return runs.isStopping && inFlight.get(attempt.id) === undefined
+}
+
+/** 0 = look again at once. */
+type Busy = { readonly kind: 'busy'; readonly retryAfterMs: number }
+const AGAIN: Busy = { kind: 'busy', retryAfterMs: 0 }
+const BUSY_MS = 1_000
+
+/** Ends early if the attempt runs in this process and finishes. */
+async function waited<Tx>(
+  engine: Engine<Tx>,
+  { attempt }: Wanted,
+  ms: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const running = engine.inFlight.get(attempt.id)
+  if (running === undefined) return await pause(ms, signal)
+  const done = engine.inFlight.wait()
+  const controller = new AbortController()
+  const stop = () => controller.abort()
+  signal?.addEventListener('abort', stop, { once: true })
+  try {
+    await Promise.race([running.ended, pause(ms, controller.signal)])
+  } finally {
+    controller.abort()
+    signal?.removeEventListener('abort', stop)
+    done()
+  }
+}
+
+async function firstClaim<Tx>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  settings: RunSettings,
+): Promise<ClaimedOrFound | Busy> {
+  // A repeat in this process: the claim would only be refused.
+  if (engine.inFlight.get(wanted.attempt.id) !== undefined) return await look(engine, wanted, settings)
+  return await insert(engine, wanted, settings)
+}
+
+async function again<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettings): Promise<ClaimedOrFound | Busy> {
+  const found = await look(engine, wanted, settings)
+  return found.kind === 'busy' && found.retryAfterMs === 0 ? await insert(engine, wanted, settings) : found
+}
+
+/** Claims a new operation. */
+async function insert<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettings): Promise<ClaimedOrFound | Busy> {
+  const job = newJob(engine, wanted, settings.version)
+  const startedMs = performance.now()
+  const answer = await engine.store.jobs.claim(job, settings.leaseMs)
+  switch (answer.kind) {
+    case 'claimed': {
+      const lease = { id: job.id, token: job.token, fence: answer.fence }
+      return claimed(wanted, lease, startedMs, undefined)
+    }
+    case 'busy':
+      return { kind: 'busy', retryAfterMs: BUSY_MS }
+    case 'exists':
+      return await look(engine, wanted, settings)
+    case 'unresolved':
+      return await ourOwn(engine, wanted, settings, job, startedMs)
+  }
+}
+
+/** The answer to our claim was lost: our token shows whether it came through. (SC8) */
+async function ourOwn<Tx>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  settings: RunSettings,
+  { id, token }: NewJob,
+  startedMs: number,
+): Promise<ClaimedOrFound | Busy> {
+  const job = await engine.store.jobs.find(id)
+  if (job?.token !== token) return job === undefined ? AGAIN : await look(engine, wanted, settings)
+  return claimed(wanted, { id, token, fence: job.fence }, startedMs, undefined)
+}
+
+/** Reads the outcome, or takes the operation over if that is allowed. */
+async function look<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSettings): Promise<ClaimedOrFound | Busy> {
+  const { store, secrets } = engine
+  const record = await store.operations.lookup(wanted.attempt.id)
+  if (record === undefined) return AGAIN
+  refuseOther(record, wanted.attempt.fingerprint, secrets)
+  if (isFinished(record)) return { kind: 'found', record }
+  // Most repeats meet a live owner. They are answered without the second read.
+  if (record.leaseLeftMs !== null) return { kind: 'busy', retryAfterMs: record.leaseLeftMs }
+  const isSaving = record.state !== 'parked' && engine.inFlight.get(wanted.attempt.id)?.saving === true
+  if (isSaving) return { kind: 'busy', retryAfterMs: BUSY_MS }
+  const job = await store.jobs.find(wanted.attempt.id)
+  if (job === undefined) return AGAIN
+  // The job may have been replaced since the first read.
+  refuseOther(job, wanted.attempt.fingerprint, secrets)
+  const decision = mayTake(job, { kind: wanted.kind, version: settings.version })
+  switch (decision.kind) {
+    case 'take':
+      return await takeOver(engine, wanted, settings, job)
+    case 'busy':
+      return decision
+    case 'parked':
+    case 'unknown':
+      throw unfinished(job)
+    case 'otherKind':
+      throw reused(OTHER_KIND)
+    case 'otherVersion':
+      throw otherVersion(job, settings.version)
+  }
+}
+
+async function takeOver<Tx>(
+  engine: Engine<Tx>,
+  wanted: Wanted,
+  settings: RunSettings,
+  job: JobRecord,
+): Promise<ClaimedOrFound | Busy> {
+  const { leaseMs, claimsMax } = settings
+  const token = randomUUID()
+  const startedMs = performance.now()
+  const answer = await engine.store.jobs.takeOver({ id: job.id, former: job.token, token, leaseMs, claimsMax })
+  switch (answer.kind) {
+    case 'claimed':
+      return claimed(wanted, { id: job.id, token, fence: answer.fence }, startedMs, job)
+    case 'parked':
+      throw unfinished({ state: 'parked', leaseLeftMs: null })
+    case 'busy':
+      return AGAIN
+    case 'unresolved': {
+      const found = await engine.store.jobs.find(job.id)
+      if (found?.token !== token) return AGAIN
+      return claimed(wanted, { id: job.id, token, fence: found.fence }, startedMs, found)
+    }
+  }
+}
+
+function claimed(
+  { attempt, key }: Wanted,
+  lease: Claimed['lease'],
+  startedMs: number,
+  job: JobRecord | undefined,
+): ClaimedOrFound {
+  return { kind: 'claimed', claimed: { attempt, key, lease: { ...lease, scope: attempt.scope }, startedMs, job } }
+}
+
+function otherVersion({ version }: JobRecord, asked: number): OnceError {
+  return new OnceError(
+    'STEP_CHANGED',
+    `The operation was started by version ${version} of its code, and this is version ${asked}`,
+  )
+}

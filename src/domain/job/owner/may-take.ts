@@ -1,0 +1,34 @@
+/**
+ * Whether a caller may take over an unfinished operation. Pure: no clock, no I/O. The store checks the lease again when it writes.
+ *
+ * @module
+ */
+
+import type { JobRecord } from '../../../contracts/store/job.ts'
+import { finisherOf } from '../../operation/caller.ts'
+
+export type TakeDecision =
+  | { readonly kind: 'take' | 'parked' | 'unknown' | 'otherKind' | 'otherVersion' }
+  | { readonly kind: 'busy'; readonly retryAfterMs: number }
+
+export function mayTake(
+  job: Pick<JobRecord, 'state' | 'kind' | 'version' | 'fence' | 'leaseLeftMs' | 'dueInMs'>,
+  caller: Pick<JobRecord, 'kind' | 'version'>,
+): TakeDecision {
+  if (job.state === 'parked') return { kind: 'parked' }
+  if (job.leaseLeftMs !== null) return { kind: 'busy', retryAfterMs: job.leaseLeftMs }
+  if (ownKind(job) !== ownKind(caller)) return { kind: 'otherKind' }
+  // The caller of a closure has no due time to respect.
+  if (ownKind(job) !== null) {
+    // A repeat may start a delayed job early, but must not shorten a backoff that a provider may have asked for.
+    const backoffMs = job.fence > 0n ? (job.dueInMs ?? 0) : 0
+    if (job.state === 'unknown' && (backoffMs > 0 || job.dueInMs === null)) return { kind: 'unknown' }
+    if (backoffMs > 0) return { kind: 'busy', retryAfterMs: backoffMs }
+  }
+  return { kind: job.version === caller.version ? 'take' : 'otherVersion' }
+}
+
+/** For its caller an operation stays a closure, whichever job may finish it. */
+function ownKind({ kind }: Pick<JobRecord, 'kind'>): string | null {
+  return finisherOf(kind) === undefined ? kind : null
+}

@@ -1,0 +1,11 @@
+/**
+ * Owner: the code that claims and runs an operation. Loaded at its first use.
+ *
+ * @module
+ */
+
+export { keeperOf } from '../../lease/lease.ts'
+export { encodeCaller } from '../../operation/caller.ts'
+export { decryptedRecord, encryptedPayload } from '../encrypted.ts'
+export { runClaimed } from './attempt.ts'
+export { claim } from './claim.ts'

@@ -1,0 +1,97 @@
+/**
+ * The transaction of a job step. The question is whether the lease is ours; the record is the step with its result.
+ *
+ * A step's name is unique within its operation, so at most one of its transactions commits. (SC48)
+ *
+ * @module
+ */
+
+import type { NewStep, StepRecord } from '../../../contracts/store/job.ts'
+import { openStep } from '../../../contracts/store/open.ts'
+import type { StepVerdict } from '../../../contracts/store/transaction.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { backoffMs, pause } from '../../../shared/waiting.ts'
+import type { HeldLease } from '../../lease/lease.ts'
+import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import type { WorkContext } from '../../transaction/context.ts'
+import { type End, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
+import type { OwnerEngine } from '../encrypted.ts'
+import { STEP_OPTIONS, type StepTransactionOptions } from '../settings.ts'
+import type { StartedStep } from './history.ts'
+
+const RETRY = { minMs: 5, maxMs: 250 }
+
+/**
+ * @returns the step as it is stored.
+ * @throws {OnceError} LEASE_LOST, STORE_UNAVAILABLE, COMMIT_UNRESOLVED, NOT_A_TRANSACTION, OUTCOME_NOT_REPRESENTABLE,
+ *   OUTCOME_TOO_LARGE; errors of the work come through, rolled back.
+ */
+export async function runStepTransaction<Tx, W>(
+  engine: OwnerEngine<Tx>,
+  held: HeldLease,
+  started: StartedStep,
+  work: (context: Required<WorkContext<Tx>>) => W,
+  options: StepTransactionOptions = {},
+): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
+  const { timeoutMs, attemptsMax } = STEP_OPTIONS.read('op.transaction', options)
+  const { jobs } = engine.store
+  const { name, position } = started
+  let result: string | null = null
+  const guard: Guard<Tx, StepVerdict, NewStep> = {
+    id: held.lease.id,
+    stop: held,
+    open: () => openStep(jobs, held.lease, { idleTimeoutMs: serverLimitMs(timeoutMs) }),
+    work: (context) => work(context),
+    record(value) {
+      held.check()
+      result = encodeOutcome(value, engine.outcomeBytesMax)
+      const step: NewStep = {
+        name,
+        position,
+        type: 'transaction',
+        state: 'done',
+        result,
+        resultVersion: OUTCOME_VERSION,
+      }
+      return engine.encryptStep?.(step, held.lease.id) ?? step
+    },
+    report: (end) => end,
+  }
+  let unresolved = false
+  for (let tries = 1; ; tries++) {
+    held.check()
+    const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'callback' })
+    if (end.kind === 'committed') return { result, resultVersion: OUTCOME_VERSION }
+    if (end.kind === 'exists') return await stored(jobs.steps(held.lease.id), name)
+    if (end.kind === 'fenced') held.lose('the store refused a step of this process')
+    if (held.lost !== undefined) throw held.lost
+    const error = 'error' in end ? end.error : undefined
+    if (!isWorthRetrying(end)) throw error
+    unresolved ||= end.kind === 'unresolved'
+    if (tries >= attemptsMax) {
+      if (unresolved) throw commitUnresolved(name)
+      throw error instanceof Error ? error : conflicts(name, tries)
+    }
+    await pause(backoffMs(tries, RETRY), held.signal)
+  }
+}
+
+/** After a lost answer to COMMIT, the next try either finds the step by its name or is the one that commits. */
+function isWorthRetrying(end: End<StepVerdict, NewStep>): boolean {
+  if (end.kind === 'storeFailed') return end.during !== 'commit' && isOnceError(end.error) && end.error.retryable
+  return end.kind === 'conflict' || end.kind === 'connectionLost' || end.kind === 'unresolved'
+}
+
+async function stored(reading: Promise<readonly StepRecord[]>, name: string): Promise<StepRecord> {
+  const step = (await reading).find((candidate) => candidate.name === name)
+  if (step === undefined) throw new OnceError('STORE_UNAVAILABLE', `Step "${name}" is stored but cannot be read`)
+  return step
+}
+
+function commitUnresolved(name: string): OnceError {
+  return new OnceError('COMMIT_UNRESOLVED', `The database did not confirm the commit of step "${name}" in time`)
+}
+
+function conflicts(name: string, tries: number): OnceError {
+  return new OnceError('STORE_UNAVAILABLE', `Step "${name}" was rolled back by conflicts ${tries} times`)
+}

@@ -1,0 +1,35 @@
+/**
+ * Makes a worker. Its code is loaded at its first use.
+ *
+ * @module
+ */
+
+import { FirstUse } from '../../../shared/first-use.ts'
+import type { Wake } from '../../../shared/wake.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { type DefinedKind, definedKind } from '../kind.ts'
+import type { WorkerOptions } from './options.ts'
+import { WORKER_OPTIONS } from './options.ts'
+import type { Worker, WorkerHealth } from './worker.ts'
+
+const IDLE: WorkerHealth = { state: 'idle', running: 0, lastAnswerAgeMs: null }
+
+export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: WorkerOptions<Tx>): Worker {
+  const settings = WORKER_OPTIONS.read<typeof options>('once.worker', options)
+  if (!Array.isArray(options.kinds) || options.kinds.length === 0) {
+    throw new TypeError('once.worker needs kinds, a list of kinds from once.define()')
+  }
+  const kinds = new Map<string, DefinedKind<Tx>>()
+  for (const given of options.kinds) {
+    const kind = definedKind<Tx>(given)
+    if (kinds.has(kind.name)) throw new TypeError(`once.worker: two kinds have the name ${kind.name}`)
+    kinds.set(kind.name, kind)
+  }
+  const worker = new FirstUse(async () => new (await import('./worker.ts')).JobWorker(engine, wakes, kinds, settings))
+  return {
+    start: async (...given) => await (await worker.get()).start(...given),
+    drain: async (...given) => await (await worker.get()).drain(...given),
+    stop: async (...given) => await (await worker.get()).stop(...given),
+    health: () => worker.value?.health() ?? IDLE,
+  }
+}

@@ -1,0 +1,51 @@
+/**
+ * Events of a worker, for logs and metrics. They contain no payloads and no keys.
+ *
+ * @module
+ */
+
+import { type FormerName, formerName } from '../../../shared/former-name.ts'
+import { loggable } from '../../../shared/loggable.ts'
+
+export type WorkerReport =
+  /** The outcome is stored. */
+  | { readonly event: 'completed'; readonly id: string; readonly kind: string; readonly fence: bigint }
+  /** Another process took the job over, and this attempt stores nothing more. */
+  | { readonly event: 'leaseLost'; readonly id: string; readonly kind: string; readonly fence: bigint }
+  /** The attempt ended without an outcome. `processing`: the job is tried again. `unknown` and `parked`: it waits for a person. */
+  | {
+      readonly event: 'released'
+      readonly id: string
+      readonly kind: string
+      readonly fence: bigint
+      readonly state: 'processing' | 'unknown' | 'parked'
+      readonly reason: string
+      /** The error that the handler threw. */
+      readonly error: unknown
+    }
+  /** The job was parked, because its process crashed too often. */
+  | { readonly event: 'parked'; readonly id: string; readonly kind: string | null; readonly claims: number }
+  /**
+   * Jobs of this kind and version are overdue, and this worker has no handler for them: the kind was renamed, or its version
+   * is missing in `earlier`. Repeated every minute.
+   */
+  | { readonly event: 'unclaimed'; readonly kind: string; readonly version: number; readonly overdueMs: number }
+  /** The database is not available. The worker tries again. */
+  | { readonly event: 'storeUnavailable'; readonly error: unknown; readonly retryInMs: number }
+
+const RENAMED = { storeUnavailable: 'unavailable' } as const
+
+type WithDeprecated<Report> = Report extends WorkerReport
+  ? Report & {
+      /** @deprecated Use `event`, where `unavailable` is called `storeUnavailable`. */
+      readonly type: FormerName<Report['event'], typeof RENAMED>
+    }
+  : never
+
+/** An event of a worker. `event` is its name. In JSON, `fence` is a string. */
+export type WorkerEvent = WithDeprecated<WorkerReport>
+
+/** Adds the deprecated members and `toJSON`. */
+export function workerEvent(report: WorkerReport): WorkerEvent {
+  return loggable({ type: formerName(report.event, RENAMED), ...report }) as WorkerEvent
+}

@@ -1,0 +1,42 @@
+/**
+ * Options of a worker.
+ *
+ * @module
+ */
+
+import { AS_GIVEN, CALLBACK, integer, OptionTable, type Settings } from '../../../shared/option-table.ts'
+import type { Kind } from '../kind.ts'
+import { STOP_OPTIONS, type StopOptions } from '../settings.ts'
+import type { WorkerEvent } from './events.ts'
+
+/** A kind with any payload and result. */
+export type WorkableKind<Tx> = Pick<Kind<Tx, unknown, unknown>, 'name' | 'version' | 'startIn'>
+
+export interface WorkerOptions<Tx> extends StopOptions {
+  /** The kinds to work on, as `once.define` returns them. */
+  readonly kinds: readonly WorkableKind<Tx>[]
+  /** Jobs that run at the same time. Default 10; 1 to 1_000. */
+  readonly concurrency?: number | undefined
+  /** Longest pause between two looks for due jobs, milliseconds; shorter after work. Default 1_000; 10 to 60_000. */
+  readonly pollMs?: number | undefined
+  /** Called with each event. Failures that it gets are not written to the console. If it throws, that is reported once. */
+  readonly onEvent?: ((event: WorkerEvent) => void) | undefined
+}
+
+export const WORKER_OPTIONS: OptionTable<WorkerOptions<unknown>, 'onEvent'> = /* @__PURE__ */ new OptionTable(() => ({
+  kinds: AS_GIVEN,
+  concurrency: integer(1, 1_000, 10),
+  pollMs: integer(10, 60_000, 1_000),
+  ...STOP_OPTIONS.rows(),
+  onEvent: CALLBACK,
+}))
+
+export type WorkerSettings = Settings<Omit<WorkerOptions<unknown>, 'kinds'>, 'onEvent'>
+
+/** Options of `drain`. */
+export interface DrainOptions {
+  /** How long to wait, milliseconds. Default 60_000; 0 to 86_400_000. */
+  readonly timeoutMs?: number | undefined
+  /** Aborts the waiting. */
+  readonly signal?: AbortSignal | undefined
+}

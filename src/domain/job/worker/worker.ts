@@ -1,0 +1,275 @@
+/**
+ * Worker: takes due operations of the kinds it knows, those of dead owners too, and resumes them.
+ *
+ * It polls (./poll.ts), sleeps no longer than to the next due time, and is woken by jobs that this process starts. A lease
+ * that ran out is due at that moment, so a killed owner's work starts again within lease + poll. (B34)
+ *
+ * @module
+ */
+
+import type { ClaimableKind, DueJob } from '../../../contracts/store/job.ts'
+import type { Attempt } from '../../../contracts/store/operation.ts'
+import { failureOf, tell } from '../../../shared/listener.ts'
+import { Loop } from '../../../shared/loop.ts'
+import { integerOption, refuseBound, waitOptions } from '../../../shared/options.ts'
+import type { Reporter } from '../../../shared/reporter.ts'
+import { bounded, lookAgainMs, pause } from '../../../shared/waiting.ts'
+import type { Wake } from '../../../shared/wake.ts'
+import { LeaseKeeper } from '../../lease/lease.ts'
+import { reportNotStored } from '../../lease/trouble.ts'
+import { finisherOf, finishingKind } from '../../operation/caller.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { markServed } from '../../standstill/follow-up.ts'
+import { Outage } from '../../standstill/outage.ts'
+import { decryptedPayload } from '../encrypted.ts'
+import { reportOtherSteps } from '../finish/trouble.ts'
+import { finishingWork, type Work } from '../finish/work.ts'
+import { type DefinedKind, jobOf, type KindHandler } from '../kind.ts'
+import { endOutdated } from '../outdated.ts'
+import { type Attempted, runClaimed } from '../owner/attempt.ts'
+import { Stopping } from '../owner/stopping.ts'
+import type { LeaseSettings } from '../settings.ts'
+import { reportCrashes, reportLost } from '../trouble.ts'
+import { type WorkerReport, workerEvent } from './events.ts'
+import type { DrainOptions, WorkerSettings } from './options.ts'
+import { IdlePoll } from './poll.ts'
+import { Unclaimed } from './unclaimed.ts'
+
+export interface Worker {
+  /**
+   * Starts the worker. If the database is not available, the worker reports that and tries again.
+   *
+   * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
+   */
+  start(): Promise<void>
+  /**
+   * Waits until no job of these kinds is due or running. Takes options, or only an AbortSignal.
+   *
+   * @throws After `timeoutMs` (default 60_000; 0 to 86_400_000), or the reason of the signal if that aborts first.
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  drain(options?: DrainOptions | AbortSignal): Promise<void>
+  /** Takes no new jobs, waits up to `stopTimeoutMs` for running ones, aborts the rest and releases them for other workers. */
+  stop(): Promise<void>
+  health(): WorkerHealth
+}
+
+export interface WorkerHealth {
+  readonly state: 'idle' | 'running' | 'stopping' | 'stopped'
+  readonly running: number
+  /** Milliseconds since the last answer of the database; null: none yet. */
+  readonly lastAnswerAgeMs: number | null
+}
+
+/** How often a drain looks whether it is over, milliseconds. */
+const DRAIN_POLL_MS = 20
+/** How long an aborted handler is waited for before its lease is given back all the same. */
+const ABORTED_MS = 1_000
+
+export class JobWorker<Tx> implements Worker {
+  readonly #engine: Engine<Tx>
+  readonly #wakes: Set<Wake>
+  readonly #kinds: ReadonlyMap<string, DefinedKind<Tx>>
+  readonly #claimable: readonly ClaimableKind[]
+  readonly #settings: WorkerSettings
+  readonly #keeper: LeaseKeeper
+  /** For failures that `onEvent` gets too. */
+  readonly #unheard: Reporter
+  readonly #outage: Outage
+  readonly #unclaimed: Unclaimed
+  readonly #onEventFailed: (error: unknown) => void
+  readonly #loop: Loop = new Loop('worker')
+  readonly #running: Set<Promise<void>> = new Set()
+  #answeredMs: number | null = null
+  /** Number of the last look for due jobs, and of the last one that found nothing. */
+  #look = 0
+  #quietLook = 0
+
+  constructor(
+    engine: Engine<Tx>,
+    wakes: Set<Wake>,
+    kinds: ReadonlyMap<string, DefinedKind<Tx>>,
+    settings: WorkerSettings,
+  ) {
+    this.#engine = engine
+    this.#wakes = wakes
+    this.#kinds = kinds
+    this.#settings = settings
+    this.#keeper = new LeaseKeeper(engine.store.jobs, engine.reporter)
+    this.#claimable = [...kinds.values()].flatMap(({ name, handlers, settings: { leaseMs, claimsMax } }) =>
+      [...handlers.keys()].flatMap((version) =>
+        [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax })),
+      ),
+    )
+    this.#unheard = engine.reporter.unlessHeardBy(settings.onEvent)
+    this.#outage = new Outage('Jobs', engine.reporter, this.#unheard)
+    this.#unclaimed = new Unclaimed(engine.store.jobs, this.#claimable, this.#unheard, (event) => this.#emit(event))
+    this.#onEventFailed = failureOf('onEvent of once.worker', engine.reporter)
+  }
+
+  async start(...given: readonly never[]): Promise<void> {
+    refuseBound('worker.start', given, 'call worker.stop() to stop it')
+    await this.#loop.start(
+      () => this.#outage.watched(this.#engine.store.check()),
+      () => this.#work(),
+    )
+  }
+
+  async drain(options?: DrainOptions | AbortSignal): Promise<void> {
+    const { signal, timeoutMs: given } = waitOptions('worker.drain', options, ['timeoutMs', 'signal'])
+    const timeoutMs = integerOption('timeoutMs', given, { min: 0, max: 86_400_000, default: 60_000 })
+    const untilMs = performance.now() + timeoutMs
+    // A poll that began before this call may have missed a job that the caller has just started.
+    const before = this.#look
+    while (!(this.#quietLook > before && this.#running.size === 0)) {
+      signal?.throwIfAborted()
+      if (performance.now() > untilMs) throw new Error(`The worker still had work after ${timeoutMs} ms (timeoutMs)`)
+      this.#loop.wake.ring()
+      await Promise.race([...this.#running, pause(DRAIN_POLL_MS)])
+    }
+  }
+
+  async stop(...given: readonly never[]): Promise<void> {
+    refuseBound('worker.stop', given, 'set stopTimeoutMs of once.worker instead')
+    await this.#loop.stop(async () => {
+      await bounded(this.#idle(), this.#settings.stopTimeoutMs)
+      this.#keeper.stop(new Stopping())
+      await bounded(this.#idle(), ABORTED_MS + this.#settings.stopTimeoutMs)
+      this.#wakes.delete(this.#loop.wake)
+    })
+  }
+
+  /** Also without calls that were given up and may still be answered. */
+  async #idle(): Promise<void> {
+    await Promise.all(this.#running)
+    await this.#keeper.pending.none()
+  }
+
+  health(): WorkerHealth {
+    const lastAnswerAgeMs = this.#answeredMs === null ? null : performance.now() - this.#answeredMs
+    return { state: this.#loop.state, running: this.#running.size, lastAnswerAgeMs }
+  }
+
+  async #work(): Promise<void> {
+    const idle = new IdlePoll(this.#settings.pollMs)
+    let failures = 0
+    markServed(this.#engine.store.jobs)
+    this.#wakes.add(this.#loop.wake)
+    while (this.#loop.state === 'running') {
+      // The claim that follows reports a store that cannot be asked.
+      if (this.#unclaimed.isDue) await this.#outage.watched(this.#unclaimed.look()).catch(() => {})
+      const free = this.#settings.concurrency - this.#running.size
+      let sleepMs = this.#settings.pollMs
+      if (free > 0) {
+        try {
+          const { taken, nextDueInMs } = await this.#outage.watched(this.#take(free))
+          this.#outage.answered()
+          failures = 0
+          if (taken > 0) idle.reset()
+          sleepMs = idle.next()
+          // Every free slot was filled, so more jobs may be due.
+          if (taken === free) continue
+          if (nextDueInMs !== null) sleepMs = Math.min(sleepMs, idle.untilDue(nextDueInMs))
+        } catch (error) {
+          failures += 1
+          sleepMs = lookAgainMs(failures, this.#settings.pollMs)
+          this.#outage.failed(error)
+          this.#emit({ event: 'storeUnavailable', error, retryInMs: sleepMs })
+        }
+      }
+      if (await this.#loop.wake.sleep(sleepMs)) idle.reset()
+    }
+  }
+
+  async #take(free: number): Promise<{ readonly taken: number; readonly nextDueInMs: number | null }> {
+    this.#look += 1
+    const look = this.#look
+    const startedMs = performance.now()
+    const { claimed, parked, nextDueInMs } = await this.#engine.store.jobs.claimDue(this.#claimable, free)
+    this.#answeredMs = performance.now()
+    for (const { id, kind, claims } of parked) this.#emit({ event: 'parked', id, kind, claims })
+    for (const job of parked) reportCrashes(this.#unheard, job)
+    for (const job of claimed) {
+      const run = this.#run(job, startedMs).finally(() => {
+        this.#running.delete(run)
+        this.#loop.wake.ring()
+      })
+      this.#running.add(run)
+    }
+    if (claimed.length === 0 && parked.length === 0) this.#quietLook = look
+    return { taken: claimed.length, nextDueInMs }
+  }
+
+  async #run(job: DueJob, startedMs: number): Promise<void> {
+    const name = job.kind ?? ''
+    const facts = { id: job.id, kind: name, fence: job.lease.fence }
+    let ended: Attempted
+    try {
+      ended = await this.#attempt(job, startedMs)
+    } catch (error) {
+      // The store has not learned of this end: the lease runs out by itself.
+      reportNotStored(this.#unheard, job.id, 'start', error)
+      ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
+    }
+    if (ended.kind === 'lost') reportLost(this.#unheard, job, job.leaseMs)
+    if (ended.kind === 'completed') this.#emit({ event: 'completed', ...facts })
+    else if (ended.kind === 'lost') this.#emit({ event: 'leaseLost', ...facts })
+    else this.#emit({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
+  }
+
+  async #attempt(job: DueJob, startedMs: number): Promise<Attempted> {
+    const kind = this.#kinds.get(finisherOf(job.kind) ?? job.kind ?? '')
+    const handler = kind?.handlers.get(job.version)
+    if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
+    // Its payload is outdated: it must not be done after this one.
+    if (typeof job.behind === 'string') await endOutdated(this.#engine, job.behind, job.id)
+    const finishes = finisherOf(job.kind) !== undefined
+    let work: Work<Tx>
+    try {
+      work = finishes
+        ? await finishingWork(this.#engine, job, handler, kind.settings)
+        : ownWork(job, handler, kind.settings)
+    } catch (error) {
+      // An unreadable payload fails like a handler: it is counted, reported, and finally parked.
+      const run = () => {
+        throw error
+      }
+      work = { key: '', run, settings: { ...kind.settings, finishes } }
+    }
+    return await runClaimed(
+      this.#engine,
+      this.#keeper,
+      {
+        attempt: attemptOf(job),
+        lease: { ...job.lease, scope: job.scope },
+        startedMs,
+        job,
+        key: work.key,
+        workerReporter: this.#unheard,
+      },
+      work.run,
+      { ...work.settings, leaseMs: job.leaseMs },
+    )
+  }
+
+  #emit(event: WorkerReport): void {
+    const { onEvent } = this.#settings
+    if (onEvent !== undefined) tell(onEvent, workerEvent(event), this.#onEventFailed)
+    if (event.event === 'released') reportOtherSteps(this.#engine.reporter, event)
+  }
+}
+
+function ownWork<Tx>(job: DueJob, handler: KindHandler<Tx, unknown, unknown>, settings: LeaseSettings): Work<Tx> {
+  const { key, payload } = jobOf(decryptedPayload(job, settings.encryption))
+  return { key, run: (op) => handler(op, payload), settings }
+}
+
+/** The outcome goes under the fingerprint that is stored with the job. */
+function attemptOf({ id, scope, lease, fingerprint }: DueJob): Attempt {
+  return {
+    id,
+    scope,
+    token: lease.token,
+    fingerprint: { value: fingerprint.value, mode: fingerprint.mode },
+  }
+}

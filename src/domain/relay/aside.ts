@@ -1,0 +1,135 @@
+/**
+ * Aside: parks or quarantines rows that failed, parks the later rows of their keys, and finds parked rows that are due
+ * again. (SC28, I8)
+ *
+ * @module
+ */
+
+import type { ParkedRow } from '../../contracts/store/outbox.ts'
+import { refuseLocked } from '../encrypted/message.ts'
+import type { RelaySettings } from './options.ts'
+import type { OwnLease } from './own-lease.ts'
+import type { Flight, Window } from './window.ts'
+
+/** Parked rows tried at once, and rows of their keys sent back at once. */
+const DUE_MAX = 200
+const RETURN_MAX = 2_000
+/** How often the stopped keys are asked for again, in polls: operators change them too. */
+const KEYS_EVERY_POLLS = 5
+/** Shortest time between two reads of parked rows. Milliseconds. */
+const LOOK_MIN_MS = 5
+
+export class AsideRows {
+  readonly #settings: RelaySettings
+  readonly #own: OwnLease
+  readonly #window: Window
+  #dueAt = 0
+  #keysAt = 0
+
+  constructor(settings: RelaySettings, own: OwnLease, window: Window) {
+    this.#settings = settings
+    this.#own = own
+    this.#window = window
+  }
+
+  /** When to look for parked rows that are due. */
+  get dueAt(): number {
+    return this.#dueAt
+  }
+
+  /** When to ask again which keys are stopped. */
+  get keysAt(): number {
+    return this.#keysAt
+  }
+
+  /** Writes the window's pending moves to the store. If a statement fails, the remaining moves go back to the window. */
+  async move(): Promise<void> {
+    const { store, leaseMs } = this.#settings
+    const own = this.#own
+    const window = this.#window
+    const aside = window.takeAside()
+    try {
+      if (aside.park.length > 0) {
+        const at = performance.now()
+        if (!own.answered(await store.park(own.lease, leaseMs, aside.park), at)) return
+        this.#dueAt = aside.park.reduce((due, { delayMs }) => Math.min(due, at + delayMs), this.#dueAt)
+        window.moved(aside.park.splice(0))
+      }
+      if (aside.behind.length > 0) {
+        const at = performance.now()
+        if (!own.answered(await store.parkBehind(own.lease, leaseMs, aside.behind), at)) return
+        window.moved(aside.behind.splice(0).map((seq) => ({ seq })))
+      }
+      if (aside.quarantine.length > 0) {
+        const at = performance.now()
+        const { kind, next } = await store.quarantine(own.lease, leaseMs, aside.quarantine)
+        if (!own.answered(kind, at)) return
+        // The next parked row of the key is due now.
+        if (next.length > 0) this.#dueAt = 0
+        if (aside.quarantine.some((row) => row.reason === 'poison')) own.aloneLeft = 0
+        this.#keysAt = 0
+        window.moved(aside.quarantine.splice(0))
+      }
+      if (aside.sentParked.length > 0) await this.#settle(aside.sentParked)
+    } catch (error) {
+      window.giveBack(aside)
+      // The statement may have committed, so only the store knows the stopped keys.
+      this.#keysAt = 0
+      throw error
+    }
+  }
+
+  /** Deletes confirmed parked rows. Later rows of their keys return to the outbox. */
+  async #settle(sent: Flight[]): Promise<void> {
+    const { store, leaseMs, history, emit } = this.#settings
+    const own = this.#own
+    const window = this.#window
+    const at = performance.now()
+    const options = { history, progress: own.aloneLeft === 0, limit: RETURN_MAX }
+    const seqs = sent.map((flight) => flight.seq)
+    const { kind, next, moved } = await store.settleParked(own.lease, leaseMs, seqs, options)
+    if (!own.answered(kind, at)) return
+    window.releaseKeys(
+      sent.map((flight) => flight.orderingKey),
+      next,
+    )
+    window.moved(sent.splice(0))
+    if (next.length > 0) this.#dueAt = 0
+    if (moved > 0) window.mayHaveMore = true
+    emit({ event: 'published', lane: own.lease.lane, count: seqs.length })
+  }
+
+  /** Runs at the start, periodically, and after a lost answer. */
+  async refreshKeys(): Promise<void> {
+    const { store, leaseMs, pollMs } = this.#settings
+    const own = this.#own
+    const window = this.#window
+    const at = performance.now()
+    const { stops } = window
+    const { kind, keys } = await store.stoppedKeys(own.lease, leaseMs)
+    // If a message failed meanwhile, the answer lacks its key.
+    if (!own.answered(kind, at) || window.stops !== stops) return
+    window.setStoppedKeys(keys)
+    this.#keysAt = at + pollMs * KEYS_EVERY_POLLS * (0.75 + Math.random() / 2)
+    this.#dueAt = 0
+  }
+
+  /** Call if the rows from the last `due` may not have been sent. */
+  lookAgain(): void {
+    this.#dueAt = 0
+  }
+
+  /** Parked rows that are due; with `single` at most one. */
+  async due(single: boolean): Promise<readonly ParkedRow[]> {
+    const { store, bytesMax, pollMs } = this.#settings
+    const own = this.#own
+    const window = this.#window
+    const at = performance.now()
+    const limit = single ? 1 : DUE_MAX
+    const { rows, nextInMs } = await store.due(own.lease.lane, window.held(), limit, bytesMax)
+    refuseLocked(rows)
+    const nextMs = rows.length === limit ? LOOK_MIN_MS : Math.min(nextInMs ?? pollMs * 5, pollMs * 5)
+    this.#dueAt = at + Math.max(LOOK_MIN_MS, nextMs)
+    return rows
+  }
+}

@@ -1,0 +1,33 @@
+/**
+ * Creates a relay. Its code is loaded at the first use.
+ *
+ * @module
+ */
+
+import type { OutboxStore } from '../../contracts/store/outbox.ts'
+import { FirstUse } from '../../shared/first-use.ts'
+import { Reporter } from '../../shared/reporter.ts'
+import { type RelayOptions, relaySettings } from './options.ts'
+import type { Relay, Routing } from './relay.ts'
+
+/**
+ * Makes a relay over a store; `once.relay(options)` is the usual way.
+ *
+ * @throws {TypeError} An unknown option or one out of its bounds.
+ */
+export function createRelay(
+  options: RelayOptions & { readonly store: OutboxStore },
+  reporter: Reporter = new Reporter({ quiet: true }),
+  routing?: () => Promise<Routing>,
+): Relay {
+  const settings = relaySettings(options)
+  const relay = new FirstUse(
+    async () => new (await import('./relay.ts')).RunningRelay(settings, reporter, await routing?.()),
+  )
+  return {
+    start: async (...given) => await (await relay.get()).start(...given),
+    drain: async (...given) => await (await relay.get()).drain(...given),
+    stop: async (...given) => await (await relay.get()).stop(...given),
+    health: async () => await (await relay.get()).health(),
+  }
+}

@@ -1,0 +1,372 @@
+/**
+ * Lane: one ownership of one lane. It reads rows, has them sent, and deletes ("settles") those that the broker confirmed.
+ * `Lane.TURN` is the protocol.
+ *
+ * The loop runs one statement at a time, so a read never overlaps a move of parked rows. Confirms arrive meanwhile. Sender
+ * and aside never call the lane or each other. They record their results in the window, which the next turn examines.
+ *
+ * ```text
+ * lane -> sender (to the broker)   -> window (rows in memory)
+ *      -> aside (rows that failed) -> window
+ *      -> at most once (rows that are deleted first, and never enter the window)
+ * ```
+ *
+ * @module
+ */
+
+import type { Publisher } from '../../contracts/broker/contract.ts'
+import type { LaneLease, NextRead, ReadResult } from '../../contracts/store/outbox.ts'
+import { isOnceError, type OnceError } from '../../shared/errors.ts'
+import { idlePollMs } from '../../shared/poll.ts'
+import { Wake } from '../../shared/wake.ts'
+import { refuseLocked } from '../encrypted/message.ts'
+import { AsideRows } from './aside.ts'
+import { AtMostOnceRows } from './at-most-once.ts'
+import type { RelaySettings } from './options.ts'
+import { Outage } from './outage.ts'
+import { OwnLease } from './own-lease.ts'
+import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
+import { Sender } from './sender.ts'
+import { type Flight, Window } from './window.ts'
+
+/** Rows of one settling statement. */
+const SETTLE_MAX = 5_000
+/** A confirmed row waits this long for others to share its statement. Milliseconds. */
+const SETTLE_DELAY_MS = 50
+/** With this many stopped keys in memory, no new rows are read. */
+const STOPPED_KEYS_MAX = 100_000
+
+/** Normally the next turn begins at once. `pass`: the step found nothing to do, so this turn goes on. */
+type StepEnd = void | 'pass' | 'sleep'
+
+interface TurnStep {
+  readonly name: string
+  readonly due: (lane: Lane, now: number) => boolean
+  readonly act: (lane: Lane, now: number) => Promise<StepEnd>
+}
+
+export class Lane {
+  /** A turn runs the first step that is due. If none is, the lane sleeps. */
+  static readonly TURN: readonly TurnStep[] = [
+    {
+      // The store must know of a failed row before it is asked for stopped keys or due rows.
+      name: 'set aside',
+      due: (lane) => lane.#window.hasAside,
+      act: (lane) => lane.#aside.move(),
+    },
+    {
+      name: 'renew',
+      due: (lane, now) => now > lane.#own.renewAt,
+      act: (lane) => lane.#renew(),
+    },
+    {
+      // An unsettled row is sent again after a crash. It would reset the claims of the row that causes the crashes (I15).
+      name: 'settle before the next claim',
+      due: (lane) => lane.#own.aloneLeft > 0 && lane.#window.confirmed > 0,
+      act: (lane) => lane.#settle(),
+    },
+    {
+      // While the lane stops or the broker is away, no step below runs.
+      name: 'pause',
+      due: (lane) => !lane.#mayWork,
+      act: (lane, now) => (lane.#window.confirmed > 0 ? lane.#settle() : lane.#pause(now)),
+    },
+    {
+      name: 'refresh stopped keys',
+      due: (lane, now) => now >= lane.#aside.keysAt,
+      act: (lane) => lane.#aside.refreshKeys(),
+    },
+    {
+      // A row must be on disk before it is sent. Any statement with the lease flushes the log.
+      name: 'make durable',
+      due: (lane) => lane.#own.isUndurable,
+      act: (lane) => (lane.#window.confirmed > 0 ? lane.#settle() : lane.#renew()),
+    },
+    {
+      name: 'retry parked',
+      due: (lane, now) => now >= lane.#aside.dueAt && lane.#mayRetry,
+      act: (lane) => lane.#retryParked(),
+    },
+    {
+      // Before any read, so that the broker works while the database does. The connection is checked again
+      // because it may have failed during the step above.
+      name: 'send',
+      due: (lane) => lane.#mayWork && lane.#window.ahead > 0 && lane.#sender.room > 0,
+      act: (lane) => (lane.#own.mayPublish() ? lane.#send() : lane.#renew()),
+    },
+    {
+      name: 'send at most once',
+      due: (lane, now) => lane.#mayWork && now >= lane.#atMostOnce.dueAt,
+      act: (lane) => lane.#atMostOnce.send(),
+    },
+    {
+      name: 'settle and read',
+      due: (lane) => lane.#shouldRead && lane.#window.confirmed > 0 && !lane.#readsSlowly && lane.#own.aloneLeft === 0,
+      act: (lane) => lane.#settleAndRead(),
+    },
+    {
+      name: 'read',
+      due: (lane) => lane.#shouldRead,
+      act: (lane) => lane.#read(),
+    },
+    {
+      name: 'settle',
+      due: (lane, now) => lane.#shouldSettle(now),
+      act: (lane) => lane.#settle(),
+    },
+  ]
+
+  readonly lease: LaneLease
+  readonly #settings: RelaySettings
+  readonly #own: OwnLease
+  readonly #window: Window
+  readonly #outage: Outage
+  readonly #sender: Sender
+  readonly #aside: AsideRows
+  readonly #atMostOnce: AtMostOnceRows
+  readonly #readLimit: ReadLimit
+  readonly #wake = new Wake()
+  #stopAt: number | undefined
+  #keyMissing: OnceError | undefined
+  #hasRetried = false
+  /** The last read may have been slow, so the next one is timed by itself. */
+  #readsSlowly = false
+  #pollAt = 0
+  #idlePolls = 0
+
+  constructor(settings: RelaySettings, publisher: Publisher, lease: LaneLease, deaths: number, acquiredAt: number) {
+    this.lease = lease
+    this.#settings = settings
+    this.#own = new OwnLease(settings, lease, deaths, acquiredAt)
+    this.#window = new Window(settings)
+    this.#outage = new Outage(publisher)
+    this.#sender = new Sender(settings, {
+      publisher,
+      own: this.#own,
+      window: this.#window,
+      outage: this.#outage,
+      wake: this.#wake,
+    })
+    this.#aside = new AsideRows(settings, this.#own, this.#window)
+    this.#atMostOnce = new AtMostOnceRows(settings, this.#own, publisher, this.#wake)
+    this.#readLimit = new ReadLimit(settings.batchMax)
+  }
+
+  /** Call after a commit, or after a change of the broker connection. */
+  ring(): void {
+    this.#window.mayHaveMore = true
+    this.#idlePolls = 0
+    this.#wake.ring()
+  }
+
+  get oldestFlight(): Flight | undefined {
+    return this.#window.oldestFlight
+  }
+
+  /** Set if the lane stops because this process cannot decrypt one of its rows. */
+  get keyMissing(): OnceError | undefined {
+    return this.#keyMissing
+  }
+
+  get isIdle(): boolean {
+    return this.#window.isEmpty && this.#atMostOnce.isEmpty && !this.#window.mayHaveMore
+  }
+
+  /** Releases the lane after the rows in flight are settled. */
+  stop(): void {
+    this.#stopAt ??= performance.now() + this.#settings.stopTimeoutMs
+    this.#wake.ring()
+  }
+
+  /** Runs until the lane is lost or `stop` was called. Never rejects. */
+  async run(): Promise<'released' | 'lost'> {
+    while (!this.#hasEnded()) {
+      try {
+        if ((await this.#turn()) === 'sleep' && !this.#hasEnded()) await this.#sleep()
+      } catch (error) {
+        if (isOnceError(error, 'SECRET_MISSING')) this.#giveUp(error)
+        else await this.#own.failed(error)
+        this.#window.mayHaveMore = true
+      }
+    }
+    if (this.#own.isLost) return 'lost'
+    const { store, trouble } = this.#settings
+    const released = await store.release(this.lease).catch((error: unknown) => trouble?.connections.notReleased(error))
+    return released === 'done' ? 'released' : 'lost'
+  }
+
+  /** A relay that has the key can take the lane. */
+  #giveUp(error: OnceError): void {
+    this.#keyMissing = error
+    this.stop()
+  }
+
+  async #turn(): Promise<StepEnd> {
+    const now = performance.now()
+    this.#outage.observe(now)
+    for (const step of Lane.TURN) {
+      const end = step.due(this, now) ? await step.act(this, now) : 'pass'
+      if (end !== 'pass') return end
+    }
+    return 'sleep'
+  }
+
+  #hasEnded(): boolean {
+    if (this.#own.isLost) return true
+    if (this.#stopAt === undefined) return false
+    const { flights, confirmed, hasAside } = this.#window
+    const isAnswered = flights === 0 && this.#atMostOnce.flights === 0
+    return (isAnswered && confirmed === 0 && !hasAside) || performance.now() > this.#stopAt
+  }
+
+  get #mayWork(): boolean {
+    return this.#stopAt === undefined && this.#outage.isOpen && !this.#window.isDisconnected
+  }
+
+  /** A parked row may be the cause of a flapping connection, so new rows go first and show that it holds. */
+  get #mayRetry(): boolean {
+    return !this.#outage.isFlapping || (this.#window.ahead === 0 && !this.#shouldRead)
+  }
+
+  get #shouldRead(): boolean {
+    const { mayHaveMore, ahead, flights, bytes, stoppedKeys } = this.#window
+    if (!mayHaveMore || stoppedKeys >= STOPPED_KEYS_MAX || !this.#atMostOnce.hasRoom) return false
+    if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
+    return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
+  }
+
+  #shouldSettle(now: number): boolean {
+    const { confirmed, confirmedAt, flights } = this.#window
+    if (confirmed === 0) return false
+    return flights === 0 || confirmed >= this.#settings.batchMax || now >= confirmedAt + SETTLE_DELAY_MS
+  }
+
+  async #read(): Promise<void> {
+    const { store, emit } = this.#settings
+    const started = performance.now()
+    const { inFlight, limit, bytesMax } = this.#beginRead()
+    const result = await store.read(this.lease.lane, inFlight, limit, bytesMax)
+    const ms = performance.now() - started
+    if (this.#readLimit.took(ms)) emit({ event: 'slowRead', lane: this.lease.lane, ms: Math.round(ms) })
+    this.#readsSlowly = false
+    if (result.rows.length > 0) this.#take(result, limit)
+    else if (this.#own.aloneLeft > 0 && this.#window.isEmpty) {
+      // No row is left that could have crashed an owner.
+      this.#own.aloneLeft = 0
+      await this.#renew(true)
+    }
+  }
+
+  #beginRead(): NextRead {
+    // Cleared before the read, so that a ring during the read is not lost.
+    this.#window.mayHaveMore = false
+    const room = Math.max(1, this.#settings.bytesMax - this.#window.bytes)
+    return { inFlight: this.#atMostOnce.heldWith(this.#window.held()), limit: this.#readLimit.rows, bytesMax: room }
+  }
+
+  #take({ rows, durable, more }: ReadResult, limit: number): void {
+    this.#window.mayHaveMore ||= rows.length >= limit || more === true
+    if (rows.length === 0) return
+    refuseLocked(rows)
+    this.#idlePolls = 0
+    this.#own.hasRead(durable)
+    this.#window.take(this.#atMostOnce.take(rows))
+  }
+
+  async #send(): Promise<StepEnd> {
+    const rows = this.#window.sendable(this.#sender.room)
+    if (rows.length === 0 && !this.#window.hasAside) return 'pass'
+    return await this.#sender.send(rows, performance.now())
+  }
+
+  async #settle(): Promise<void> {
+    const { store, leaseMs, history } = this.#settings
+    const batch = this.#window.toSettle(SETTLE_MAX)
+    const at = performance.now()
+    const progress = this.#own.aloneLeft <= batch.length
+    const kind = await store.settle(this.lease, leaseMs, batch, { history, progress })
+    if (this.#own.answered(kind, at)) this.#settled(batch)
+  }
+
+  /** One round trip and one flush, which also makes the rows that it reads durable. */
+  async #settleAndRead(): Promise<void> {
+    const { store, leaseMs, history } = this.#settings
+    const batch = this.#window.toSettle(SETTLE_MAX)
+    const at = performance.now()
+    const reading = this.#beginRead()
+    const result = await store.settleAndRead(this.lease, leaseMs, batch, { history, progress: true }, reading)
+    if (!this.#own.answered(result.kind, at)) return
+    this.#settled(batch)
+    this.#take(result, reading.limit)
+    this.#readsSlowly = performance.now() - at > SLOW_READ_MS || this.#readLimit.isRaised
+  }
+
+  #settled(batch: readonly number[]): void {
+    this.#own.aloneLeft = Math.max(0, this.#own.aloneLeft - batch.length)
+    this.#window.settled(batch)
+    this.#settings.emit({ event: 'published', lane: this.lease.lane, count: batch.length })
+  }
+
+  async #renew(settled = false): Promise<void> {
+    const at = performance.now()
+    const { kind, wanted } = await this.#settings.store.renew(this.lease, this.#settings.leaseMs, settled)
+    if (this.#own.answered(kind, at) && wanted) this.stop()
+  }
+
+  async #retryParked(): Promise<StepEnd> {
+    // Thousands of parked rows may be due at once, so they take turns with new rows.
+    const mustYield = this.#hasRetried
+    this.#hasRetried = false
+    if (mustYield || this.#sender.awaitsSingle) return 'pass'
+    if (!this.#own.mayPublish()) return await this.#renew()
+    const at = performance.now()
+    const rows = this.#atMostOnce.take(await this.#aside.due(this.#sender.sendsSingly))
+    if (!this.#mayWork) return this.#aside.lookAgain()
+    if (rows.length === 0) return 'pass'
+    this.#hasRetried = true
+    return await this.#sender.send(rows, at)
+  }
+
+  /** A failed connection counts against no message. The lane waits, then starts again from the lowest row (B55, R29). */
+  async #pause(now: number): Promise<StepEnd> {
+    const { store, leaseMs } = this.#settings
+    const outage = this.#outage
+    if (this.#stopAt !== undefined) this.#window.dropAhead()
+    if (this.#stopAt !== undefined || this.#window.flights > 0) return 'sleep'
+    if (outage.closedAt !== undefined) {
+      // Another relay may be able to reach the broker (B63).
+      if (now > outage.closedAt + leaseMs) this.stop()
+      return 'sleep'
+    }
+    if (outage.resumeAt === undefined) {
+      outage.backOff(now)
+      if (this.#own.aloneLeft > 0) this.#own.answered(await store.unclaimAlone(this.lease, leaseMs), now)
+    } else if (now < outage.resumeAt) {
+      return 'sleep'
+    } else {
+      outage.resumeAt = undefined
+      this.#window.reconnected()
+      this.#aside.lookAgain()
+    }
+    return undefined
+  }
+
+  /** Sleeps until a ring, or until the clock makes a step due. */
+  async #sleep(): Promise<void> {
+    const { pollMs, leaseMs } = this.#settings
+    const { resumeAt, closedAt } = this.#outage
+    const now = performance.now()
+    if (this.#pollAt <= now)
+      this.#pollAt = now + (this.#window.isEmpty ? idlePollMs(pollMs, this.#idlePolls++) : pollMs)
+    const times = [this.#pollAt, this.#own.renewAt + 1]
+    if (this.#window.confirmed > 0) times.push(this.#window.confirmedAt + SETTLE_DELAY_MS)
+    if (this.#stopAt !== undefined) times.push(this.#stopAt + 1)
+    else if (resumeAt !== undefined) times.push(resumeAt)
+    else if (this.#mayWork) times.push(this.#aside.keysAt, this.#sender.awaitsSingle ? this.#pollAt : this.#aside.dueAt)
+    else if (closedAt !== undefined) times.push(closedAt + leaseMs + 1)
+    if (this.#mayWork) times.push(this.#atMostOnce.dueAt)
+    await this.#wake.sleep(Math.max(1, Math.min(...times) - now))
+    // A poll finds rows whose commit did not ring the bell.
+    if (performance.now() >= this.#pollAt) this.#window.mayHaveMore = true
+  }
+}

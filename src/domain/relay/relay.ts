@@ -1,0 +1,330 @@
+/**
+ * Relay: takes its share of the outbox's lanes and runs ./lane.ts for each. A lane has one fenced owner at a time.
+ *
+ * @module
+ */
+
+import { once } from 'node:events'
+import type { ConnectionState, Publisher } from '../../contracts/broker/contract.ts'
+import type { BellState, PendingView } from '../../contracts/store/outbox.ts'
+import { causeOf } from '../../shared/cause.ts'
+import { randomUUID } from '../../shared/crypto.ts'
+import { isOnceError, type OnceError } from '../../shared/errors.ts'
+import { failureOf } from '../../shared/listener.ts'
+import { Loop, startsDespite } from '../../shared/loop.ts'
+import { refuseBound, waitOptions } from '../../shared/options.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { lookAgainMs, pause } from '../../shared/waiting.ts'
+import { reportersOf } from '../standstill/connection-trouble.ts'
+import { markServed } from '../standstill/follow-up.ts'
+import { watched } from '../transaction/watch.ts'
+import type { RelayReport } from './events.ts'
+import { Lane } from './lane.ts'
+import type { RelaySettings } from './options.ts'
+import { OTHER_CLUSTER, RELAY, type RelayPart, RelayTrouble } from './trouble.ts'
+
+/** The state of a relay. */
+export interface RelayHealth {
+  readonly state: 'stopped' | 'running' | 'disconnected' | 'storeUnavailable' | 'stopping'
+  /** Why no messages are published, in one line. */
+  readonly reason: string | undefined
+  /** With `storeUnavailable`: the error in words. */
+  readonly cause?: string | undefined
+  /** Lanes that this relay publishes. */
+  readonly lanes: readonly number[]
+  /** Messages that are not published yet; undefined if the database is not available. */
+  readonly pending: PendingView | undefined
+}
+
+export interface Relay {
+  /**
+   * Starts the relay. Resolves when it runs, even if the broker or the database is not available yet: the relay
+   * then warns and keeps trying.
+   *
+   * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING.
+   * @throws {TypeError} Listeners use this outbox, and `once.listen` was not given the broker.
+   */
+  start(): Promise<void>
+  /**
+   * Waits until no message is left that can be published now. Messages that wait for their next attempt do not count. A
+   * relay must be running, in this process or another one.
+   *
+   * @throws The reason of the signal if it aborts.
+   * @throws {OnceError} SECRET_MISSING if a message is encrypted with a key that this process does not have.
+   * @throws {TypeError} The argument is neither a signal nor `{ signal }`.
+   */
+  drain(bound?: AbortSignal | { readonly signal?: AbortSignal | undefined }): Promise<void>
+  /** Reads no new messages, waits up to `stopTimeoutMs` for confirmations and releases its lanes for other relays. */
+  stop(): Promise<void>
+  health(): Promise<RelayHealth>
+}
+
+/** Decides where the messages of a relay go besides its broker. */
+export interface Routing {
+  /** @throws {TypeError} This relay must not start. */
+  check(): Promise<void>
+  /** The publisher for a lane that the relay is about to take; undefined if it must take none. */
+  publisherFor(publisher: Publisher, timeoutMs: number): Promise<Publisher | undefined>
+}
+
+const DIRECT: Routing = { check: async () => {}, publisherFor: async (publisher) => publisher }
+
+/** A relay that lacks a key takes no lane for this long. Another process may publish those rows meanwhile. Milliseconds. */
+const KEY_MISSING_MS = 10_000
+/** How often `drain` checks the outbox, milliseconds. */
+const DRAIN_POLL_MS = 20
+/** A takeover is tried this long after the lease of the other owner ends, milliseconds. */
+const TAKEOVER_LAG_MS = 20
+
+export class RunningRelay implements Relay {
+  readonly #settings: RelaySettings
+  readonly #routing: Routing
+  readonly #onEventFailed: (error: unknown) => void
+  readonly #trouble: RelayTrouble
+  readonly #owner: string = randomUUID()
+  readonly #lanes: Map<number, { readonly lane: Lane; readonly ended: Promise<void> }> = new Map()
+  /** A relay can be started again after a stop, so every start makes a new loop. This is the newest. */
+  #loop = new Loop('relay')
+  #started: Promise<void> | undefined
+  /** The loop whose publisher is open: the previous one, while that is still stopping. */
+  #active: Loop | undefined
+  #storeFailure: { readonly reason: string; readonly cause: string } | undefined
+  /** The statements of `#takeLanes` that are on their way. */
+  #question: Promise<unknown> | undefined
+  /** The last look found a lane of another database cluster. */
+  #isForeign = false
+  #keyMissing: { readonly error: OnceError; readonly untilMs: number } | undefined
+  #hasReportedOutage = false
+  #reportedConnection: ConnectionState['kind'] | undefined
+  #reportedAdvice: string | undefined
+  #connection: ConnectionState = { kind: 'closed', reason: 'not started' }
+
+  constructor(settings: RelaySettings, reporter: Reporter, routing: Routing = DIRECT, part: RelayPart = RELAY) {
+    this.#onEventFailed = failureOf('onEvent of the relay', reporter)
+    this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker)
+    this.#routing = routing
+    this.#settings = { ...settings, trouble: this.#trouble, emit: (event) => this.#emit(event, settings.emit) }
+  }
+
+  async start(...given: readonly never[]): Promise<void> {
+    refuseBound('relay.start', given, 'call relay.stop() to stop it')
+    markServed(this.#settings.store)
+    if (this.#loop.state !== 'running') {
+      const previous = this.#loop
+      const loop = new Loop('relay')
+      this.#loop = loop
+      this.#started = loop.start(
+        async () => {
+          await previous.stop()
+          if (loop.signal.aborted) return
+          // The check holds no lane, so `stop` need not wait for a silent database.
+          const checking = Promise.race([this.#refuseUnusableStore(), once(loop.signal, 'abort')])
+          await watched(checking, () => this.#trouble.connections.databaseIsSilent())
+        },
+        () => (loop.signal.aborted ? Promise.resolve() : this.#run(loop)),
+      )
+    }
+    await this.#started
+  }
+
+  async drain(bound?: AbortSignal | { readonly signal?: AbortSignal | undefined }): Promise<void> {
+    const { signal } = waitOptions('relay.drain', bound, ['signal'])
+    for (;;) {
+      signal?.throwIfAborted()
+      if ([...this.#lanes.values()].every(({ lane }) => lane.isIdle)) {
+        const { oldestMs } = await this.#settings.store.pending()
+        if (oldestMs === null) return
+        if (this.#keyMissing !== undefined) throw this.#keyMissing.error
+        this.#ringLanes()
+      }
+      await pause(DRAIN_POLL_MS, signal)
+    }
+  }
+
+  async stop(...given: readonly never[]): Promise<void> {
+    refuseBound('relay.stop', given, 'set stopTimeoutMs of once.relay instead')
+    for (const { lane } of this.#lanes.values()) lane.stop()
+    await this.#loop.stop()
+  }
+
+  async health(): Promise<RelayHealth> {
+    const pending = await this.#settings.store.pending().catch(() => undefined)
+    return { ...this.#state(), lanes: [...this.#lanes.keys()].sort((a, b) => a - b), pending }
+  }
+
+  #state(): Pick<RelayHealth, 'state' | 'reason' | 'cause'> {
+    if (this.#active === undefined) return { state: 'stopped', reason: undefined }
+    if (this.#active.signal.aborted) return { state: 'stopping', reason: undefined }
+    if (this.#storeFailure !== undefined) return { state: 'storeUnavailable', ...this.#storeFailure }
+    const { code, message } = this.#keyMissing?.error ?? {}
+    if (code !== undefined) return { state: 'storeUnavailable', reason: code, cause: message }
+    if (this.#isForeign) return { state: 'storeUnavailable', reason: OTHER_CLUSTER, cause: OTHER_CLUSTER }
+    if (this.#connection.kind !== 'open') return { state: 'disconnected', reason: this.#connection.reason }
+    return { state: 'running', reason: undefined }
+  }
+
+  /** Missing tables reject `start`, because waiting does not create them. */
+  async #refuseUnusableStore(): Promise<void> {
+    try {
+      await this.#settings.store.lanes()
+      await this.#settings.store.admit?.()
+      await this.#routing.check()
+    } catch (error) {
+      if (error instanceof TypeError || (isOnceError(error) && !startsDespite(error))) throw error
+      if (!this.#loop.signal.aborted) this.#trouble.connections.databaseFailed(error)
+    }
+  }
+
+  /** Not `async`: an error while opening must reject `start`. */
+  #run(loop: Loop): Promise<void> {
+    const { broker, publishTimeoutMs, store, emit } = this.#settings
+    this.#trouble.started()
+    const publisher = broker.openPublisher({ publishTimeoutMs, onState: (state) => this.#onState(state) })
+    this.#connection = publisher.state
+    this.#reportedConnection = undefined
+    const bell = store.bell.listen(
+      () => this.#ringLanes(),
+      (state) => emit(bellEvent(state)),
+    )
+    this.#active = loop
+    if (publisher.state.kind !== 'closed') this.#trouble.connectionIs(publisher.state)
+    this.#trouble.watchBroker(loop.signal, () => this.#oldestFlight())
+    this.#trouble.connections.watchDatabase(loop.signal, () => this.#question)
+    return this.#manage(publisher, loop).then(async () => {
+      await Promise.all([...this.#lanes.values()].map(({ ended }) => ended))
+      await bell.close()
+      await publisher.close()
+      this.#trouble.connections.forgiveBroker()
+      this.#active = undefined
+    })
+  }
+
+  /** Until the stop: takes free lanes, and asks for one if other relays have more than their share. */
+  async #manage(publisher: Publisher, { signal, wake }: Loop): Promise<void> {
+    let failures = 0
+    while (!signal.aborted) {
+      let sleepMs: number
+      try {
+        const taking = this.#takeLanes(publisher, signal)
+        this.#question = taking
+        sleepMs = await taking
+        failures = 0
+        this.#storeFailure = undefined
+      } catch (error) {
+        failures += 1
+        sleepMs = lookAgainMs(failures, this.#settings.pollMs)
+        this.#storeFailure = { reason: isOnceError(error) ? error.code : 'unknown', cause: causeOf(error) }
+        this.#settings.emit({ event: 'storeUnavailable', ...this.#storeFailure })
+        this.#trouble.connections.databaseFailed(error)
+      }
+      this.#question = undefined
+      if (!signal.aborted) await wake.sleep(sleepMs)
+    }
+  }
+
+  /** @returns when to look again, milliseconds. */
+  async #takeLanes(publisher: Publisher, stopping: AbortSignal): Promise<number> {
+    const { store, leaseMs, pollMs } = this.#settings
+    let nextMs = pollMs * (0.75 + Math.random() / 2)
+    // A relay that cannot publish takes no lane, because another may reach the broker (B63). `#onState` wakes us.
+    if (publisher.state.kind !== 'open') return nextMs
+    if (performance.now() < (this.#keyMissing?.untilMs ?? 0)) return nextMs
+    this.#keyMissing = undefined
+    const route = () => this.#routing.publisherFor(publisher, this.#settings.publishTimeoutMs)
+    const lanes = await store.lanes()
+    this.#settings.emit({ event: 'storeAvailable' })
+    let isForeign = false
+    for (const { lane, leaseLeftMs } of lanes) {
+      if (stopping.aborted) return 0
+      if (this.#lanes.has(lane)) continue
+      if (leaseLeftMs > 0) {
+        nextMs = Math.min(nextMs, leaseLeftMs + TAKEOVER_LAG_MS)
+        continue
+      }
+      const routed = await route()
+      if (routed === undefined) return nextMs
+      const at = performance.now()
+      const result = await store.acquire(lane, this.#owner, leaseMs)
+      if (result.kind === 'acquired')
+        this.#own(new Lane(this.#settings, routed, result.lease, result.deaths, at), result.deaths)
+      else if (result.kind === 'held') nextMs = Math.min(nextMs, result.retryAfterMs + TAKEOVER_LAG_MS)
+      else {
+        isForeign = true
+        this.#isForeign = true
+        this.#settings.emit({ event: 'laneForeign', lane })
+      }
+    }
+    this.#isForeign = isForeign
+    const others = lanes.filter(({ owner }) => owner !== null && owner !== this.#owner)
+    if (others.length >= this.#lanes.size + 2 && (await route()) !== undefined)
+      await store.askForLane(this.#owner, pollMs * 5)
+    this.#trouble.connections.databaseAnswered()
+    return Math.max(1, nextMs)
+  }
+
+  #own(lane: Lane, deaths: number): void {
+    const { emit } = this.#settings
+    const { lane: number, fence } = lane.lease
+    emit({ event: 'laneAcquired', lane: number, fence, deaths })
+    const ended = lane.run().then((end) => {
+      this.#lanes.delete(number)
+      if (lane.keyMissing !== undefined) this.#lacksKey(lane.keyMissing)
+      emit({ event: end === 'lost' ? 'laneLost' : 'laneReleased', lane: number, fence })
+      this.#active?.wake.ring()
+    })
+    this.#lanes.set(number, { lane, ended })
+    if (this.#active?.signal.aborted === true) lane.stop()
+  }
+
+  /** The lanes and this loop meet the same outage of the store: its start and its end are reported once. */
+  #emit(event: RelayReport, emit: RelaySettings['emit']): void {
+    if (event.event === 'storeUnavailable' || event.event === 'storeAvailable') {
+      const isAway = event.event === 'storeUnavailable'
+      if (this.#hasReportedOutage === isAway) return
+      this.#hasReportedOutage = isAway
+    }
+    this.#trouble.onEvent(event)
+    emit(event, this.#onEventFailed)
+  }
+
+  #lacksKey(error: OnceError): void {
+    this.#keyMissing = { error, untilMs: performance.now() + KEY_MISSING_MS }
+    this.#trouble.lacksKey(error)
+    this.#settings.emit({ event: 'storeUnavailable', reason: error.code, cause: error.message })
+  }
+
+  #oldestFlight(): unknown {
+    const flights = [...this.#lanes.values()].flatMap(({ lane }) => lane.oldestFlight ?? [])
+    return flights.sort((a, b) => a.sentAt - b.sentAt)[0]
+  }
+
+  #ringLanes(): void {
+    for (const { lane } of this.#lanes.values()) lane.ring()
+  }
+
+  #onState(state: ConnectionState): void {
+    const before = this.#reportedConnection
+    this.#connection = state
+    this.#reportedConnection = state.kind
+    const isStopping = this.#active?.signal.aborted === true
+    if (!isStopping) this.#trouble.connectionIs(state)
+    const advice = state.kind === 'open' ? undefined : this.#settings.broker.advise?.(state.reason)
+    const isNewCause = advice !== undefined && advice !== this.#reportedAdvice
+    this.#reportedAdvice = advice
+    // The first failure is reported too, or a relay that never connects would stay silent (B63).
+    if (state.kind === before && !isNewCause) return
+    this.#settings.emit(
+      state.kind === 'open' ? { event: 'connected' } : { event: 'disconnected', reason: state.reason },
+    )
+    this.#ringLanes()
+    this.#active?.wake.ring()
+  }
+}
+
+function bellEvent(state: BellState): RelayReport {
+  return {
+    event: 'bell',
+    hearing: state.kind === 'hearing',
+    ...(state.kind === 'deaf' ? { reason: state.reason } : {}),
+  }
+}

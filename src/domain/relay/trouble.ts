@@ -1,0 +1,134 @@
+/**
+ * Trouble: the warnings of a relay. They name topics, never payloads or keys.
+ *
+ * @module
+ */
+
+import type { Broker, ConnectionState, PublishResult } from '../../contracts/broker/contract.ts'
+import { LIST } from '../../shared/command.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { ConnectionTrouble, type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
+import { keepLooking, watchOldest } from '../transaction/watch.ts'
+import type { RelayReport } from './events.ts'
+
+/** The words and codes in which the relay of `once.listen` differs. */
+export interface RelayPart extends Part {
+  readonly quarantineCode: string
+  readonly copyCode: string
+  readonly notTaken: { readonly code: string; readonly taker: string; readonly step: string }
+}
+
+export const RELAY: RelayPart = {
+  subject: 'The relay',
+  databaseCode: 'relay-database',
+  brokerCode: 'relay-broker',
+  quarantineCode: 'relay-quarantined',
+  copyCode: 'database-copied',
+  notTaken: { code: 'no-queue', taker: 'queue', step: 'bind a queue to it' },
+}
+
+export const OTHER_CLUSTER =
+  'this database is a copy of another one, or was moved or upgraded (pg_upgrade). If it replaces the original, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead'
+
+const CANNOT_PUBLISH = 'cannot publish and keeps trying'
+const WAIT = 'Its messages, and later ones with their ordering keys, wait'
+
+/** The result for a message that did not reach the broker, for a cause that has a warning of its own. */
+export function withheld(reason: string): PublishResult & { readonly isWithheld: true } {
+  return { kind: 'disconnected', reason, isWithheld: true }
+}
+
+/** The refusal of a message that waits for an earlier one, whose cause is reported. */
+export const AFTER_UNTAKEN = 'no listener takes an earlier message of its ordering key'
+
+export class RelayTrouble {
+  readonly connections: ConnectionTrouble
+  readonly #reporter: Reporter
+  readonly #part: RelayPart
+  readonly #broker: Broker
+  /** Undefined until the first attempt to connect has ended. */
+  #connection: ConnectionState['kind'] | undefined
+  /** A broker may accept every connection and close it at the first message, so only an answer ends this outage. */
+  #needsAnswer = false
+
+  constructor(reporters: Reporters, part: RelayPart, broker: Broker) {
+    this.connections = new ConnectionTrouble(reporters, part, broker)
+    this.#reporter = reporters.unlessHeard
+    this.#part = part
+    this.#broker = broker
+  }
+
+  started(): void {
+    this.#connection = undefined
+    this.#needsAnswer = false
+  }
+
+  connectionIs(state: ConnectionState): void {
+    this.#connection = state.kind
+    if (state.kind !== 'open') return this.connections.brokerFailed(CANNOT_PUBLISH, state.reason)
+    this.connections.brokerWarns(state.warning)
+    if (!this.#needsAnswer) this.connections.forgiveBroker()
+  }
+
+  unsent(result: PublishResult): void {
+    if (result.kind !== 'disconnected' || 'isWithheld' in result) return
+    this.#needsAnswer = true
+    if (this.#connection === 'open') this.connections.brokerFailed(CANNOT_PUBLISH, result.reason, 'always')
+  }
+
+  lacksKey(error: Error): void {
+    const { subject } = this.#part
+    this.#reporter.trouble('secret-missing', `${subject} has stopped publishing. ${error.message}`, subject)
+  }
+
+  watchBroker(signal: AbortSignal, oldestFlight: () => unknown): void {
+    const isOpen = () => this.#connection === 'open'
+    const awaited = () => (this.#connection === undefined ? 'connection' : isOpen() ? oldestFlight() : undefined)
+    watchOldest(signal, awaited, () => {
+      this.#needsAnswer = isOpen()
+      this.connections.brokerIsSilent(CANNOT_PUBLISH)
+    })
+    keepLooking(signal, () => {
+      if (isOpen() && !this.#needsAnswer) this.connections.brokerWorks()
+    })
+  }
+
+  onEvent(event: RelayReport): void {
+    reportUnpublished(this.#reporter, event, this.#broker, this.#part)
+    if (!this.#needsAnswer) return
+    const isAnswer = event.event === 'published' || (event.event === 'waiting' && event.reason !== 'unconfirmed')
+    if (!isAnswer && event.event !== 'laneReleased') return
+    this.#needsAnswer = false
+    if (this.#connection === 'open') this.connections.forgiveBroker()
+  }
+}
+
+/** Reports the events that leave messages in the outbox although database and broker are available. */
+export function reportUnpublished(reporter: Reporter, event: RelayReport, broker: Broker, part: RelayPart): void {
+  if (event.event === 'laneForeign') {
+    reporter.trouble(part.copyCode, `${part.subject} publishes nothing, because ${OTHER_CLUSTER}`)
+  }
+  if (event.event === 'dropped') {
+    const message = `A message of topic ${quoted(event.topic)} is sent at most once and may be lost: ${event.cause}`
+    const step = broker.advise?.(event.cause) ?? `If this repeats, check that a ${part.notTaken.taker} takes the topic`
+    reporter.trouble('message-dropped', `${message}. ${step}`, event.topic)
+  }
+  if (event.event !== 'waiting' && event.event !== 'quarantined') return
+  const { reason, cause = reason } = event
+  const topic = quoted(event.topic)
+  if (event.event === 'quarantined') {
+    const message = `A message of topic ${topic} cannot be published and is in quarantine: ${cause}`
+    reporter.trouble(
+      part.quarantineCode,
+      `${message}. Find it with ${LIST}, then redrive or discard it`,
+      topic + reason,
+    )
+  } else if (reason === 'returned') {
+    const { code, taker, step } = part.notTaken
+    reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}. ${LIST} shows them`, topic)
+  } else if (cause !== AFTER_UNTAKEN) {
+    const step = broker.advise?.(cause) ?? 'Check the queues of this topic and the log of the broker'
+    const message = `The broker does not accept the topic ${topic}: ${cause}. ${WAIT} and are tried again. ${step}`
+    reporter.trouble('publish-refused', message, topic + step)
+  }
+}

@@ -1,0 +1,55 @@
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../../src/index.ts'
+import { inboxCases } from '../../../../tools/conformance/store/inbox.cases.ts'
+import { outboxCases } from '../../../../tools/conformance/store/outbox.cases.ts'
+import { retentionCases } from '../../../../tools/conformance/store/retention.cases.ts'
+import { holds, pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
+
+const pool = pglitePool({ pipeline: true })
+const once = createOnce({ store: postgres(pool) })
+const order = (key: string) =>
+  once.transaction({ scope: ['orders'], key, payload: null }, async ({ tx }) => {
+    const { rows } = await tx.query('insert into orders (customer) values ($1) returning id', [key])
+    return rows[0]
+  })
+
+beforeAll(async () => {
+  await once.migrate()
+  await pool.query('create table orders (id int generated always as identity primary key, customer text)')
+}, 180_000)
+afterAll(() => pool.end())
+
+test('a guarded transaction runs once, and ten callers at once get its outcome', async () => {
+  const operations = await Promise.all(Array.from({ length: 10 }, () => order('k-1')))
+  expect(operations.filter(({ replayed }) => !replayed)).toHaveLength(1)
+  expect(new Set(operations.map(({ value }) => JSON.stringify(value))).size).toBe(1)
+})
+
+test('a statement on the pool does not run inside the open transaction of another client', async () => {
+  const client = await pool.connect()
+  await client.query('begin')
+  await client.query(`insert into orders (customer) values ('rolled back')`)
+  const concurrent = pool.query(`insert into orders (customer) values ('concurrent')`)
+  await client.query('rollback')
+  client.release()
+  await concurrent
+  const { rows } = await pool.query(`select customer from orders where customer in ('concurrent', 'rolled back')`)
+  expect(rows).toEqual([{ customer: 'concurrent' }])
+})
+
+test('a statement that waits for its own transaction is refused with the reason', async () => {
+  const client = await pool.connect()
+  await client.query('begin')
+  await expect(pool.query('select 1')).rejects.toThrow('another transaction has been open for 500 ms')
+  await client.query('commit')
+  client.release()
+})
+
+const sample = [inboxCases, outboxCases, retentionCases].flatMap((cases) =>
+  cases.filter(({ name }) => !name.includes('transaction of a message')).slice(0, 2),
+)
+
+test.each(sample)('embedded, a sample of the conformance cases: $name', async (one) => {
+  expect(await holds(one, pgliteHarness(pool))).toBe(true)
+})

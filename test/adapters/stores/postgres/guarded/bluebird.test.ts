@@ -1,0 +1,44 @@
+/** A guarded pool and Bluebird, whose callbacks share one async context unless it is configured. */
+import { randomUUID } from 'node:crypto'
+import http from 'node:http'
+import { createRequire } from 'node:module'
+import express from 'express'
+import pg from 'pg'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { idempotency } from '../../../../../src/adapters/frameworks/express/index.ts'
+import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../../../src/index.ts'
+import { migratedDatabase } from '../../../../support/database.ts'
+import { listen } from '../../../../support/http/adapters/node.ts'
+import { send } from '../../../../support/http/client.ts'
+
+const require = createRequire(import.meta.url)
+const Bluebird = require('bluebird') as PromiseConstructor & { config(options: { asyncHooks: boolean }): void }
+const database = await migratedDatabase()
+const pool = guardedPool(new pg.Pool({ connectionString: database.url }))
+await pool.query('create table written (n int)')
+afterAll(async () => {
+  // Later files of this process must not get the warning.
+  Reflect.deleteProperty(require.cache, require.resolve('bluebird'))
+  await pool.end()
+  await database.drop()
+})
+
+async function warningsOfTwoRequests(): Promise<string[]> {
+  const warnings: string[] = []
+  const once = createOnce({ store: postgres(pool), onEvent: ({ code }) => warnings.push(code) })
+  const app = express().post('/orders', idempotency(once, { scope: () => 'shop' }), async (_req, res) => {
+    await Bluebird.resolve().then(() => pool.query('insert into written values (1)'))
+    res.status(201).end()
+  })
+  const served = await listen(http.createServer(app))
+  onTestFinished(() => served.close())
+  for (const key of [randomUUID(), randomUUID()]) await send(served.port, { path: '/orders', body: '{}', key })
+  return warnings
+}
+
+test('a route on a guarded pool reports Bluebird once, and not after asyncHooks is set', async () => {
+  expect(await warningsOfTwoRequests()).toEqual(['context-mixed'])
+  Bluebird.config({ asyncHooks: true })
+  expect(await warningsOfTwoRequests()).toEqual([])
+})

@@ -1,0 +1,259 @@
+/** Plans of leased operations: no statement reads a table of ours from end to end, and a claim computes its rows once. */
+import { randomUUID } from 'node:crypto'
+import type pg from 'pg'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
+import * as effects from '../../../../../src/adapters/stores/postgres/job/effects.sql.ts'
+import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
+import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
+import * as operator from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
+import * as queue from '../../../../../src/adapters/stores/postgres/job/queue.sql.ts'
+import * as resolution from '../../../../../src/adapters/stores/postgres/job/resolution.sql.ts'
+import * as steps from '../../../../../src/adapters/stores/postgres/job/steps.sql.ts'
+import {
+  columnsOf,
+  jobValues,
+  outcomeValues,
+  stepValues,
+} from '../../../../../src/adapters/stores/postgres/job/values.ts'
+import {
+  EFFECT,
+  type JobsDatabase,
+  newJob,
+  newStep,
+  openJobs,
+  recordOf,
+} from '../../../../support/scenes/postgres-jobs.ts'
+
+let database: JobsDatabase
+const FINISHED = 60_000
+const UNFINISHED = 5_000
+const schema = '"effectively_once"'
+const sql = {
+  ...effects.statements(schema),
+  ...inserts.statements(schema),
+  ...leases.statements(schema),
+  ...operator.statements(schema),
+  ...queue.statements(schema),
+  ...resolution.statements(schema),
+  ...steps.statements(schema),
+}
+
+beforeAll(async () => {
+  database = await openJobs()
+  const { admin } = database
+  await admin.query(
+    `insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at)
+     select gen_random_uuid(), gen_random_uuid(), 'succeeded', 'canonical', '\\x00', '[]', 1, '1', now() + interval '1 day'
+     from generate_series(1, $1)`,
+    [FINISHED],
+  )
+  await admin.query(
+    `insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at,
+       fence, lease_until, due_at, claims, failures, kind, kind_version)
+     select gen_random_uuid(), gen_random_uuid(), (array['processing', 'unknown', 'parked'])[1 + n % 3]::effectively_once.operation_state,
+       'canonical', '\\x00', '[]', 0, 'infinity', 1, now() - interval '1 second', now() - n * interval '1 second', 1, 0, 'k' || n % 20, 1
+     from generate_series(1, $1) n`,
+    [UNFINISHED],
+  )
+  await admin.query(
+    `insert into effectively_once.step (operation_id, name, position, type, state, result_version, result, fence, delivery, request,
+       request_hash, provider_key, key_generation, attempts, looks, first_attempt_at, last_attempt_at)
+     select id, 'charge', 0, 'effect', 'done', 1, '1', 1, 'keyed', '{}', 'h', id::text, 0, 1, 0, now(), now() from effectively_once.operation`,
+  )
+  await admin.query(
+    `insert into effectively_once.job_event (operation_id, fence, event) select id, 1, 'failed' from effectively_once.operation`,
+  )
+  await admin.query('analyze')
+})
+
+afterAll(() => database.close())
+
+const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
+const job = newJob({ kind: 'k1', payload: '{}' })
+const insert = { ...jobValues(job, '1', 1_000, 0), transactionId: null }
+const outcome = outcomeValues(lease, recordOf(job))
+const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
+const act = { actor: 'a', reason: 'r' }
+const verdict = { verdict: 'store', proof: 'done', operation: 'free', seen: '', listedKey: 'k', listedApplied: false }
+const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2 })))
+const claimOf7 = sql.claimDue({ ...kinds, kind: ['k1', 'k2', 'k3'], limit: 7 })
+const hundred = <T extends object>(one: T) => columnsOf(Array.from({ length: 100 }, () => one))
+
+const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
+  ['insert', sql.insert(hundred(insert))],
+  ['insertNew', sql.insertNew(hundred(insert))],
+  ['insert1', sql.insert1(insert)],
+  ['complete1', sql.complete1(outcome)],
+  ['writeStep', sql.writeStep(step)],
+  ['held', sql.held(columnsOf([outcome]))],
+  ['takeOver', sql.takeOver({ id: lease.id, former: lease.token, token: randomUUID(), leaseMs: 1_000, claimsMax: 3 })],
+  ['claimDue', claimOf7],
+  ['handOver', sql.handOver({ ...lease, kind: 'k', payload: '1', actor: 'a', reason: 'r' })],
+  ['release', sql.release({ ...step, state: 'processing', dueInMs: 1, failures: 1, reason: 'r', event: 'failed' })],
+  ['effectAttempt', sql.effectAttempt({ ...step, attempt: 2, keyAgeMaxMs: 1 })],
+  ['effectNewKey', sql.effectNewKey(step)],
+  ['effectLooked', sql.effectLooked({ ...step, looks: 1 })],
+  ['effectUnknown', sql.effectUnknown(step)],
+  ['effectDecided', sql.effectDecided({ ...step, attempt: 1 })],
+  ['find', sql.find({ ids: [lease.id] })],
+  ['find of 500', sql.find({ ids: Array.from({ length: 500 }, () => lease.id) })],
+  ['steps', sql.steps({ ...lease, mayBeStale: false })],
+  ['endFrozen', sql.endFrozen({ tag: 7, fence: 2 })],
+  ['list', sql.list({ states: ['processing', 'unknown', 'parked'], limit: 50, after: null })],
+  ['list after', sql.list({ states: ['parked'], limit: 50, after: lease.id })],
+  ['history', sql.history(lease)],
+  ['unaccounted', sql.unaccounted({ limit: 50 })],
+  ['effect', sql.effect(step)],
+  ['effect by its key', sql.effect({ id: null, name: null, providerKey: 'k' })],
+  ['effectResolve', sql.effectResolve({ ...step, ...act, ...verdict, looks: 0, answeredAttempt: 1 })],
+  ['effectKeepProof', sql.effectKeepProof({ ...step, ...act })],
+  ['park', sql.park({ id: lease.id, reason: 'expired', transactionId: null })],
+  ['overdue', sql.overdue()],
+  ['storeStep', sql.storeStep(step)],
+  ['removeExpired', sql.removeExpired(lease)],
+  ['transactionId', sql.transactionId()],
+]
+
+test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name, statement) => {
+  for (const generic of [false, true]) {
+    const plan = await planOf(statement, [
+      `set plan_cache_mode = ${generic ? 'force_generic_plan' : 'force_custom_plan'}`,
+    ])
+    expect(plan).not.toMatch(/Seq Scan on (operation|step|job_event)/)
+  }
+})
+
+/** Statements that are one call of a function of ours; its scans are counted. */
+const CALLS: readonly (readonly [string, () => PgStatement])[] = [
+  ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7 })],
+  ['seal', () => sql.seal({ ...step, transactionId: null })],
+  ['sealStep', () => sql.sealStep({ ...step, transactionId: null })],
+  ['enqueueIn', () => sql.enqueueIn(insert)],
+  ['replace', () => sql.replace(insert)],
+  ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
+  ['end', () => sql.end({ ...outcome, by: 'b', transactionId: null })],
+  ['complete of 100', () => sql.complete(hundred(outcome))],
+  ['writeSteps of 100', () => sql.writeSteps(hundred(step))],
+  ['renew of 100', () => sql.renew(hundred({ ...step, leaseMs: 1_000 }))],
+  ['resolve', () => sql.resolve({ ...outcome, ...act, notApplied: null })],
+  ['redrive', () => sql.redrive({ ...lease, ...act })],
+  ['effectAccount', () => sql.effectAccount({ ...step, ...act })],
+]
+
+test.each(CALLS)('%s reads no table of ours from end to end inside its function', async (name, make) => {
+  const client = await database.admin.connect()
+  try {
+    const before = await scans(client)
+    await client.query(name === 'gate' ? 'begin deferrable' : 'begin')
+    await client.query(make()).catch((error: { code?: string }) => expect(error.code).toBe('EO008'))
+    await client.query('rollback')
+    expect(await scans(client)).toBe(before)
+  } finally {
+    client.release(true)
+  }
+})
+
+test('plans of groups that were made while the table was small read nothing from end to end when it has grown', async () => {
+  const fresh = await openJobs()
+  const client = await fresh.admin.connect()
+  try {
+    await client.query('alter table effectively_once.operation set (autovacuum_enabled = false)')
+    const owned = Array.from({ length: 20 }, () => newJob())
+    await client.query(sql.insert(columnsOf(owned.map((one) => jobValues(one, '1', 60_000, 0)))))
+    const held = owned.map(({ id, token }) => ({ id, token, fence: 1n }))
+    const groups = [
+      sql.renew(columnsOf(held.map((one) => ({ ...one, leaseMs: 60_000 })))),
+      sql.writeSteps(columnsOf(held.map((one) => stepValues(one, newStep('s'))))),
+      sql.complete(columnsOf(held.map((one) => outcomeValues({ ...one, fence: 2n }, recordOf(job))))),
+    ]
+    // A plan for all values is made when five for single ones were no better.
+    for (let times = 0; times < 8; times++) for (const group of groups) await client.query(group)
+    await client.query(
+      `insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at)
+       select gen_random_uuid(), gen_random_uuid(), 'succeeded', 'canonical', '\\x00', '[]', 1, now() + interval '1 day' from generate_series(1, 2000)`,
+    )
+    const before = await scans(client)
+    for (const group of groups) await client.query(group)
+    expect(await scans(client)).toBe(before)
+  } finally {
+    client.release(true)
+    await fresh.close()
+  }
+})
+
+test('every statement of the modules has its plan looked at here', () => {
+  const byName = (one: string, other: string) => one.localeCompare(other)
+  const seen = new Set([...STATEMENTS, ...CALLS].map(([name]) => name.split(' ')[0] ?? ''))
+  expect([...seen].sort(byName)).toEqual(Object.keys(sql).sort(byName))
+})
+
+test.each([
+  ['nested loops', ['set enable_hashjoin = off', 'set enable_mergejoin = off']],
+  ['hash joins', ['set enable_nestloop = off', 'set enable_mergejoin = off']],
+  ['merge joins', ['set enable_nestloop = off', 'set enable_hashjoin = off']],
+] as const)('B30: with %s a claim of 7 changes exactly the 7 rows that it returns', async (_name, settings) => {
+  const client = await database.admin.connect()
+  try {
+    await client.query('begin')
+    for (const setting of settings) await client.query(setting)
+    const before = await changes(client)
+    const { rows } = await client.query(claimOf7)
+    expect(new Set(rows.map((row) => row.id)).size).toBe(7)
+    expect((await changes(client)) - before).toBe(7)
+    const { rows: claimed } = await client.query(
+      `select count(*)::int as n from effectively_once.operation where lease_until > clock_timestamp() and state = 'processing'`,
+    )
+    expect(claimed[0].n).toBe(7)
+    await client.query('rollback')
+    const plan = await planOf(claimOf7, settings)
+    // One node locks, below the part that is computed once.
+    expect(plan.match(/LockRows/g)).toHaveLength(1)
+    expect(plan).toMatch(/CTE due\n.*\n?.*LockRows/)
+  } finally {
+    client.release(true)
+  }
+})
+
+test('a claim does not walk over due jobs of other kinds', async () => {
+  const client = await database.admin.connect()
+  try {
+    await client.query('begin')
+    const { text, values } = sql.claimDue({ ...kinds, kind: ['no', 'such', 'kind'], limit: 5 })
+    const { rows } = await client.query<{ 'QUERY PLAN': unknown }>(`explain (analyze, format json) ${text}`, values)
+    const plan = JSON.stringify(rows[0]?.['QUERY PLAN'])
+    expect(plan).toContain('operation_due')
+    expect(plan).not.toMatch(/"Rows Removed by Filter": ?[1-9]/)
+    await client.query('rollback')
+  } finally {
+    client.release(true)
+  }
+})
+
+async function planOf(statement: PgStatement, settings: readonly string[]): Promise<string> {
+  const client = await database.admin.connect()
+  try {
+    for (const setting of settings) await client.query(setting)
+    const { rows } = await client.query({ text: `explain ${statement.text}`, values: statement.values ?? [] })
+    return rows.map((row) => row['QUERY PLAN']).join('\n')
+  } finally {
+    client.release(true)
+  }
+}
+
+/** Sequential scans of our tables so far, as this session has reported them. */
+async function scans(client: pg.PoolClient): Promise<string> {
+  await client.query('select pg_stat_force_next_flush()')
+  const { rows } = await client.query(
+    `select sum(seq_scan) as n from pg_stat_user_tables where schemaname = 'effectively_once' and relname in ('operation', 'step', 'job_event')`,
+  )
+  return String(rows[0]?.n)
+}
+
+/** Rows of the table that this transaction has changed. */
+async function changes(client: pg.PoolClient): Promise<number> {
+  const { rows } = await client.query(
+    `select n_tup_upd::int as n from pg_stat_xact_user_tables where schemaname = 'effectively_once' and relname = 'operation'`,
+  )
+  return rows[0].n
+}

@@ -1,0 +1,53 @@
+/** Seven database libraries. One file runs all cases, because loading the libraries costs more than the cases do. */
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../../../src/index.ts'
+import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
+import { inTransactionCases } from './in-transaction.cases.ts'
+import { joinCases } from './join.cases.ts'
+import { lateCases } from './late.cases.ts'
+import { libraries, NAMES } from './library.ts'
+import { onPoolCases } from './on-pool.cases.ts'
+import { prismaCases } from './prisma.cases.ts'
+import { failed, newOperation, pool, url, written } from './stage.ts'
+
+describe.each(NAMES)('%s', async (name) => {
+  const library = await libraries.open[name](pool, url)
+  afterAll(() => library.close?.())
+  onPoolCases(library)
+  lateCases(library)
+  inTransactionCases(library, name)
+})
+describe('joinPool', joinCases)
+describe('a Prisma client', prismaCases)
+
+describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () => {
+  let bouncer: PgBouncer
+  beforeAll(async () => {
+    bouncer = await startPgBouncer(url, { poolSize: 2 })
+  })
+  afterAll(() => bouncer.stop())
+
+  test.each(NAMES.flatMap((name) => [false, true].map((pipeline) => ({ name, pipeline }))))(
+    '$name, pipeline $pipeline: more works than server connections keep exactly their committed rows',
+    async ({ name, pipeline }) => {
+      const pooled = guardedPool(new pg.Pool({ connectionString: bouncer.through(url), max: 6, pipeline }))
+      const library = await libraries.open[name](pooled, bouncer.through(url))
+      onTestFinished(async () => void (await Promise.all([library.close?.(), pooled.end()])))
+      // On its first query Sequelize needs a connection of its own, and the works would hold both.
+      await library.rows('select 1 as one')
+      const once = createOnce({ store: postgres(pooled, { acquireTimeoutMs: 60_000 }) })
+      const works = Array.from({ length: 8 }, (_, n) =>
+        once.transaction(newOperation(), async () => {
+          await library.insert(`${n}a`)
+          await Promise.all(Array.from({ length: 6 }, () => library.rows('select 1 as one')))
+          await library.transaction((tx) => library.insert(`${n}b`, tx))
+          if (n % 2 === 1) throw failed
+        }),
+      )
+      await Promise.allSettled(works)
+      expect(await written()).toEqual([0, 2, 4, 6].flatMap((n) => [`${n}a`, `${n}b`]))
+    },
+  )
+})

@@ -1,0 +1,109 @@
+/** Each library behind the interface of ./library.ts. JavaScript, because their types do not compile without `skipLibCheck`. */
+import { EntitySchema as MikroSchema } from '@mikro-orm/core'
+import { MikroORM } from '@mikro-orm/postgresql'
+import { PrismaPg } from '@prisma/adapter-pg'
+import { drizzle } from 'drizzle-orm/node-postgres'
+import { pgTable, text } from 'drizzle-orm/pg-core'
+import Knex from 'knex'
+import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } from 'kysely'
+import { DataTypes, Sequelize } from 'sequelize'
+import { DataSource, EntitySchema } from 'typeorm'
+import { joinPool } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { prismaClientOf } from './applications/prisma-client.mjs'
+
+export const PrismaClient = prismaClientOf({ written: ['name String @id'] })
+
+export const prismaOptions = (pool) => ({
+  adapter: new PrismaPg(pool),
+  transactionOptions: { maxWait: 60_000, timeout: 60_000 },
+})
+
+export const open = {
+  Drizzle(pool) {
+    const db = drizzle(pool)
+    const written = pgTable('written', { name: text() })
+    return {
+      db,
+      insert: (name, on = db) => on.insert(written).values({ name }),
+      rows: async (query, on = db) => (await on.execute(query)).rows,
+      transaction: (work, on = db) => on.transaction(work),
+      serializable: (work) => db.transaction(work, { isolationLevel: 'serializable' }),
+    }
+  },
+  Kysely(pool) {
+    const plugins = [new CamelCasePlugin(), new ParseJSONResultsPlugin()]
+    const db = new Kysely({ dialect: new PostgresDialect({ pool }), plugins })
+    return {
+      db,
+      insert: (name, on = db) => on.insertInto('written').values({ name }).execute(),
+      rows: async (query, on = db) => (await sql.raw(query).execute(on)).rows,
+      // Its callbacks do not nest, so a nested call begins a second transaction.
+      transaction: (work) => db.transaction().execute(work),
+      serializable: (work) => db.transaction().setIsolationLevel('serializable').execute(work),
+    }
+  },
+  Knex(pool, connection, options) {
+    const db = joinPool(Knex({ client: 'pg', connection, ...options }), pool)
+    return {
+      db,
+      insert: (name, on = db) => on('written').insert({ name }),
+      rows: async (query, on = db) => (await on.raw(query)).rows,
+      transaction: (work, on = db) => on.transaction(work),
+      serializable: (work) => db.transaction(work, { isolationLevel: 'serializable' }),
+      close: () => db.destroy(),
+    }
+  },
+  async TypeORM(pool, url, options) {
+    const Written = new EntitySchema({ name: 'written', columns: { name: { type: 'text', primary: true } } })
+    const db = joinPool(
+      await new DataSource({ type: 'postgres', url, entities: [Written], ...options }).initialize(),
+      pool,
+    )
+    return {
+      db,
+      insert: (name, on = db.manager) => on.insert(Written, { name }),
+      rows: (query, on = db) => on.query(query),
+      transaction: (work, on = db) => on.transaction(work),
+      serializable: (work) => db.transaction('SERIALIZABLE', work),
+      close: () => db.destroy(),
+    }
+  },
+  Sequelize(pool, url, options) {
+    const db = joinPool(new Sequelize(url, { logging: false, ...options }), pool)
+    const columns = { name: { type: DataTypes.TEXT, primaryKey: true } }
+    const Written = db.define('written', columns, { timestamps: false, freezeTableName: true })
+    return {
+      db,
+      insert: (name, transaction) => Written.create({ name }, { transaction }),
+      rows: (query, transaction) => db.query(query, { transaction, type: 'SELECT' }),
+      transaction: (work, transaction) => db.transaction({ transaction }, work),
+      serializable: (work) => db.transaction({ isolationLevel: 'SERIALIZABLE' }, work),
+      close: () => db.close(),
+    }
+  },
+  async MikroORM(pool, clientUrl) {
+    const Written = new MikroSchema({ name: 'Written', properties: { name: { type: 'string', primary: true } } })
+    const orm = joinPool(await MikroORM.init({ clientUrl, entities: [Written] }), pool)
+    await orm.reconnect()
+    const fork = () => orm.em.fork({ disableContextResolution: true })
+    return {
+      db: orm.em,
+      insert: (name, on = fork()) => on.insert(Written, { name }),
+      rows: (query, on = fork()) => on.execute(query),
+      transaction: (work, on = fork()) => on.transactional(work),
+      serializable: (work) => fork().transactional(work, { isolationLevel: 'serializable' }),
+      close: () => orm.close(),
+    }
+  },
+  Prisma(pool) {
+    const db = joinPool(new PrismaClient(prismaOptions(pool)), pool)
+    return {
+      db,
+      insert: (name, on = db) => on.written.create({ data: { name } }),
+      rows: (query, on = db) => on.$queryRawUnsafe(query),
+      transaction: (work, on = db) => on.$transaction(work),
+      serializable: (work) => db.$transaction(work, { isolationLevel: 'Serializable' }),
+      close: () => db.$disconnect(),
+    }
+  },
+}

@@ -1,0 +1,33 @@
+/** The libraries of ./libraries.mjs, as far as the tests use them. */
+import type pg from 'pg'
+import type { LibraryTransaction as Tx } from '../../../../../src/index.ts'
+
+export interface Library {
+  /** The main object, which is not a transaction. */
+  readonly db: Tx
+  /** Some libraries start the query only when it is awaited. */
+  insert(name: string, on?: Tx): Promise<unknown>
+  rows(query: string, on?: Tx): Promise<unknown[]>
+  transaction<T>(work: (tx: Tx) => Promise<T>, on?: Tx): Promise<T>
+  serializable<T>(work: (tx: Tx) => Promise<T>): Promise<T>
+  close?(): Promise<void>
+}
+
+export interface Prisma {
+  readonly written: Record<'create' | 'findUnique', (args: object) => Promise<unknown>>
+  readonly $queryRawUnsafe: (text: string) => Promise<unknown>
+  $transaction(work: Promise<unknown>[] | ((tx: Prisma) => Promise<unknown>), options?: object): Promise<unknown>
+  $extends(extension: object): Prisma
+}
+
+export const NAMES = ['Drizzle', 'Kysely', 'Knex', 'TypeORM', 'Sequelize', 'MikroORM', 'Prisma'] as const
+export type Name = (typeof NAMES)[number]
+
+interface Libraries {
+  readonly open: Record<Name, (pool: pg.Pool, url: string, options?: object) => Promise<Library> | Library>
+  readonly PrismaClient: new (options: object) => Prisma
+  readonly prismaOptions: (pool: object) => object
+}
+
+const file = './libraries.mjs'
+export const libraries = (await import(file)) as Libraries

@@ -1,0 +1,160 @@
+/** A library on a guarded pool. */
+import { randomUUID } from 'node:crypto'
+import { inspect } from 'node:util'
+import { expect, test } from 'vitest'
+import { outside, uniqueViolation } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { rejected } from '../../../../../src/index.ts'
+import { consume } from '../../../../support/scenes/consume.ts'
+import type { Library } from './library.ts'
+import { failed, newOperation, once, run, written } from './stage.ts'
+
+export function onPoolCases(library: Library): void {
+  const undone = (name: string, on?: Library['db']) =>
+    library.transaction((tx) => library.insert(name, tx).then(() => Promise.reject(failed)), on).catch(() => {})
+
+  test('a failed work keeps only the rows of outside()', async () => {
+    const work = run(async () => {
+      await library.insert('single')
+      await library.transaction((tx) => library.insert('committed', tx))
+      await outside(() => library.insert('outside'))
+      throw failed
+    })
+    await expect(work).rejects.toBe(failed)
+    expect(await written()).toEqual(['outside'])
+  })
+
+  test('a query that the work returns without await runs in its transaction', async () => {
+    const first = newOperation()
+    await once.transaction(first, () => null)
+    expect(await once.transaction(first, () => library.insert('repeat') as Promise<null>)).toMatchObject({
+      replayed: true,
+    })
+    expect(await written()).toEqual([])
+  })
+
+  test('caught errors, nested rollbacks and a rollback among parallel transactions undo their own rows only', async () => {
+    await run(async () => {
+      await library.insert('a')
+      expect(await library.insert('a').catch(uniqueViolation)).toEqual({ constraint: 'written_pkey' })
+      await library.transaction(async (tx) => {
+        await undone('nested', tx)
+        await library.transaction((inner) => library.insert('b', inner), tx)
+      })
+      const kept = (name: string) => library.transaction((tx) => library.insert(name, tx))
+      await Promise.all([kept('c'), undone('parallel'), kept('d')])
+    })
+    expect(await written()).toEqual(['a', 'b', 'c', 'd'])
+  })
+
+  test.for(['written_pkey', 'parted_pkey'])('R32: a wrapped violation of %s is a duplicate', async (constraint) => {
+    const name = randomUUID()
+    const insert = (tx: Library['db']) =>
+      constraint === 'written_pkey'
+        ? library.insert(name, tx)
+        : library.rows(`insert into parted values ('${name}') returning name`, tx)
+    const handle = () => library.transaction(insert)
+    const consuming = await consume(once, { alreadyDone: { constraint }, handle, attemptsMax: 1 })
+    await consuming.deliver({}, {})
+    expect(consuming.names().sort()).toEqual(['applied', 'duplicate'])
+  })
+
+  test('more works than connections finish although each uses the main object inside a transaction', async () => {
+    const names = Array.from({ length: 10 }, (_, n) => String(n))
+    await Promise.all(names.map((name) => run(() => library.transaction(() => library.insert(name)))))
+    expect(await written()).toEqual(names)
+  })
+
+  test('a late write on a transaction that was rolled back is refused', async () => {
+    let stale: Library['db'] | undefined
+    const work = run(() =>
+      library.transaction(async (tx) => {
+        stale = tx
+        throw failed
+      }),
+    )
+    await expect(work).rejects.toBe(failed)
+    await expect(async () => await library.insert('late', stale)).rejects.toThrow()
+    expect(await written()).toEqual([])
+  })
+
+  test('a task that outlives the work commits by itself', async () => {
+    let start = () => {}
+    let task: Promise<unknown> | undefined
+    await run(async () => {
+      await library.insert('a')
+      task = new Promise<void>((resolve) => {
+        start = resolve
+      }).then(() => library.insert('later'))
+    })
+    start()
+    await task
+    expect(await written()).toEqual(['a', 'later'])
+  })
+
+  test('a deferred constraint fails the commit of the library and leaves the key free', async () => {
+    const operation = newOperation()
+    const call = () =>
+      once.transaction(operation, async () => {
+        await library.transaction((tx) => library.rows("insert into child values ('a') returning parent", tx))
+        await library.rows('delete from child returning parent')
+      })
+    expect(await call().catch((error) => inspect(error, { depth: 8 }))).toContain('23503')
+    await library.insert('a')
+    expect(await call()).toMatchObject({ replayed: false })
+  })
+
+  test.each(['throws', 'rejects'])('a work that %s after 40001 and 40P01 runs again', async (reaction) => {
+    const conflicts = [
+      () => library.rows("select fail('40001')"),
+      () => library.transaction((tx) => library.rows("select fail('40P01')", tx)),
+    ]
+    const outcome = await once.transaction(newOperation(), async () => {
+      await library.insert(`${conflicts.length} left`)
+      try {
+        await conflicts.shift()?.()
+        return null
+      } catch (error) {
+        if (reaction === 'throws') throw error
+        return rejected('a database error')
+      }
+    })
+    expect([outcome.state, await written()]).toEqual(['succeeded', ['0 left']])
+  })
+
+  test('a serializable transaction needs the option isolation, and the error names it', async () => {
+    const work = () => library.serializable((tx) => library.insert('a', tx))
+    expect(await run(work).catch(inspect)).toContain("isolation: 'serializable'")
+    await run(work, { isolation: 'serializable' })
+    expect(await written()).toEqual(['a'])
+  })
+
+  test('ordinary inserts stay while works fail on the same pool', async () => {
+    const names = Array.from({ length: 10 }, (_, n) => String(n))
+    const failing = (name: string) => run(() => library.insert(`lost ${name}`).then(() => Promise.reject(failed)))
+    await Promise.allSettled(names.flatMap((name) => [failing(name), library.insert(name)]))
+    expect(await written()).toEqual(names)
+  })
+
+  test.each(['9007199254740993', 'count(*)', '1.10', "'\\x00ff'::bytea"])(
+    'a result with %s is replayed unchanged, or refused by its path before the commit',
+    async (value) => {
+      const operation = newOperation()
+      const call = () =>
+        once.transaction(operation, async () => {
+          await library.insert('a')
+          return (await library.rows(`select ${value} as amount`)) as null[]
+        })
+      const first = await call().catch(String)
+      if (typeof first !== 'string') return expect(await call()).toEqual({ ...first, replayed: true })
+      expect([first, await written()]).toEqual([expect.stringContaining('amount'), []])
+      expect(await once.transaction(operation, () => null)).toMatchObject({ replayed: false })
+    },
+  )
+
+  test('dates, large numbers and bytes have the same types and values inside a work as outside', async () => {
+    const query = `select date '2026-01-31' as day, timestamptz '2026-01-31 12:00Z' as instant,
+      9007199254740993 as big, 1.10 as exact, '\\x00ff'::bytea as bytes`
+    const expected = await library.rows(query)
+    await run(async () => expect(await library.rows(query)).toEqual(expected))
+  })
+}

@@ -1,0 +1,21 @@
+/** How many rows a read asks for, by how long reads take. */
+import { expect, test } from 'vitest'
+import { ReadLimit } from '../../../src/domain/relay/read-limit.ts'
+
+test('reads grow while they are slow, up to a bound, and shrink again', () => {
+  const limit = new ReadLimit(1_000)
+  const after = (ms: number) => {
+    limit.took(ms)
+    return limit.rows
+  }
+  expect([60, 60, 60, 60, 60].map(after)).toEqual([2_000, 4_000, 8_000, 10_000, 10_000])
+  expect(after(40)).toBe(10_000)
+  expect([5, 5, 5, 5, 5].map(after)).toEqual([5_000, 2_500, 1_250, 1_000, 1_000])
+})
+
+test('reading that stays slow is reported once; a slow read among quick ones is not', () => {
+  const limit = new ReadLimit(1_000)
+  expect([60, 5, 60, 60, 5, 60].map((ms) => limit.took(ms))).not.toContain(true)
+  limit.took(5)
+  expect([60, 40, 60, 60, 60].map((ms) => limit.took(ms))).toEqual([false, false, false, true, false])
+})

@@ -1,6 +1,0 @@
-import type { DrillFile } from '../../../src/tools/drill/file/format.ts'
-import { conflicting } from './conflict.ts'
-
-const file: DrillFile = conflicting('/sold-out')
-
-export default file

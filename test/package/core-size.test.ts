@@ -1,0 +1,50 @@
+/**
+ * The code that importing the core loads. Every process pays for it, and it tends to grow. Code that a first
+ * transaction does not need belongs in a FirstUse (src/shared/first-use.ts).
+ */
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+
+const BYTES_MAX = 214_000
+
+/** The files that a module of the build loads when it is imported, and their external imports. */
+function loadedBy(entry: URL): { readonly texts: readonly string[]; readonly outside: readonly string[] } {
+  const texts = new Map<string, string>()
+  const outside = new Set<string>()
+  const waiting = [entry]
+  for (let url = waiting.pop(); url !== undefined; url = waiting.pop()) {
+    if (texts.has(url.href)) continue
+    const text = readFileSync(url, 'utf8')
+    texts.set(url.href, text)
+    for (const [, specifier = ''] of text.matchAll(/^(?:import|export) .*?"([^"]+)";$/gm)) {
+      if (specifier.startsWith('.')) waiting.push(new URL(specifier, url))
+      else outside.add(specifier)
+    }
+  }
+  return { texts: [...texts.values()], outside: [...outside] }
+}
+
+const { texts, outside } = loadedBy(new URL('../../dist/index.js', import.meta.url))
+const text = texts.join('')
+
+test('importing the core reads two files, no more code than a first transaction needs', () => {
+  expect(texts).toHaveLength(2)
+  expect(text.length).toBeLessThan(BYTES_MAX)
+  expect(text).toContain('createOnce')
+})
+
+test('importing the core loads nothing of Node.js that a process does not have by itself', () => {
+  expect(outside).toEqual(['node:async_hooks'])
+})
+
+test('the core is ASCII text: one other character doubles its memory', () => {
+  expect(text.match(/[^\0-\x7f]/u)).toBeNull()
+})
+
+test('the fingerprint of a request of node:http does not make Node.js load fetch', () => {
+  const program = `import { requestFingerprint } from ${JSON.stringify(new URL('../../dist/index.js', import.meta.url).href)}
+    requestFingerprint({ method: 'POST', target: '/orders', headers: { 'content-type': 'application/json' }, parsed: {} })
+    console.log(process.moduleLoadList.filter((name) => name.includes('undici')).length)`
+  expect(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })).toBe('0\n')
+})

@@ -1,0 +1,50 @@
+/** The programs in examples/, as processes of their own on empty servers. */
+import { readdirSync } from 'node:fs'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { freePort } from '../../tools/services/postgres.ts'
+import { type RedisService, startRedis } from '../../tools/services/redis.ts'
+import { createDatabase } from '../support/database.ts'
+import { needsBroker, type Program, programs, runExample } from '../support/example.ts'
+import { amqpUrl } from '../support/rabbitmq.ts'
+import { canStartRedis } from '../support/redis.ts'
+
+// One program uses the processor while the other one waits.
+vi.setConfig({ maxConcurrency: 2 })
+
+const brokers = amqpUrl !== null && canStartRedis
+
+let redis: RedisService | undefined
+beforeAll(async () => {
+  if (canStartRedis) redis = await startRedis()
+})
+afterAll(() => redis?.stop())
+
+async function run(file: string): Promise<string> {
+  const database = await createDatabase()
+  try {
+    return await runExample(file, {
+      DATABASE_URL: database.url,
+      AMQP_URL: amqpUrl ?? '',
+      REDIS_URL: redis?.url ?? '',
+      PORT: String(await freePort()),
+    })
+  } finally {
+    await database.drop()
+  }
+}
+
+async function printsOutput({ file, output }: Program): Promise<void> {
+  expect(await run(file)).toBe(output)
+}
+
+const CLAIM = '$file prints the output in its last comment'
+// These share their brokers, so they run one by one.
+test.skipIf(!brokers).for(programs().filter(({ code }) => needsBroker(code)))(CLAIM, printsOutput)
+test.concurrent.for(programs().filter(({ code }) => !needsBroker(code)))(CLAIM, printsOutput)
+
+/** A test that fails there ends its process with an error. */
+const suites = readdirSync('examples/tests').filter((name) => name.endsWith('.test.ts'))
+
+test.concurrent.for(suites)('examples/tests/%s passes', { timeout: 120_000 }, async (name) => {
+  await runExample(`examples/tests/${name}`, {})
+})

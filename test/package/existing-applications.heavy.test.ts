@@ -1,0 +1,56 @@
+/** The applications of docs/guides/existing-applications.md under its kill test, against the built package. */
+import { execFile } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { promisify } from 'node:util'
+import pg from 'pg'
+import { expect, onTestFinished, test } from 'vitest'
+import { freePort } from '../../tools/services/postgres.ts'
+import { migratedDatabase } from '../support/database.ts'
+
+const FOLDER = 'examples/existing'
+
+async function killTest(...args: string[]): Promise<{ readonly printed: string; readonly rows: unknown }> {
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  onTestFinished(() => pool.end().then(() => database.drop()))
+  await pool.query(readFileSync(`${FOLDER}/tables.sql`, 'utf8'))
+  const env = { ...process.env, DATABASE_URL: database.url, PORT: String(await freePort()) }
+  const { stdout } = await promisify(execFile)(process.execPath, ['kill-test.mjs', process.execPath, ...args], {
+    cwd: FOLDER,
+    env,
+  })
+  const { rows } = await pool.query(
+    'select count(i.id)::int as items from orders o left join items i on i.order_id = o.id group by o.id',
+  )
+  return { printed: stdout, rows }
+}
+
+/** A copy of the Express application with one word left out. It is inside the package, so that it finds the modules. */
+function expressWithout(file: string, word: RegExp): string {
+  mkdirSync('.tmp', { recursive: true })
+  const copy = mkdtempSync(resolve('.tmp/existing-'))
+  onTestFinished(() => rmSync(copy, { recursive: true }))
+  cpSync(`${FOLDER}/express-pg`, copy, { recursive: true })
+  writeFileSync(`${copy}/${file}`, readFileSync(`${copy}/${file}`, 'utf8').replace(word, ''))
+  return `${copy}/server.cjs`
+}
+
+test.each(['express-pg/server.cjs', '--import tsx nestjs-prisma/main.ts', '--import tsx nestjs-typeorm/main.ts'])(
+  'node %s passes the kill test, and has one whole order',
+  async (command) => {
+    const { printed, rows } = await killTest(...command.split(' '))
+    expect(readFileSync('docs/guides/existing-applications.md', 'utf8')).toContain(`text\n${printed}\`\`\``)
+    expect(rows).toEqual([{ items: 2 }])
+  },
+)
+
+test('the kill test names the tables that a plain pool writes to', async () => {
+  await expect(killTest(expressWithout('db.cjs', /guardedPool(?=\()/))).rejects.toThrow(
+    /These tables kept writes.*public\.items.*public\.orders/s,
+  )
+})
+
+test('the kill test fails for a route without a guard', async () => {
+  await expect(killTest(expressWithout('server.cjs', /guard, /))).rejects.toThrow('did not store this answer: 201')
+})

@@ -1,0 +1,5 @@
+import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
+import { stores } from '../../support/harnesses/stores.ts'
+import { runConformance } from './run.ts'
+
+runConformance(eraseCases, stores('stock pool'))

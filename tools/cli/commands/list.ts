@@ -1,0 +1,77 @@
+/**
+ * `effectively-once list`: shows everything that stands still, and why.
+ *
+ * @module
+ */
+
+import { type Command, Option } from 'commander'
+import type { OnceAdmin } from '../../../src/admin.ts'
+import type { StandstillPlace } from '../../../src/contracts/store/inspector.ts'
+import type { JobRecord } from '../../../src/contracts/store/job.ts'
+import { NO_INSPECTOR, PLACES, type Standstills } from '../../../src/domain/standstill/standstills.ts'
+import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { withSameTarget } from '../list/same-target.ts'
+import { type Listed, printList } from '../listing.ts'
+import { wholeNumber } from '../whole-number.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
+
+interface ListFlags extends OnceFlags {
+  readonly only?: StandstillPlace
+  readonly state?: readonly JobRecord['state'][]
+  readonly limit?: number
+  readonly after?: string
+  readonly stillMs?: number
+}
+
+const STATES = ['processing', 'unknown', 'parked'] as const
+const ROWS = 100
+const OVERVIEW_ROWS = 10
+
+export function list(program: Command, io: CliIo): void {
+  onceOptions(
+    program.command('list').description('list everything that stands still, with the cause and the next step'),
+  )
+    .addOption(new Option('--only <list>', 'show only this list (default: all)').choices(PLACES))
+    .option('--state <state...>', `show only operations in these states: ${STATES.join(', ')}`)
+    .option('--limit <n>', 'rows of each list (default: 10, or 100 with a filter or --json; at most 1000)', wholeNumber)
+    .option('--after <id>', 'continue after this entry; needs --only operations or --only inbox')
+    .option('--still-ms <ms>', 'time that a call, a handler or a due job may take (default: 3000)', wholeNumber)
+    .action(async (flags: ListFlags) => {
+      checkFlags(flags)
+      const { json = false } = flags
+      const isWhole = flags.only === undefined && flags.state === undefined
+      const limit = flags.limit ?? (isWhole && !json ? OVERVIEW_ROWS : ROWS)
+      const listed = await withOnce(flags, io, ({ admin }) => read(admin, { ...flags, limit }))
+      printList(listed, json, withSameTarget(io, flags), { isWhole, limit })
+      if (failures(listed).length > 0) throw new ToldError()
+    })
+}
+
+function checkFlags({ only, state, after }: ListFlags): void {
+  if (after !== undefined && only !== 'operations' && only !== 'inbox') {
+    throw new UsageError('--after needs --only operations or --only inbox')
+  }
+  if (state !== undefined && only !== undefined && only !== 'operations') {
+    throw new UsageError('--state works with operations only: remove --only, or use --only operations')
+  }
+}
+
+async function read(admin: OnceAdmin, flags: ListFlags): Promise<Listed & Standstills> {
+  const { state: states, limit, after, stillMs } = flags
+  const only = states === undefined ? flags.only : 'operations'
+  const hasGroups = states === undefined && after === undefined
+  const groups = hasGroups ? await admin.standstills({ of: only, limit, stillMs }) : { standstills: [], unread: [] }
+  const wants = (place: StandstillPlace) => (only ?? place) === place && !failures(groups).includes(place)
+  return {
+    operations: wants('operations') ? await admin.unfinished({ states, limit, after }) : [],
+    effects: wants('effects') ? await admin.unaccounted({ limit }) : [],
+    outbox: wants('outbox') ? (await admin.quarantined({ of: 'outbox', limit })).outbox : [],
+    inbox: wants('inbox') ? (await admin.quarantined({ of: 'inbox', limit, after })).inbox : [],
+    ...groups,
+  }
+}
+
+/** A store without an inspector has not failed: it still has the lists of single entries. */
+function failures({ unread }: Standstills): StandstillPlace[] {
+  return unread.filter(({ cause }) => cause !== NO_INSPECTOR).map(({ of }) => of)
+}

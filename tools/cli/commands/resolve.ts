@@ -1,0 +1,61 @@
+/**
+ * `effectively-once resolve`: records the real result of a call or operation whose result is unknown.
+ *
+ * @module
+ */
+
+import type { Command } from 'commander'
+import type { ResolveReference } from '../../../src/domain/admin/reference.ts'
+import { found, notApplied } from '../../../src/domain/effect/options.ts'
+import { losesDigits } from '../../../src/shared/exact-json.ts'
+import { type ActFlags, actOnOne, actOptions } from '../act.ts'
+import { type CliIo, UsageError } from '../io.ts'
+
+interface ResolveFlags extends ActFlags {
+  readonly effect?: string
+  readonly providerKey?: string
+  readonly wholeOperation?: boolean
+  readonly final?: boolean
+  readonly found?: string
+  readonly notApplied?: boolean
+}
+
+export function resolve(program: Command, io: CliIo): void {
+  actOptions(program.command('resolve [id]').description('record the result that you found at the provider'))
+    .option('--effect <name>', 'the call of this operation whose result you found')
+    .option('--provider-key <key>', 'the call that was made with this key, instead of an operation id')
+    .option('--found <json>', 'the call took effect; its result as JSON')
+    .option('--not-applied', 'the call did not take effect, and never will')
+    .option('--whole-operation', 'end the whole operation with this result; its remaining steps never run')
+    .option('--final', 'for a whole operation: no undo, and earlier releases return the result at once')
+    .action(async (id: string | undefined, flags: ResolveFlags) => {
+      const reference = referenceOf(id, flags)
+      const proof = proofOf(flags)
+      await actOnOne('resolved', flags, io, (admin, act) => admin.resolve(reference, proof, act))
+    })
+}
+
+export function referenceOf(id: string | undefined, flags: ResolveFlags): ResolveReference {
+  const { effect, providerKey, wholeOperation, final } = flags
+  if ((wholeOperation ?? final) === true && (effect ?? providerKey) !== undefined) {
+    throw new UsageError('--whole-operation and --final cannot be combined with --effect or --provider-key')
+  }
+  if (providerKey !== undefined && id === undefined && effect === undefined) return { providerKey }
+  if (providerKey === undefined && id !== undefined) return { id, effect, wholeOperation, final }
+  throw new UsageError('resolve takes either an operation id (with --effect NAME) or --provider-key KEY')
+}
+
+function proofOf(flags: ResolveFlags): ReturnType<typeof notApplied> | ReturnType<typeof found<unknown>> {
+  if ((flags.found === undefined) === (flags.notApplied !== true)) {
+    throw new UsageError('resolve needs either --found <json> or --not-applied')
+  }
+  if (flags.found === undefined) return notApplied()
+  let result: unknown
+  try {
+    result = JSON.parse(flags.found)
+  } catch {
+    throw new UsageError('--found takes JSON, for example \'{"id":"ch_1"}\' or null')
+  }
+  if (losesDigits(flags.found)) throw new UsageError('--found has a number that would lose digits; put it in quotes')
+  return found(result)
+}

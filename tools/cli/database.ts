@@ -1,0 +1,91 @@
+/**
+ * Database: the one that DATABASE_URL names, through the `pg` that the user's project has. `pglite:./data` names the embedded
+ * database of a folder.
+ *
+ * @module
+ */
+
+import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { SILENT_SERVER } from '../../src/adapters/stores/postgres/connection/diagnosis.ts'
+import type { PgPool } from '../../src/adapters/stores/postgres/connection/handle.ts'
+import { looksLikeUrl, serverAt, URL_FORM } from '../../src/adapters/stores/postgres/connection/place.ts'
+import { WARN_AFTER_MS, Watch } from '../../src/domain/transaction/watch.ts'
+import { type CliIo, UsageError } from './io.ts'
+
+interface EndingPool extends PgPool {
+  end(): Promise<void>
+}
+
+interface ServerPool extends EndingPool {
+  readonly totalCount: number
+  on(event: 'error' | 'connect', listener: () => void): unknown
+}
+
+interface PgModule {
+  readonly Pool: new (options: Readonly<Record<string, unknown>>) => ServerPool
+}
+
+const CONNECT_MS = 10_000
+const EMBEDDED = 'pglite:'
+
+/** Runs `use` with a pool of one connection, and closes it. */
+export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<T>): Promise<T> {
+  const connectionString = io.env['DATABASE_URL']
+  if (connectionString === undefined || connectionString === '') {
+    throw new UsageError(
+      `No database: set DATABASE_URL to ${URL_FORM}, or create effectively-once.config.mjs (or .js, .ts) in this folder. The command reads no .env file`,
+    )
+  }
+  const pool = connectionString.startsWith(EMBEDDED)
+    ? await embedded(resolve(io.cwd, connectionString.slice(EMBEDDED.length)))
+    : await served(connectionString, io)
+  try {
+    return await use(pool)
+  } finally {
+    await pool.end()
+  }
+}
+
+async function served(connectionString: string, io: CliIo): Promise<EndingPool> {
+  // The driver would take any other text for a database on the host `base`.
+  if (!looksLikeUrl(connectionString)) {
+    throw new UsageError(
+      `DATABASE_URL is not a URL. Write it as ${URL_FORM} or ${EMBEDDED}FOLDER, with no quotes in the value`,
+    )
+  }
+  const pg = await pgOf(io.cwd)
+  const pool = new pg.Pool({
+    connectionString,
+    max: 1,
+    connectionTimeoutMillis: CONNECT_MS,
+    application_name: 'effectively-once',
+  })
+  pool.on('error', () => {})
+  const watch = new Watch(WARN_AFTER_MS, () => {
+    if (pool.totalCount > 0) io.err(`Still waiting for ${serverAt({ pool })}. ${SILENT_SERVER}`)
+  })
+  pool.on('connect', () => watch.end())
+  return pool
+}
+
+/** A command never creates a database, because the folder name may be a typo. */
+async function embedded(folder: string): Promise<EndingPool> {
+  if (!existsSync(join(folder, 'PG_VERSION')))
+    throw new UsageError(`${folder} has no embedded database in it. Correct the folder in DATABASE_URL`)
+  const { pglite } = await import('../../src/adapters/stores/pglite/index.ts')
+  return pglite(folder, { quiet: true })
+}
+
+async function pgOf(cwd: string): Promise<PgModule> {
+  let path: string
+  try {
+    path = createRequire(join(cwd, 'package.json')).resolve('pg')
+  } catch {
+    throw new UsageError(`The package pg is not installed in ${cwd}. Run: npm install pg`)
+  }
+  const module = (await import(pathToFileURL(path).href)) as { readonly default: PgModule }
+  return module.default
+}

@@ -1,0 +1,37 @@
+/**
+ * Projection: the demo's consumer. One row for each message that was applied; nothing in the table forbids a second.
+ *
+ * @module
+ */
+
+import type { Consumer } from '../../../src/domain/inbox/options.ts'
+import type { World } from './world.ts'
+
+/** The result of one delivery. */
+export interface Told {
+  readonly messageId: string
+  readonly result: string
+}
+
+/** Name under which deliveries are deduplicated. */
+const CONSUMER = 'demo-projection'
+
+export function projectingConsumer(world: World, schema: string, onConsumed: (told: Told) => void): Consumer {
+  return world.once.consumer({
+    name: CONSUMER,
+    source: world.source,
+    pollMs: 100,
+    leaseMs: 1_500,
+    handle: async ({ tx, message }) => {
+      const { orderId } = message.body as { readonly orderId: string }
+      await tx.query({
+        text: `insert into "${schema}".projection (order_id, message_id) values ($1, $2)`,
+        values: [orderId, message.id],
+      })
+    },
+    onEvent: (event) => {
+      if (event.event === 'applied' || event.event === 'duplicate')
+        onConsumed({ messageId: event.id, result: event.event })
+    },
+  })
+}

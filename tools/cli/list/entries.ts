@@ -1,0 +1,142 @@
+/**
+ * The tables of `list` for work that waits for an act of an operator. A row is one operation, call or message.
+ *
+ * @module
+ */
+
+import type { JobSummary } from '../../../src/contracts/store/job.ts'
+import type { UnaccountedEffect } from '../../../src/contracts/store/unaccounted.ts'
+import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
+import { EXPIRED } from '../../../src/domain/operation/expired/permit.ts'
+import { actCommand, age, command, type NextStep, type Table } from '../table.ts'
+import { NO_KIND } from './groups.ts'
+import { callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
+
+export interface Entries extends Quarantined {
+  readonly operations: readonly JobSummary[]
+  readonly effects: readonly UnaccountedEffect[]
+}
+
+export const ENTRY_LISTS: readonly (keyof Entries)[] = ['operations', 'effects', 'outbox', 'inbox']
+
+export const ENTRY_TABLES: Record<keyof Entries, (entries: Entries) => Table> = {
+  operations: operationTable,
+  effects: effectTable,
+  outbox: outboxTable,
+  inbox: inboxTable,
+}
+
+/** No process has the operation, and no worker would take it, even after a `resolve` or `redrive`. */
+export function needsCaller(job: Pick<JobSummary, 'kind' | 'leaseLeftMs' | 'dueInMs'> & { state: string }): boolean {
+  return job.leaseLeftMs === null && (job.kind === null || (job.state === 'processing' && job.dueInMs === null))
+}
+
+/** `whenExpired: 'keep'` has parked it. Nothing has failed, and it must not run before a person has checked it. */
+export function isKept({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {
+  return state === 'parked' && reason === EXPIRED
+}
+
+/** Stored reasons that are names of this package's internal errors. */
+const REASONS: ReadonlyMap<string | null, string> = new Map([
+  ['NotFinal', 'the handler threw or answered 5xx'],
+  ['RequestRefused', 'the handler answered a 4xx that is not stored'],
+  ['NotBegun', 'the request stored no call and no transaction'],
+])
+
+export function reasonText(reason: string | null): string | null {
+  return REASONS.get(reason) ?? reason
+}
+
+function operationTable({ operations }: Entries): Table {
+  const others = operations.filter((job) => !isKept(job))
+  return {
+    title: 'Unfinished operations',
+    next: [
+      ['See the steps, calls and history of one', command('show ID')],
+      ...(operations.some(({ unknownEffects }) => unknownEffects.length > 0) ? [resolveStep()] : []),
+      ...(operations.some(isKept) ? [expiredStep()] : []),
+      ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
+      ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
+    ],
+    columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'REASON', 'CALLS WITHOUT A KNOWN RESULT'],
+    rows: operations.map((job) => [
+      job.id,
+      job.state === 'processing' && needsCaller(job) ? 'needs-caller' : job.state,
+      age(job.ageMs),
+      job.scope,
+      job.key ?? '-',
+      job.kind ?? NO_KIND,
+      reasonText(job.reason) ?? '-',
+      job.unknownEffects
+        .map((effect) => `${effect.name} (${age(effect.ageMs)}, provider key ${effect.providerKey})`)
+        .join(', '),
+    ]),
+  }
+}
+
+function effectTable({ effects }: Entries): Table {
+  return {
+    title: 'Calls to a provider that took effect in addition to the recorded one, or may have',
+    next: [['Refund or accept the call, then close it', actCommand('account PROVIDER_KEY')]],
+    columns: ['OPERATION', 'AGE', 'SCOPE', 'EFFECT', 'TOOK EFFECT', 'PROVIDER KEY'],
+    rows: effects.map(({ id, scope, effect, providerKey, applied, ageMs }) => [
+      id,
+      age(ageMs),
+      scope,
+      effect,
+      applied ? 'yes' : 'perhaps',
+      providerKey,
+    ]),
+  }
+}
+
+function outboxTable({ outbox }: Entries): Table {
+  return {
+    title: 'Messages that could not be published (outbox)',
+    next: [
+      [
+        'Fix the cause and send the message again, or delete it',
+        actCommand('redrive ID --outbox'),
+        actCommand('discard ID --outbox'),
+      ],
+    ],
+    columns: ['ID', 'SINCE', 'TOPIC', 'BLOCKS ITS KEY', 'REASON', 'LAST ERROR'],
+    rows: outbox.map(({ id, quarantinedAtMs, topic, reason, lastError, stopsKey }) => [
+      id,
+      new Date(quarantinedAtMs).toISOString(),
+      topic,
+      stopsKey ? 'yes' : 'no',
+      reason,
+      lastError ?? '-',
+    ]),
+  }
+}
+
+const EXPIRED_MESSAGE: NextStep = [
+  'An expired message may have been applied before. Look in your own data before a redrive',
+]
+
+function inboxTable({ inbox }: Entries): Table {
+  return {
+    title: 'Messages that a consumer could not process (inbox)',
+    next: [
+      [
+        'Fix the cause and send the message to its consumer again, or delete it',
+        actCommand('redrive ID --inbox'),
+        actCommand('discard ID --inbox'),
+      ],
+      ...(inbox.some(({ reason }) => reason === 'expired') ? [EXPIRED_MESSAGE] : []),
+    ],
+    columns: ['ID', 'SINCE', 'CONSUMER', 'TOPIC', 'MESSAGE ID', 'REASON', 'ORDERING KEY', 'LAST ERROR'],
+    rows: inbox.map(({ id, quarantinedAt, consumer, topic, messageId, reason, orderingKey, lastError }) => [
+      id,
+      quarantinedAt.toISOString(),
+      consumer,
+      topic,
+      messageId ?? '-',
+      reason,
+      orderingKey,
+      lastError ?? '-',
+    ]),
+  }
+}

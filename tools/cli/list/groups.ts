@@ -1,0 +1,124 @@
+/**
+ * The tables of `list` for work that continues by itself when its cause is fixed. A row is a group of any size.
+ *
+ * @module
+ */
+
+import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/inspector.ts'
+import { age, command, type NextStep, type Table } from '../table.ts'
+import { GROUP_STEPS } from './next-steps.ts'
+
+type Columns = Record<string, (group: Standstill) => string | number | undefined>
+/** A state with its own layout is left out of the table of its place. */
+type Layout = readonly [of: StandstillPlace | StandstillState, title: string, columns: Columns]
+
+export const NO_KIND = 'request or once.run'
+/** Processes poll, so an attempt is not overdue before this many milliseconds. */
+const LATE_MS = 2_000
+
+const SIZE: Columns = {
+  STATE: ({ state }) => state,
+  COUNT: ({ count }) => count,
+  OLDEST: ({ oldestMs }) => age(oldestMs),
+}
+const TRIES: Columns = {
+  TRIES: ({ first }) => (first.attempts === 0 ? undefined : first.attempts),
+  'NEXT TRY': ({ first }) => nextTry(first.dueInMs),
+  'LAST ERROR': ({ first }) => first.lastError,
+}
+const MESSAGE: Columns = { 'OLDEST ID': ({ first }) => first.id, 'ORDERING KEY': ({ first }) => first.key, ...TRIES }
+
+const LAYOUTS: readonly Layout[] = [
+  [
+    'read-only',
+    'Databases that refuse writes',
+    { STATE: ({ state }) => state, DATABASE: ({ first }) => first.id, CAUSE: ({ name }) => name },
+  ],
+  [
+    'operations',
+    'Jobs and calls that stand still',
+    {
+      ...SIZE,
+      KIND: kindOf,
+      'OLDEST ID': ({ first }) => first.id,
+      SCOPE: ({ first }) => first.scope,
+      KEY: ({ first }) => first.key,
+      CALL: ({ first }) => first.effect,
+      'PROVIDER KEY': ({ first }) => first.providerKey,
+      ...TRIES,
+    },
+  ],
+  ['outbox', 'Events that wait to be published', { ...SIZE, TOPIC: ({ name }) => name, ...MESSAGE }],
+  [
+    'inbox',
+    'Messages that wait for a consumer or listener',
+    { ...SIZE, CONSUMER: ({ consumer }) => consumer, TYPE: ({ name }) => name, ...MESSAGE },
+  ],
+  [
+    'key-stopped',
+    'Messages that wait for an earlier one with their ordering key',
+    {
+      ...SIZE,
+      'ORDERING KEY': ({ first }) => first.key,
+      AT: ({ consumer }) => consumer ?? 'the relay',
+      'WAIT FOR': ({ name }) => name,
+      'WITH ID': ({ first }) => first.id,
+    },
+  ],
+  [
+    'transactions',
+    'Open transactions',
+    {
+      STATE: ({ state }) => state,
+      PID: ({ first }) => first.id,
+      AGE: ({ oldestMs }) => age(oldestMs),
+      SESSION: ({ name }) => name,
+    },
+  ],
+]
+
+export const isEntryGroup = ({ state }: Standstill): boolean => !(state in GROUP_STEPS)
+
+export function groupTables(standstills: readonly Standstill[]): Table[] {
+  return LAYOUTS.map(([of, title, columns]) => {
+    const groups = standstills.filter(
+      (group) => !isEntryGroup(group) && of === (LAYOUTS.some(([own]) => own === group.state) ? group.state : group.of),
+    )
+    const next = Object.entries(GROUP_STEPS)
+      .filter(([state]) => groups.some((group) => group.state === state))
+      .map(([state, [task, ...commands]]): NextStep => [`${state}: ${task}`, ...commands])
+    return tableOf(title, columns, groups, next)
+  })
+}
+
+/** Sums up a list of single entries that was cut off. */
+export function totalTable(groups: readonly Standstill[]): Table {
+  const columns: Columns = {
+    ...SIZE,
+    CONSUMER: ({ consumer }) => consumer,
+    NAME: (group) => (group.of === 'operations' ? kindOf(group) : group.name),
+  }
+  return tableOf('In total', columns, groups, [])
+}
+
+function tableOf(title: string, columns: Columns, groups: readonly Standstill[], next: readonly NextStep[]): Table {
+  const sum = (numbers: Iterable<number>) => [...numbers].reduce((total, one) => total + one, 0)
+  const hidden = sum(new Map(groups.map((one) => [`${one.of} ${one.state}`, one.groups])).values()) - groups.length
+  const more: NextStep[] =
+    hidden > 0 ? [[`Rows that are left out: ${hidden}. To see more`, command('list --limit 1000')]] : []
+  return {
+    title: `${title}: ${hidden > 0 ? 'more than ' : ''}${sum(groups.map(({ count }) => count))}`,
+    columns: Object.keys(columns),
+    rows: groups.map((group) => Object.values(columns).map((cell) => cell(group))),
+    next: [...more, ...next],
+  }
+}
+
+function kindOf({ name, version }: Standstill): string {
+  return name === undefined ? NO_KIND : `${name} (version ${version})`
+}
+
+function nextTry(dueInMs: number | undefined): string | undefined {
+  if (dueInMs === undefined) return undefined
+  return dueInMs < -LATE_MS ? 'overdue' : `in ${age(Math.max(0, dueInMs))}`
+}

@@ -1,0 +1,108 @@
+/**
+ * The next step for each state of `list` and `show`. docs/reference/cli.md has the same states.
+ *
+ * @module
+ */
+
+import type { StandstillState } from '../../../src/contracts/store/inspector.ts'
+import { actCommand, command, type NextStep } from '../table.ts'
+
+/** States whose operations and messages `list` shows one by one, because an operator acts on each. */
+type EntryState = 'unknown' | 'parked' | 'needs-caller' | 'unaccounted' | 'quarantined'
+
+export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep> = {
+  'no-worker': [
+    'No worker takes these jobs. Start once.worker with this kind and version. If one runs, read its log: it is busy (raise concurrency), or gets no database connection, as when hanging handlers hold the pool',
+  ],
+  'job-fails': [
+    'Workers retry these jobs until they are parked. Fix the cause. To retry one at once',
+    actCommand('redrive ID'),
+  ],
+  'job-hangs': [
+    'These jobs do not end, while others wait for a worker. Check what their handler waits for, or raise concurrency',
+    command('show ID'),
+  ],
+  'call-hangs': [
+    'The provider gives no result, or the calling process has just died. Check the provider, and do not repeat the call by hand',
+    command('show ID'),
+  ],
+  'hangs-after-call': [
+    'A call has taken effect, and the handler has stored nothing since, or its process has just died. Check what it waits for, and that a route sends a response',
+    command('show ID'),
+  ],
+  'call-fails': [
+    'These calls failed without taking effect, and their callers got an error. Check the provider, and after 401 or 403 the API key',
+    command('show ID'),
+  ],
+  'no-relay': [
+    'No relay takes these events. If one runs, read its log: it cannot reach the broker, or gets no database connection. Otherwise call once.listen in your program, or',
+    'await once.relay({ broker }).start()',
+  ],
+  'relay-stalled': [
+    'A relay holds these events but publishes none: its broker is away, a transaction blocks it, or it has just died. Read its log',
+  ],
+  'other-cluster': [
+    'This database was moved, upgraded or copied. If the original still publishes, see reset-copy --help. If this one replaces it',
+    actCommand('adopt'),
+  ],
+  'no-queue': [
+    'No queue or listener takes this topic. Bind a queue or add a listener, and the relay retries. To retry one at once',
+    actCommand('redrive ID --outbox'),
+  ],
+  'broker-refuses': [
+    'Make room in the queue or correct the rights at the broker, and the relay retries. To retry one at once',
+    actCommand('redrive ID --outbox'),
+  ],
+  unconfirmed: ['The broker does not confirm these events. Check the queues of this topic; the relay retries'],
+  'no-consumer': [
+    'No process takes these messages. Start the consumer or listener with this name. If it runs, read its log: it may get no database connection',
+  ],
+  'no-handler': ["The consumer has no handler for this type. Add one to handlers, or set otherTypes: 'ignore'"],
+  'handler-fails': ['The handler throws. Fix it; the consumer retries, and quarantines the message after attemptsMax'],
+  'handler-hangs': [
+    'The handler has not returned, or its process has just died. Check that process; the message is retried after handlerTimeoutMs or leaseMs',
+  ],
+  'key-stopped': ['Fix the message that they wait for, which another table explains. They then follow in their order'],
+  blocking: [
+    'Other sessions wait for its locks. End it in its program, or roll it back in psql',
+    'select pg_terminate_backend(PID);',
+  ],
+  'transaction-hangs': [
+    'A handler has not ended, and holds a connection of its pool. Check what it waits for, and that a route sends a response. The log of its program names it',
+  ],
+  'read-only': [
+    'Nothing can be stored over this connection. If your program uses the same one, connect to the primary server or turn the setting off. Some providers turn it on when the disk is full',
+  ],
+  'left-open': [
+    'It holds back its events, or keeps deleted rows from being removed. Commit it in its program, or roll it back in psql',
+    'select pg_terminate_backend(PID);',
+  ],
+}
+
+export function resolveStep(id = 'ID', effect = 'NAME'): NextStep {
+  return [
+    'Look up a call without a known result at the provider, then store its result',
+    actCommand(`resolve ${id} --effect ${effect} --found JSON`),
+    actCommand(`resolve ${id} --effect ${effect} --not-applied`),
+  ]
+}
+
+export function redriveStep(id = 'ID'): NextStep {
+  return ['Fix the cause of a parked operation, then let it continue', actCommand(`redrive ${id}`)]
+}
+
+export function expiredStep(id = 'ID'): NextStep {
+  return [
+    'An expired key may be a repeat whose record is gone. Look in your own data, then let it run, or close it as done before',
+    actCommand(`redrive ${id}`),
+    actCommand(`resolve ${id} --found JSON`),
+  ]
+}
+
+/** Only an operation that already has a finishing job is sure to have a stored payload. */
+export function callerStep(jobs: readonly { readonly kind: string | null }[], id = 'ID'): NextStep {
+  return [
+    'A request or once.run continues when its caller repeats it with the same key. If the caller does not, let a job finish it',
+    actCommand(`finish ${id} --job KIND${jobs.some(({ kind }) => kind === null) ? ' --payload JSON' : ''}`),
+  ]
+}

@@ -1,0 +1,57 @@
+/**
+ * The output of `list`: one table for each kind of trouble, with the command that ends it. Payloads are never shown.
+ *
+ * @module
+ */
+
+import type { Standstills } from '../../src/domain/standstill/standstills.ts'
+import type { CliIo } from './io.ts'
+import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
+import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
+import { command, jsonLine, type NextStep, paragraphs, printable, tableText } from './table.ts'
+
+export interface Listed extends Entries, Partial<Standstills> {}
+
+interface View {
+  /** No filter has left anything out. */
+  readonly isWhole?: boolean
+  /** A list of this length may be cut off. */
+  readonly limit?: number
+}
+
+const NOT_CHECKED =
+  'Not checked: messages at the broker, free disk space, handlers that hang outside a transaction before their first ' +
+  'call, and, without pg_read_all_stats, transactions of other roles. Read the log of your program too.'
+
+export function printList(listed: Listed, json: boolean, io: CliIo, view: View = {}): void {
+  if (json) {
+    const operations = listed.operations.map((job) => ({ ...job, fence: String(job.fence) }))
+    io.out(jsonLine({ ...listed, operations }))
+    return
+  }
+  const { standstills = [], unread = [] } = listed
+  const text = paragraphs([
+    ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
+    ...groupTables(standstills).map(tableText),
+    unread
+      .map(({ of, cause }) => `The list is incomplete. Could not inspect the ${of}: ${printable(cause)}`)
+      .join('\n'),
+  ])
+  if (text !== '') io.out(text)
+  else if (view.isWhole === true) {
+    io.out('Nothing needs attention.')
+    io.err(NOT_CHECKED)
+  } else io.out(`Nothing matches. To see everything: ${command('list')}`)
+}
+
+function entriesText(listed: Listed, of: keyof Entries, { limit }: View): string {
+  const table = ENTRY_TABLES[of](listed)
+  const { title, rows, next = [] } = table
+  if (rows.length !== limit) return tableText({ ...table, title: `${title}: ${rows.length}` })
+  const page = of === 'operations' || of === 'inbox' ? `--after ${listed[of].at(-1)?.id}` : '--limit 1000'
+  const more: NextStep = ['To see more, add these options to list', `--only ${of} ${page}`]
+  return paragraphs([
+    tableText({ ...table, title: `${title}: the first ${limit}`, next: [...next, more] }),
+    tableText(totalTable((listed.standstills ?? []).filter((group) => group.of === of && isEntryGroup(group)))),
+  ])
+}

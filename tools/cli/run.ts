@@ -1,0 +1,56 @@
+/**
+ * Run: one command line from its words to its exit code.
+ *
+ * @module
+ */
+
+import { Command, CommanderError } from 'commander'
+import { isOnceError } from '../../src/shared/errors.ts'
+import { printable } from '../drill/printable.ts'
+import * as commands from './commands.ts'
+import { type CliIo, EXIT, ToldError, UsageError } from './io.ts'
+
+const EXIT_CODES = `
+Exit codes: 0 success, 1 failure, 2 wrong arguments or configuration, 130 or 143 stopped by SIGINT or SIGTERM.`
+
+/** Runs the arguments of the command line and returns the exit code. Never throws. */
+export async function run(words: readonly string[], version: string, io: CliIo): Promise<number> {
+  const program = new Command('effectively-once')
+    .description('Creates the tables, publishes messages, and shows and repairs what is stuck.')
+    .version(version)
+    .addHelpText('after', EXIT_CODES)
+    .exitOverride()
+    .configureOutput({ writeOut: (text) => io.out(text.trimEnd()), writeErr: (text) => io.err(text.trimEnd()) })
+  for (const register of Object.values(commands)) register(program, io)
+  // Sub-commands do not inherit it from a parent that got it later.
+  inherit(program)
+  try {
+    await program.parseAsync(words, { from: 'user' })
+    return EXIT.done
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.done : EXIT.usage
+    if (error instanceof ToldError) return EXIT.failed
+    printError(error, words.includes('--json'), io)
+    return error instanceof UsageError || error instanceof TypeError ? EXIT.usage : EXIT.failed
+  }
+}
+
+function inherit(parent: Command): void {
+  for (const command of parent.commands) {
+    command.exitOverride().configureOutput(parent.configureOutput())
+    inherit(command)
+  }
+}
+
+function printError(error: unknown, json: boolean, io: CliIo): void {
+  const message = error instanceof Error ? error.message : String(error)
+  if (isOnceError(error)) {
+    const { code, retryable, hint, docs } = error
+    if (json) io.out(JSON.stringify({ error: { code, message, retryable, hint, docs } }))
+    else io.err(`error: ${message}\n  See ${docs}`)
+    return
+  }
+  if (json) io.out(JSON.stringify({ error: { message } }))
+  // The message can hold the output of a drilled handler.
+  else io.err(`error: ${printable(message)}`)
+}

@@ -1,0 +1,35 @@
+/**
+ * The cases that every store of leased operations must pass.
+ *
+ * @module
+ */
+
+import type { ConformanceCase } from '../case.ts'
+import type { StoreHarness } from './harness.ts'
+import { jobCallCases } from './job-call.cases.ts'
+import { jobClaimCases } from './job-claim.cases.ts'
+import { jobDueCases } from './job-due.cases.ts'
+import { jobEffectCases } from './job-effect.cases.ts'
+import { jobFormerKeyCases } from './job-former-key.cases.ts'
+import { jobHandOverCases } from './job-hand-over.cases.ts'
+import { jobOperatorCases } from './job-operator.cases.ts'
+import { jobParkCases } from './job-park.cases.ts'
+import { jobRepairCases } from './job-repair.cases.ts'
+import { jobReplaceCases } from './job-replace.cases.ts'
+import { jobStepCases } from './job-step.cases.ts'
+import { jobDigestCases } from './member-digests.cases.ts'
+
+export const jobCases: readonly ConformanceCase<StoreHarness>[] = [
+  ...jobClaimCases,
+  ...jobStepCases,
+  ...jobEffectCases,
+  ...jobDueCases,
+  ...jobHandOverCases,
+  ...jobParkCases,
+  ...jobReplaceCases,
+  ...jobFormerKeyCases,
+  ...jobCallCases,
+  ...jobOperatorCases,
+  ...jobRepairCases,
+  ...jobDigestCases,
+]

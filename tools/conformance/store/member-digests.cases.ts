@@ -1,0 +1,75 @@
+/**
+ * Digests of members: a store keeps them with the fingerprint, in whichever way the record is written.
+ *
+ * @module
+ */
+
+import assert from 'node:assert/strict'
+import type { NewJob } from '../../../src/contracts/store/job.ts'
+import type { ConformanceCase } from '../case.ts'
+import type { StoreHarness } from './harness.ts'
+import { markOf, OPTIONS, waitingOf, withInbox } from './inbox-setup.ts'
+import { jobOf, recordOf, withJobs } from './job-setup.ts'
+
+function textOf(digests: Uint8Array | undefined): string {
+  return Buffer.from(digests ?? []).toString()
+}
+
+function digested(text: string, job: NewJob = jobOf()): NewJob {
+  return { ...job, fingerprint: { ...job.fingerprint, keyId: 'k1', memberDigests: Buffer.from(text) } }
+}
+
+export const jobDigestCases: readonly ConformanceCase<StoreHarness>[] = [
+  {
+    name: 'R04: the digests of members stay with a job that is claimed, enqueued, replaced or completed',
+    run: (harness) =>
+      withJobs(harness, async ({ opened, jobs, claim, find }) => {
+        const stored = async ({ id }: NewJob) =>
+          textOf((await opened.store.operations.lookup(id))?.fingerprint.memberDigests)
+        const [claimed, first, second, inner] = [digested('claimed'), digested('first'), jobOf(), digested('inner')]
+        const lease = await claim(claimed)
+        assert.equal(textOf((await find(claimed.id)).fingerprint.memberDigests), 'claimed')
+        await jobs.complete(lease, recordOf(claimed, lease.token))
+        await Promise.all([jobs.enqueue(first, 0), jobs.enqueue(second, 0)])
+        await opened.transaction((tx) => jobs.enqueueIn(tx, inner, 0))
+        assert.deepEqual(await Promise.all([claimed, first, second, inner].map(stored)), [
+          'claimed',
+          'first',
+          '',
+          'inner',
+        ])
+        assert.equal(await jobs.replace(digested('replaced', jobOf({ id: first.id })), 0), 'replaced')
+        assert.equal(await stored(first), 'replaced')
+        if (jobs.latest === undefined) return
+        assert.equal(await jobs.latest(digested('latest', jobOf({ id: first.id })), 0), 'replaced')
+        assert.equal(await stored(first), 'latest')
+        assert.equal(await jobs.latest(digested('behind', jobOf({ id: claimed.id })), 0), 'started')
+        assert.equal(await stored(claimed), 'claimed')
+      }),
+  },
+]
+
+export const inboxDigestCases: readonly ConformanceCase<StoreHarness>[] = [
+  {
+    name: 'R33: the digests of members stay with a mark, alone and in a batch, and with a waiting row',
+    run: (harness) =>
+      withInbox(harness, async ({ inbox, apply }) => {
+        if (inbox.firstContent === undefined) return
+        const marks = 'abcdefg'.split('').map((text) => markOf(text, { memberDigests: Buffer.from(text) }))
+        const runs = marks.map((mark) => ({ mark }))
+        const lazy = { ...OPTIONS, marksFirst: false }
+        await apply(runs.slice(0, 1))
+        await apply(runs.slice(1, 2), lazy)
+        await apply([...runs.slice(2, 4), { mark: markOf() }])
+        await apply(runs.slice(4, 6), lazy)
+        await inbox.wait(marks.slice(6).map((mark) => waitingOf(mark)))
+        for (const [index, mark] of marks.entries()) {
+          const first = await inbox.firstContent(mark.id)
+          assert.equal(textOf(first?.memberDigests), textOf(mark.memberDigests))
+          assert.equal(textOf(first?.fingerprint), textOf(mark.fingerprint))
+          assert.equal(first?.waits, index === 6)
+        }
+        assert.equal(await inbox.firstContent(markOf().id), undefined)
+      }),
+  },
+]

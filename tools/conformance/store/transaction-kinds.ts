@@ -1,0 +1,105 @@
+/**
+ * The four kinds of guarded transaction, in the one shape that ./transaction.cases.ts needs.
+ *
+ * @module
+ */
+
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { openInbox, openOperation, openStep } from '../../../src/contracts/store/open.ts'
+import { isFinished } from '../../../src/contracts/store/operation.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
+import type { AnyVerdict, GuardedTransaction } from '../../../src/contracts/store/transaction.ts'
+import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
+import { markOf, OPTIONS } from './inbox-setup.ts'
+import { jobOf, LEASE_MS, recordOf, stepOf } from './job-setup.ts'
+
+export interface TransactionKind {
+  readonly name: string
+  /** The guarantees that the cases prove for this kind. */
+  readonly ids: string
+  readonly allowed: AnyVerdict
+  /** The verdict that refuses the work, and its cause. Absent if the kind has no question. */
+  readonly refusal?: { readonly verdict: AnyVerdict; readonly after: 'a commit' | 'the lease' }
+  /** A new operation, request, message or step. */
+  subject(store: Store<unknown>): Promise<Subject>
+}
+
+export interface Subject {
+  readonly record: unknown
+  readonly open: () => Promise<GuardedTransaction<unknown, AnyVerdict, unknown>>
+  /** Asserts that the store has exactly the record that a commit leaves, or none. */
+  readonly assertRecord: (isCommitted: boolean) => Promise<void>
+}
+
+const idleTimeoutMs = 30_000
+
+export const OPERATION: TransactionKind = {
+  name: 'an operation',
+  ids: 'I1, I4',
+  allowed: 'claimed',
+  refusal: { verdict: 'recorded', after: 'a commit' },
+  subject: async (store) => operationSubject(store, true),
+}
+
+export const WITHOUT_KEY: TransactionKind = {
+  name: 'a route without a key',
+  ids: 'I1',
+  allowed: 'claimed',
+  subject: async (store) => operationSubject(store, false),
+}
+
+export const MESSAGE: TransactionKind = {
+  name: 'a message',
+  ids: 'I9, R30',
+  allowed: ['new'],
+  refusal: { verdict: ['duplicate'], after: 'a commit' },
+  async subject({ inbox }) {
+    const mark = markOf()
+    return {
+      record: undefined,
+      open: () => openInbox(inbox, [{ mark }], { ...OPTIONS, marksFirst: false }),
+      assertRecord: async (isCommitted) =>
+        assert.deepEqual(await inbox.lookup([mark]), [isCommitted ? 'duplicate' : 'new']),
+    }
+  },
+}
+
+export const STEP: TransactionKind = {
+  name: 'a step',
+  ids: 'SC48, I1, I5',
+  allowed: 'held',
+  refusal: { verdict: 'fenced', after: 'the lease' },
+  async subject({ jobs }) {
+    const job = jobOf()
+    const claim = await jobs.claim(job, LEASE_MS)
+    assert(claim.kind === 'claimed')
+    const { fence } = claim
+    const record = stepOf('book', { position: 3 })
+    return {
+      record,
+      open: () => openStep(jobs, { id: job.id, token: job.token, fence }, { idleTimeoutMs }),
+      assertRecord: async (isCommitted) =>
+        assert.deepEqual([...(await jobs.steps(job.id))], isCommitted ? [{ ...record, fence }] : []),
+    }
+  },
+}
+
+function operationSubject({ operations }: Store<unknown>, hasKey: boolean): Subject {
+  const attempt = { id: randomUUID(), scope: '["conformance"]', token: randomUUID(), fingerprint: fingerprint(1) }
+  const { value, mode } = attempt.fingerprint
+  const record = recordOf(jobOf({ id: attempt.id, fingerprint: { value, mode, keyId: null } }), attempt.token)
+  return {
+    record: hasKey ? record : undefined,
+    open: () => openOperation(operations, attempt, { gated: hasKey, idleTimeoutMs }),
+    async assertRecord(isCommitted) {
+      const found = await operations.lookup(attempt.id)
+      if (!hasKey || !isCommitted) return assert.equal(found, undefined)
+      assert(found !== undefined && isFinished(found))
+      assert.deepEqual(
+        [found.outcome, found.token, [...found.fingerprint.value]],
+        [record.outcome, record.token, [...value]],
+      )
+    },
+  }
+}

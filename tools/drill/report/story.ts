@@ -1,0 +1,117 @@
+/**
+ * Story: findings and runs as text for the terminal.
+ *
+ * @module
+ */
+
+import type { Advice, KnownWindows } from '../advice/advise.ts'
+import { type DrillResult, drillToken } from '../drill.ts'
+import { oneLine, printable } from '../printable.ts'
+import type { WindowResult } from '../result.ts'
+import type { RunResult } from '../run/execute.ts'
+import { eventLines } from './event-text.ts'
+import { adviceFor, type Exit, exits, type Finding } from './findings.ts'
+
+const WIDTH = 60
+const VERDICT_WIDTH = 'RESPONSE DIFFERS'.length
+const PRINTED_LINES = 8
+const LINE_CHARS = 200
+const BY_CHANCE =
+  '   Deliveries at once do not always overlap. To be sure, run the drill with --only "delivered twice".'
+
+/** A window that was run again: its verdict, its steps, and what to fix. */
+export function replayLines(window: WindowResult, known: KnownWindows): readonly string[] {
+  const advice = [adviceFor(window, known) ?? [], exits({ windows: [window] })].flat()
+  const byChance = window.passed && window.window.fault === 'at-once' ? [BY_CHANCE] : []
+  const told = window.run === undefined ? [] : steps(window.run)
+  return [headline(window), ...told, ...advice.flatMap(adviceLines), ...byChance]
+}
+
+function headline(window: WindowResult): string {
+  const seconds = ((window.run?.tookMs ?? 0) / 1_000).toFixed(1)
+  return `${window.passed ? 'ok  ' : 'FAIL'} ${oneLine(window.name).padEnd(WIDTH)} ${verdictText(window)}  ${seconds} s`
+}
+
+/** One finding: its everyday window step by step, what to fix, and how to run it again. */
+export function findingLines(finding: Finding, drill: Pick<DrillResult, 'path'>, folder: string): readonly string[] {
+  const { verdict, window } = finding
+  return [
+    `${verdict}: ${oneLine(window.name)}`,
+    ...(window.run === undefined ? [] : steps(window.run)),
+    ...adviceLines(finding),
+    againLine(drill, window, folder),
+  ]
+}
+
+/** One way in which a process ended by itself, with its cure. */
+export function exitLines(exit: Exit, drill: Pick<DrillResult, 'path'>, folder: string): readonly string[] {
+  const count = exit.also.length + 1
+  return [
+    `NOTE: the process ended by itself in ${count} ${count === 1 ? 'window' : 'windows'}, such as: ${oneLine(exit.window.name)}`,
+    ...adviceLines(exit),
+    againLine(drill, exit.window, folder),
+  ]
+}
+
+const adviceLines = ({ sentence, docs }: Advice): readonly string[] => [`   fix: ${sentence}`, `   guide: ${docs}`]
+
+export const againLine = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
+  `   again: ${replayCommand(drill, window, folder)}`
+
+export const replayCommand = (drill: Pick<DrillResult, 'path'>, window: WindowResult, folder: string): string =>
+  `npx --no effectively-once drill replay ${drillToken(drill, window, folder)}`
+
+/** Every window with its verdict and its token, one on each line. */
+export function tokenLines(result: Pick<DrillResult, 'path' | 'windows'>, folder: string): readonly string[] {
+  return result.windows.map(
+    (window) => `${verdictText(window).padEnd(VERDICT_WIDTH)} ${drillToken(result, window, folder)}`,
+  )
+}
+
+/** The run as numbered steps. */
+export function steps({ events, ended, output }: RunResult): readonly string[] {
+  const numbered = shortened(eventLines(events)).map((line, index) => `  ${String(index + 1).padStart(2)}. ${line}`)
+  const reasons = new Set(
+    ended
+      .filter(({ reason }) => reason !== '')
+      .map(({ reason }) => `      not finished: ${oneLine(reason, LINE_CHARS)}`),
+  )
+  const printed = printable(output).trim()
+  const last = printed
+    .split('\n')
+    .slice(-PRINTED_LINES)
+    .map((line) => `        ${line.slice(0, LINE_CHARS).trimEnd()}`)
+  return [...numbered, ...reasons, ...(printed === '' ? [] : ['      printed:', ...last])]
+}
+
+/** The verdict, or the reason why it is missing. */
+export function verdictText({ verdict, reached }: WindowResult): string {
+  if (verdict === undefined) return 'NOT RUN'
+  return reached ? verdict : 'NOT REACHED'
+}
+
+/** Longest group of steps that is looked for as a repetition. */
+const GROUP_MAX = 16
+
+/** Prints consecutive repetitions only once. */
+function shortened(lines: readonly string[]): readonly string[] {
+  // Repetitions differ only in their position numbers.
+  const alike = lines.map((line) => line.replaceAll(/\b(sql|amqp|redis|socket):\d+:/g, '$1:'))
+  const out: string[] = []
+  for (let at = 0; at < lines.length; ) {
+    let [size, times] = [1, 1]
+    for (let length = 1; length <= GROUP_MAX && times === 1; length += 1) {
+      const group = alike.slice(at, at + length).join('\n')
+      let repeats = 1
+      while (alike.slice(at + repeats * length, at + (repeats + 1) * length).join('\n') === group) repeats += 1
+      if (repeats > 1) [size, times] = [length, repeats]
+    }
+    out.push(...lines.slice(at, at + size))
+    if (times > 1)
+      out.push(
+        `(${size === 1 ? 'the same' : `the last ${size} steps`} ${times === 2 ? 'once' : `${times - 1} times`} more)`,
+      )
+    at += size * times
+  }
+  return out
+}

@@ -1,0 +1,167 @@
+/**
+ * Campaign: chooses the windows of a handler and runs them, several at once, until each has a verdict or the drill ends.
+ *
+ * @module
+ */
+
+import { DrillRefused } from '../refuse.ts'
+import { resultOf, type WindowResult } from '../result.ts'
+import { firstFaultOf, matching, named, namesPair, withEqualOnes } from './choose.ts'
+import { everydayWindows } from './everyday.ts'
+import { execute, PLAIN, type RunResult } from './execute.ts'
+import { deliveryWindows, type FoundWindow, isAtExchange, pairsOf, windowsOf } from './find-windows.ts'
+import { isGood } from './judge.ts'
+import { inPool } from './pool.ts'
+import type { Resources } from './resources.ts'
+import type { Tally } from './tally.ts'
+import { type Fault, faultText, type Window, windowName } from './window.ts'
+
+export type { WindowResult }
+
+export interface CampaignOptions {
+  /** Also inject a second fault during the recovery from the first. */
+  readonly pairs: boolean
+  /** Name of the window to begin with. */
+  readonly first: string | undefined
+  /** Names of windows, or parts of names. Empty: all. */
+  readonly only: readonly string[]
+  readonly quick: boolean
+  readonly bail: boolean
+  /** No window starts after the drill has run for this many milliseconds. */
+  readonly budgetMs: number
+}
+
+export const NO_FAULT: FoundWindow = { window: PLAIN, name: windowName(PLAIN) }
+
+/** Most runs for a window that is not reached: the steps of a handler may depend on timing. */
+const TRIES = 3
+/** The drill ends after errors in this many windows, because they probably have one cause. */
+const ERRORS_MAX = 3
+
+/** Runs the windows found in the trace of `plain`, the run without faults. */
+export async function campaign(
+  resources: Resources,
+  plain: RunResult,
+  tally: Tally,
+  options: CampaignOptions,
+): Promise<void> {
+  const { only, quick } = options
+  const pairs = options.pairs || only.some(namesPair)
+  const trace = plain.traces[0]?.boundaries ?? []
+  const all = windowsOf(resources.drill, trace)
+  const found = all.filter(({ window }) => isPossible(resources, window))
+  const everyday = everydayWindows(resources.written, tally.result().trace, found)
+  tally.learn({ notTried: notTried(resources, all, pairs) })
+  const wanted = only.length > 0 ? named([NO_FAULT, ...found], only.map(firstFaultOf)) : quick ? everyday : found
+  const chosen = withEqualOnes(found, wanted)
+  tally.plan(found, chosen)
+  const ordered = [...new Set([...everyday.filter((one) => chosen.includes(one)), ...chosen])]
+  await runAll(resources, ordered, tally, { ...options, pairs })
+  if (pairs) await runPairs(resources, tally, options)
+}
+
+async function runPairs(resources: Resources, tally: Tally, options: CampaignOptions): Promise<void> {
+  const { windows } = tally.result()
+  const found = windows.flatMap(({ window, run, passed }) =>
+    run !== undefined && passed && ['kill', 'lost', 'reset'].includes(window.fault)
+      ? pairsOf(resources.drill, window, run.traces)
+      : [],
+  )
+  const names = options.only.filter(namesPair)
+  // If the first fault did not pass, its pairs are unknown, and the name may be right.
+  const allPassed = windows.every(({ passed, leftOut }) => passed || leftOut)
+  const matches = allPassed ? named(found, names) : names.flatMap((name) => matching(found, name))
+  const chosen = names.length === 0 ? found : withEqualOnes(found, matches)
+  tally.plan(found, chosen)
+  await runAll(resources, chosen, tally, { ...options, pairs: false })
+}
+
+/** For a handler that fails without any fault: runs its deliveries alone and in pairs, to name the one that is lost. */
+export async function isolateDeliveries(resources: Resources, tally: Tally, options: CampaignOptions): Promise<void> {
+  const found = deliveryWindows(resources.drill)
+  const chosen = options.only.length === 0 ? found : options.only.flatMap((name) => matching(found, name))
+  tally.learn({ notTried: ['all faults: the handler fails without any'] })
+  tally.plan(found, chosen)
+  await runAll(resources, [...new Set(chosen)], tally, { ...options, pairs: false })
+}
+
+/** Also ends the drill on `bail`, at its budget and after errors. With `pairs`, more runs follow this call. */
+async function runAll(
+  resources: Resources,
+  chosen: readonly FoundWindow[],
+  tally: Tally,
+  { first, pairs, bail, budgetMs }: CampaignOptions,
+): Promise<void> {
+  const phases = phasesOf(chosen, first)
+  let open = phases.flat().length
+  let errors = 0
+  let isOverBudget = false
+  const runOne = async (next: FoundWindow): Promise<void> => {
+    if (bail && tally.hasFailedWindow) tally.end('bail')
+    isOverBudget ||= tally.elapsedMs > budgetMs
+    if (tally.ended.aborted || isOverBudget) return
+    if (next === phases.at(-1)?.at(-1) && !pairs) resources.processes.stopRefilling()
+    tally.begin(next)
+    let run: RunResult | undefined
+    try {
+      run = await untilReached(resources, next.window)
+    } catch (error) {
+      await tally.awaitSignal()
+      tally.addError(next, error)
+      errors += 1
+      if (errors >= ERRORS_MAX || error instanceof DrillRefused) tally.end('error')
+    }
+    open -= 1
+    if (run === undefined) return
+    // An exchange that no further run has was a ping.
+    if (!run.reached && isAtExchange(next.window) && isGood(run.verdict)) return tally.remove(next)
+    const own = resultOf(next, run)
+    const equals = chosen.filter(({ equalTo }) => equalTo === next.name)
+    tally.add([own, ...equals.map((equal) => ({ ...own, ...equal, run: undefined }))])
+    if (bail && !own.passed && open > 0) tally.end('bail')
+  }
+  for (const phase of phases) await inPool(phase, resources.runs, runOne)
+  if (isOverBudget) tally.end('budget')
+}
+
+async function untilReached(resources: Resources, window: Window): Promise<RunResult> {
+  let run = await execute(resources, window)
+  for (let tries = 1; tries < TRIES && !run.reached; tries += 1) run = await execute(resources, window)
+  return run
+}
+
+/**
+ * The windows that need a run, in groups that may run at once: the `first` one, "delivered again", all ordinary ones,
+ * then each restart. "Delivered again" runs alone, because a mistake that it finds is found by faster windows too, and
+ * the report shows the window that found it first.
+ */
+export function phasesOf(
+  found: readonly FoundWindow[],
+  first: string | undefined,
+): readonly (readonly FoundWindow[])[] {
+  const firstRun = found.find(({ name }) => name === first)?.equalTo ?? first
+  const rest = found.filter(({ name, equalTo }) => equalTo === undefined && name !== firstRun)
+  return [
+    found.filter(({ name }) => name === firstRun),
+    rest.filter(({ window }) => window.fault === 'again'),
+    rest.filter(({ window }) => window.fault !== 'again' && !isRestart(window.fault)),
+    ...rest.filter(({ window }) => isRestart(window.fault)).map((restart) => [restart]),
+  ].filter((phase) => phase.length > 0)
+}
+
+function notTried(resources: Resources, all: readonly FoundWindow[], pairs: boolean): readonly string[] {
+  const impossible = all.filter(({ window }) => !isPossible(resources, window))
+  return [
+    ...new Set(impossible.map(({ window }) => `${faultText(window.fault)}: the drill did not start this server`)),
+    ...(resources.drill.expire === undefined ? [`${faultText('retention')}: the drill file has no \`expire\``] : []),
+    ...(pairs ? [] : ['a second fault during the recovery: `pairs` is off']),
+  ]
+}
+
+/** Servers that the drill has not started are not restarted. */
+export const isPossible = ({ restarts }: Resources, { fault }: Window): boolean =>
+  !isRestart(fault) || restarts[fault] !== undefined
+
+/** A restart hits every run, because all share the server. */
+const isRestart = (fault: Fault): fault is 'restart' | 'broker-restart' =>
+  fault === 'restart' || fault === 'broker-restart'

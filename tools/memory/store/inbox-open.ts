@@ -1,0 +1,144 @@
+/**
+ * The guard of messages in memory: marks, versions and the end of a claim are written together at the commit.
+ *
+ * @module
+ */
+
+import type {
+  InboxMark,
+  InboxOpenOptions,
+  InboxRun,
+  InboxVerdict,
+  WaitingClaim,
+} from '../../../src/contracts/store/inbox.ts'
+import type { InboxTransaction } from '../../../src/contracts/store/transaction.ts'
+import { sameBytes } from '../../../src/shared/bytes.ts'
+import type { MemoryDatabase, MemoryTx } from './database.ts'
+import { type MemoryGuard, MemoryGuardedTransaction, type MemoryHost } from './transaction.ts'
+
+/** The part of the memory inbox that a transaction uses. */
+interface InboxTables {
+  readonly database: MemoryDatabase
+  readonly marks: Map<
+    string,
+    Pick<InboxMark, 'fingerprint' | 'memberDigests'> &
+      Partial<Pick<InboxMark, 'messageId'>> & {
+        readonly expiresAtMs: number
+        readonly result?: string | undefined
+      }
+  >
+  readonly waiting: Map<string, unknown>
+  readonly working: Set<string>
+  readonly versions: Map<string, bigint>
+  readonly locks: Map<string, Promise<void>>
+  held(claim: WaitingClaim): unknown
+  known(mark: InboxMark): InboxVerdict | undefined
+  isBehind(mark: InboxMark, stopKey: string | undefined): boolean
+}
+
+export function inboxTransaction(
+  host: MemoryHost,
+  store: InboxTables,
+  runs: readonly InboxRun[],
+  options: InboxOpenOptions,
+): InboxTransaction<MemoryTx> {
+  const guard = new MemoryInboxGuard(store, runs, options)
+  const transaction = new MemoryGuardedTransaction(host, guard)
+  return Object.assign(transaction, {
+    async ifNewer(consumer: string, entity: string, version: bigint) {
+      transaction.statement()
+      return await guard.ifNewer(JSON.stringify([consumer, entity]), version)
+    },
+    keepResults(results: ReadonlyMap<string, string>) {
+      guard.results = results
+    },
+  })
+}
+
+class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined> {
+  results: ReadonlyMap<string, string> | undefined
+  readonly #store: InboxTables
+  readonly #runs: readonly InboxRun[]
+  readonly #options: InboxOpenOptions
+  readonly #versions: Map<string, bigint> = new Map()
+  /** Unlocks the entities that `ifNewer` has locked. */
+  readonly #unlocks: (() => void)[] = []
+  #verdicts: readonly InboxVerdict[] | undefined
+
+  constructor(store: InboxTables, runs: readonly InboxRun[], options: InboxOpenOptions) {
+    this.#store = store
+    this.#runs = runs
+    this.#options = options
+  }
+
+  async ifNewer(name: string, version: bigint): Promise<boolean> {
+    if (!this.#versions.has(name)) await this.#lock(name)
+    const seen = this.#versions.get(name) ?? this.#store.versions.get(name)
+    if (seen !== undefined && seen >= version) return false
+    this.#versions.set(name, version)
+    return true
+  }
+
+  record(): 'committed' | 'fenced' {
+    const claim = this.#runs[0]?.claim
+    if (claim !== undefined && this.#store.held(claim) === undefined) return 'fenced'
+    const expiresAtMs = this.#store.database.now() + this.#options.retentionMs
+    for (const { mark } of this.#marked()) {
+      this.#store.marks.set(mark.id, {
+        fingerprint: mark.fingerprint,
+        memberDigests: mark.memberDigests,
+        expiresAtMs,
+        messageId: mark.messageId,
+        result: this.results?.get(mark.id),
+      })
+    }
+    for (const [name, version] of this.#versions) this.#store.versions.set(name, version)
+    if (claim !== undefined) this.#store.waiting.delete(claim.id)
+    return 'committed'
+  }
+
+  ask(): readonly InboxVerdict[] {
+    const own = new Map<string, InboxMark>()
+    const verdicts = this.#runs.map(({ mark, stopKey, override }): InboxVerdict => {
+      const twin = own.get(mark.id)
+      if (twin !== undefined) return sameBytes(twin.fingerprint, mark.fingerprint) ? 'duplicate' : 'mismatch'
+      if (this.#options.unmarked === true) return this.#store.isBehind(mark, stopKey) ? 'behind' : 'new'
+      if (this.#store.working.has(mark.id)) return 'busy'
+      if (this.#store.isBehind(mark, stopKey)) return 'behind'
+      const known = this.#store.known(mark)
+      if (known !== undefined && !(known === 'expired' && override === true)) return known
+      own.set(mark.id, mark)
+      return 'new'
+    })
+    const together = !this.#options.marksFirst && this.#runs.length > 1 && verdicts.some((verdict) => verdict !== 'new')
+    this.#verdicts = together ? verdicts.map(() => 'busy') : verdicts
+    for (const { mark } of this.#marked()) this.#store.working.add(mark.id)
+    return this.#verdicts
+  }
+
+  /** The runs whose marks this transaction writes. */
+  #marked(): readonly InboxRun[] {
+    if (this.#options.unmarked === true) return []
+    return this.#runs.filter((_, index) => this.#verdicts?.[index] === 'new')
+  }
+
+  /** Other transactions that use the entity wait until this one ends. */
+  async #lock(name: string): Promise<void> {
+    const before = this.#store.locks.get(name)
+    let unlock = () => {}
+    const over = new Promise<void>((resolve) => {
+      unlock = resolve
+    })
+    this.#store.locks.set(name, over)
+    this.#unlocks.push(() => {
+      if (this.#store.locks.get(name) === over) this.#store.locks.delete(name)
+      unlock()
+    })
+    await before
+  }
+
+  release(): void {
+    for (const { mark } of this.#marked()) this.#store.working.delete(mark.id)
+    for (const unlock of this.#unlocks) unlock()
+  }
+}

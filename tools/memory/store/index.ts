@@ -1,0 +1,69 @@
+/**
+ * The memory store: the reference, for reading and for unit tests. Never for production: it forgets with the process.
+ *
+ * @module
+ */
+
+import { randomBytes } from 'node:crypto'
+import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
+import { MemoryDatabase, type MemoryTx } from './database.ts'
+import { memoryEraser } from './eraser.ts'
+import { MemoryInbox } from './inbox.ts'
+import { memoryInspector } from './inspector.ts'
+import { MemoryJobs } from './jobs.ts'
+import { MemoryOperations } from './operations.ts'
+import { MemoryOutbox } from './outbox.ts'
+import { MemoryProgress } from './progress.ts'
+import { MemoryRecords } from './records.ts'
+import { memoryRepairs } from './repairs.ts'
+import { MemoryRoutes } from './routes.ts'
+import type { Audit } from './unaccounted.ts'
+
+export type { MemoryDatabase, MemoryTx } from './database.ts'
+export type { MemoryOutbox } from './outbox.ts'
+
+/** A store in this process's memory. */
+export interface MemoryStore extends Store<MemoryTx> {
+  readonly database: MemoryDatabase
+  readonly outbox: MemoryOutbox
+  /** Starts a transaction of the application itself, for `once.in(tx)`. */
+  begin(): MemoryTx & { commit(): void; rollback(): void }
+}
+
+/**
+ * Creates an empty store in memory, for tests.
+ *
+ * @throws {TypeError} With NODE_ENV=production, because a restart would lose every result.
+ */
+export function memory(): MemoryStore {
+  if (process.env['NODE_ENV'] === 'production') {
+    throw new TypeError('the memory store loses everything when the process ends; use postgres(pool) in production')
+  }
+  const database = new MemoryDatabase()
+  const outbox = new MemoryOutbox(database)
+  const audit: Audit = (act, subject, { actor, reason }) => outbox.audit.push({ act, subject, actor, reason })
+  const operations = new MemoryOperations(database, new MemoryRecords(database), (rows) => outbox.insert(rows))
+  const jobs = new MemoryJobs(operations, audit)
+  const inbox = new MemoryInbox(operations, audit)
+  const secret = randomBytes(32)
+  const nothingToMigrate: MigrationReport = { schema: 'memory', dryRun: false, before: null, after: null, steps: [] }
+  return {
+    name: 'memory',
+    database,
+    operations,
+    outbox,
+    inbox,
+    jobs,
+    progress: new MemoryProgress(database, (tx) => operations.assertTransaction(tx)),
+    references: { secret: async () => secret, isOlder: async () => false },
+    routes: new MemoryRoutes(),
+    inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
+    eraser: async () => memoryEraser(jobs, outbox, inbox, audit),
+    repairs: memoryRepairs(jobs, outbox, inbox, audit),
+    nowMs: () => database.now(),
+    begin: () => operations.begin(),
+    migrate: async () => nothingToMigrate,
+    check: async () => {},
+  }
+}

@@ -1,0 +1,271 @@
+/**
+ * Acts of operators and webhooks on leased operations in memory. Every change is audited.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../src/contracts/store/act.ts'
+import {
+  type EffectFacts,
+  isCallOf,
+  isInDoubt,
+  type ProvenCall,
+  type Resolution,
+  resolutionOf,
+  withProof,
+} from '../../../src/contracts/store/effect-resolution.ts'
+import type { HandOver } from '../../../src/contracts/store/hand-over.ts'
+import {
+  type EffectCall,
+  type EffectProof,
+  type EffectReference,
+  type FoundEffect,
+  type JobEvent,
+  type JobRecord,
+  type JobSummary,
+  keyInPayload,
+  LOOKS_PROVEN,
+  NO_RESULT,
+  type ResolveAnswer,
+  type StepRecord,
+} from '../../../src/contracts/store/job.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation.ts'
+import type { OverdueKind } from '../../../src/contracts/store/overdue.ts'
+import type { Unaccounted } from '../../../src/contracts/store/unaccounted.ts'
+import { keysBefore, withStep } from './job-steps.ts'
+import type { JobTable } from './job-table.ts'
+import { type EffectRow, type JobRow, recordOf, type StepRow } from './records.ts'
+import { type Audit, MemoryUnaccounted } from './unaccounted.ts'
+import { undoLogOf } from './undo-log.ts'
+import { rememberJob } from './undoings.ts'
+
+type Located = Readonly<{ job: JobRow; step: StepRow; effect: EffectRow; facts: EffectFacts }>
+type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
+
+export class MemoryJobOperator implements Unaccounted {
+  readonly #table: JobTable
+  readonly #audit: Audit
+  readonly #unaccounted: MemoryUnaccounted
+
+  constructor(table: JobTable, audit: Audit) {
+    this.#table = table
+    this.#audit = audit
+    this.#unaccounted = new MemoryUnaccounted(() => table.now, audit, undoLogOf(table.operations.database))
+  }
+
+  get table(): JobTable {
+    return this.#table
+  }
+
+  async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
+    const found = this.#effect(reference)
+    const shared = this.#isShared(reference) && { isShared: true }
+    return found && { id: found.job.id, name: found.step.name, requestHash: found.effect.requestHash, ...shared }
+  }
+
+  async resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+    const found = this.#effect(reference)
+    if (found === undefined) return 'notFound'
+    if (this.#isShared(reference)) return 'ambiguous'
+    const { providerKey } = 'providerKey' in reference ? reference : found.effect
+    if ('providerKey' in reference && proof.state === 'done') this.#keepProof(found, proof, { providerKey }, act)
+    return this.#resolve(found, proof, { providerKey }, act)
+  }
+
+  async resolveCall(call: EffectCall, result: CallResult, act: Act): Promise<ResolveAnswer> {
+    const found = this.#effect({ id: call.id, name: call.name })
+    if (found === undefined || !isCallOf(found.facts, call)) return 'notFound'
+    this.#keepProof(found, result, call, act)
+    return this.#resolve(found, { ...result, state: 'done' }, call, act)
+  }
+
+  /** Writes a proof that gets `decided` into the states that undo would restore. */
+  #keepProof(
+    { job, step, effect, facts }: Located,
+    { result, resultVersion }: CallResult,
+    call: ProvenCall,
+    act: Act,
+  ): void {
+    const { records, operations } = this.#table
+    if (resolutionOf(facts, 'done', call).verdict !== 'decided' || records.isFinal(job.id)) return
+    const log = undoLogOf(operations.database)
+    const ofCall = log.formerJobs(`${job.id}/${step.name}`)
+    const isOpen = step.state !== 'done' || step.resultVersion === NO_RESULT
+    const isOverruled = isOpen
+      ? records.provisional.has(job.id)
+      : ofCall.some((former) => former.job.fence === job.fence && (former.actor ?? act.actor) !== act.actor)
+    if (!isOverruled) return
+    const proven: StepRow = {
+      ...step,
+      state: 'done',
+      result,
+      resultVersion,
+      effect: { ...effect, unknownSinceMs: null },
+    }
+    if (isOpen) this.#table.put(withStep(job, proven))
+    for (const former of ofCall) former.actor = undefined
+    for (const former of [...ofCall, ...log.formerJobs(job.id)]) {
+      former.job = withStep(former.job.state === 'parked' ? former.job : this.#due(former.job), proven)
+    }
+    this.#audit('effect.confirm', `${job.id}/${step.name}`, act)
+  }
+
+  #resolve({ job, step, effect, facts }: Located, proof: EffectProof, call: ProvenCall, act: Act): ResolveAnswer {
+    const { verdict, listed } = resolutionOf(facts, proof.state, call)
+    if (verdict === 'busy') return verdict
+    const answer = listed === undefined ? 'decided' : this.#note(job, step.name, listed, act)
+    if (verdict === 'store') {
+      const { state, result, resultVersion, ...changes } = withProof(facts, proof, call)
+      const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
+      const proven = { ...effect, ...changes, formerKeys, unknownSinceMs: null }
+      const next = withStep(this.#table.records.job(job.id) ?? job, {
+        ...step,
+        state,
+        result,
+        resultVersion,
+        effect: proven,
+      })
+      const isDue = facts.operation === 'free' && job.state !== 'parked'
+      this.#table.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
+      // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
+      if (effect.looks < LOOKS_PROVEN)
+        rememberJob(this.#table, 'effect.resolve', `${job.id}/${step.name}`, job, act.actor)
+    } else {
+      const entry = { id: job.id, effect: step.name, providerKey: call.providerKey }
+      if (verdict !== 'unlist' || !this.#unaccounted.deny(lifeOf(job), entry)) return answer
+    }
+    this.#audit('effect.resolve', `${job.id}/${step.name}`, act)
+    return 'resolved'
+  }
+
+  unaccounted: Unaccounted['unaccounted'] = (limit) => this.#unaccounted.unaccounted(limit)
+  accountFor: Unaccounted['accountFor'] = (providerKey, act) => this.#unaccounted.accountFor(providerKey, act)
+
+  #note(job: JobRow, effect: string, listed: Required<Resolution>['listed'], act: Act): 'unaccounted' | 'decided' {
+    const { id, scope } = job
+    const { isNew, isOpen } = this.#unaccounted.note(lifeOf(job), { id, scope, effect, ...listed })
+    if (isNew) {
+      this.#table.put(job, 'unaccounted', effect)
+      this.#audit('effect.unaccounted', `${id}/${effect}`, act)
+    }
+    return isOpen ? 'unaccounted' : 'decided'
+  }
+
+  async resolveOperation(record: NewRecord, act: Act): Promise<ResolveAnswer> {
+    if (this.#table.records.finished(record.id) !== undefined) return 'decided'
+    const job = this.#table.records.unfinished(record.id)
+    if (job === undefined) return 'notFound'
+    if (this.#table.isHeld(job)) return 'busy'
+    this.#table.put(job, 'resolved', record.notApplied === true ? 'notApplied' : record.state)
+    this.#table.records.keep(record)
+    this.#audit('operation.resolve', job.id, act)
+    return 'resolved'
+  }
+
+  async redrive(id: string, act: Act): Promise<'redriven' | 'notFound' | 'busy'> {
+    const job = this.#table.records.unfinished(id)
+    if (job === undefined) return 'notFound'
+    if (this.#table.isHeld(job)) return 'busy'
+    this.#table.put({ ...this.#due(job), claims: 0, failures: 0 }, 'redriven', act.reason)
+    this.#audit('operation.redrive', job.id, act)
+    return 'redriven'
+  }
+
+  async handOver({ id, token, kind, payload }: HandOver, act: Act): Promise<'queued' | 'busy'> {
+    const job = this.#table.records.unfinished(id)
+    if (job?.token !== token || this.#table.isHeld(job)) return 'busy'
+    rememberJob(this.#table, 'operation.finish', id, job)
+    this.#table.put({ ...this.#due(job), kind, payload, claims: 0, failures: 0, reason: null }, 'redriven', kind)
+    this.#audit('operation.finish', id, act)
+    return 'queued'
+  }
+
+  async list(filter: {
+    readonly states: readonly JobRecord['state'][]
+    readonly limit: number
+    readonly after?: string | undefined
+  }): Promise<readonly JobSummary[]> {
+    const jobs = this.#table.records.jobs()
+    const inDoubt = filter.states.includes('unknown')
+    // The one that `after` names may have been finished since.
+    const after = filter.after === undefined ? undefined : this.#table.records.job(filter.after)
+    const isAfter = ({ createdAtMs, id }: JobRow) =>
+      after === undefined || createdAtMs > after.createdAtMs || (createdAtMs === after.createdAtMs && id > after.id)
+    return jobs
+      .filter((job) => isAfter(job) && (filter.states.includes(job.state) || (inDoubt && this.#isLeftOpen(job))))
+      .slice(0, filter.limit)
+      .map((job) => summaryOf(job, this.#table.isHeld(job), this.#table.now))
+  }
+
+  async overdue(): Promise<readonly OverdueKind[]> {
+    const oldest = new Map<string, OverdueKind>()
+    for (const { kind, version, dueAtMs } of this.#table.records.jobs()) {
+      if (kind === null || dueAtMs === null || dueAtMs > this.#table.now) continue
+      const overdueMs = this.#table.now - dueAtMs
+      const name = `${kind}@${version}`
+      if (overdueMs >= (oldest.get(name)?.overdueMs ?? 0)) oldest.set(name, { kind, version, overdueMs })
+    }
+    return [...oldest.values()]
+  }
+
+  async history(id: string): Promise<readonly JobEvent[]> {
+    return this.#table.records.job(id)?.events ?? []
+  }
+
+  /** A closure without an owner that is, or may be, half done. No worker will take it. */
+  #isLeftOpen(job: JobRow): boolean {
+    if (job.dueAtMs !== null || job.state !== 'processing' || this.#table.isHeld(job)) return false
+    return [...job.steps.values()].some(
+      ({ state, type, effect }) => isInDoubt(state, effect?.looks) || (state === 'done' && type !== 'memo'),
+    )
+  }
+
+  #isShared(reference: EffectReference): boolean {
+    if (!('providerKey' in reference) || reference.of !== undefined) return false
+    const { providerKey } = reference
+    const steps = this.#table.records.allJobs().flatMap((job) => [...job.steps.values()])
+    return steps.filter((step) => hasKey(step, providerKey)).length > 1
+  }
+
+  #effect(reference: EffectReference): Located | undefined {
+    if ('providerKey' in reference && reference.of !== undefined) return this.#effect(reference.of)
+    const stepOf = ({ steps }: JobRow) =>
+      'providerKey' in reference
+        ? [...steps.values()].find((one) => hasKey(one, reference.providerKey))
+        : steps.get(reference.name)
+    const job =
+      'providerKey' in reference ? this.#table.records.allJobs().find(stepOf) : this.#table.records.job(reference.id)
+    const step = job && stepOf(job)
+    if (job === undefined || step?.effect === undefined) return undefined
+    const { effect } = step
+    const operation = this.#table.records.finished(job.id)?.state ?? (this.#table.isHeld(job) ? 'held' : 'free')
+    const operationAgeMs = this.#table.now - job.createdAtMs
+    const life = { operationAgeMs, operationToken: job.token, operationFence: job.fence }
+    return { job, step, effect, facts: { ...step, ...effect, operation, ...life } }
+  }
+
+  /** The job without a lease, and due now. */
+  #due(job: JobRow): JobRow {
+    return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs: this.#table.now }
+  }
+}
+
+/** Distinguishes an operation from a later one that reuses its expired key. */
+function lifeOf({ createdAtMs }: JobRow): string {
+  return String(createdAtMs)
+}
+
+function hasKey({ effect }: StepRow, providerKey: string): boolean {
+  return effect !== undefined && (effect.providerKey === providerKey || effect.formerKeys.includes(providerKey))
+}
+
+function summaryOf(job: JobRow, isHeld: boolean, nowMs: number): JobSummary {
+  const { payload, fingerprint: _fingerprint, token: _token, ...visible } = recordOf(job, nowMs)
+  const unknownEffects = [...job.steps.values()].flatMap((step) => {
+    const { name, state, effect } = step
+    if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
+    const ageMs = nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs ?? nowMs)
+    return [{ name, ageMs, providerKey: effect.providerKey }]
+  })
+  return { ...visible, key: keyInPayload(payload), unknownEffects }
+}

@@ -1,0 +1,142 @@
+/**
+ * Replacing jobs in memory. A caller's transaction locks the job against its owner until the transaction ends.
+ *
+ * @module
+ */
+
+import { isInDoubt } from '../../../src/contracts/store/effect-resolution.ts'
+import type { NewJob } from '../../../src/contracts/store/job.ts'
+import type { EndAnswer, JobReplacing, LatestAnswer, ReplaceAnswer } from '../../../src/contracts/store/job-replace.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation.ts'
+import { randomUUID } from '../../../src/shared/crypto.ts'
+import type { MemoryTx } from './database.ts'
+import type { JobTable } from './job-table.ts'
+import type { JobRow } from './records.ts'
+
+export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
+  readonly #table: JobTable
+  /** The id of a key's newest job, by the id derived from that key. */
+  readonly #latest: Map<string, string> = new Map()
+
+  constructor(table: JobTable) {
+    this.#table = table
+  }
+
+  async replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
+    const found = this.#waiting(job)
+    if (typeof found === 'object') this.#replace(found, job, delayMs)
+    return typeof found === 'object' ? 'replaced' : found
+  }
+
+  async replaceIn(tx: MemoryTx, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
+    // A job that this same transaction enqueued exists only after the commit.
+    const isOwn = this.#table.operations.hasKey(tx, job.id)
+    const found = isOwn ? undefined : this.#waiting(job)
+    if (typeof found === 'string') return found
+    this.#atCommit(tx, job.id, () => {
+      const waiting = found ?? this.#table.records.unfinished(job.id)
+      if (waiting !== undefined) this.#replace(waiting, job, delayMs)
+    })
+    return 'replaced'
+  }
+
+  async latest(job: NewJob, delayMs: number): Promise<LatestAnswer> {
+    const answer = this.#wanted(job)
+    if (answer === 'started' || answer === 'replaced') this.#want(job, delayMs)
+    return answer
+  }
+
+  async latestIn(tx: MemoryTx, job: NewJob, delayMs: number): Promise<LatestAnswer> {
+    await this.#table.operations.assertTransaction(tx)
+    const answer = this.#wanted(job)
+    if (answer === 'busy' || answer === 'other') return answer
+    // Decide again at the commit, because the jobs may change until then.
+    this.#table.operations.atEnd(tx, (committed) => {
+      if (committed) this.#want(job, delayMs)
+    })
+    return answer
+  }
+
+  #newest(series: string): string {
+    const { records } = this.#table
+    const id = this.#latest.get(series) ?? series
+    return records.has(id) ? id : series
+  }
+
+  #wanted(job: NewJob): LatestAnswer {
+    const { records } = this.#table
+    const id = this.#newest(job.id)
+    if (this.#table.operations.isRunning(id) || this.#table.locked.has(id)) return 'busy'
+    const newest = records.job(id)
+    if (newest === undefined) return records.has(id) ? 'other' : 'started'
+    if (newest.kind !== job.kind) return 'other'
+    return records.finished(id) === undefined && isUnclaimed(newest) ? 'replaced' : 'started'
+  }
+
+  #want(job: NewJob, delayMs: number): void {
+    const { records } = this.#table
+    const id = this.#newest(job.id)
+    const newest = records.unfinished(id)
+    if (newest !== undefined && isUnclaimed(newest)) {
+      this.#replace(newest, job, delayMs)
+      return
+    }
+    const own = records.has(job.id) ? randomUUID() : job.id
+    this.#latest.set(job.id, own)
+    this.#table.add({ ...job, id: own }, delayMs, newest !== undefined || records.provisional.has(id) ? id : null)
+  }
+
+  async end(record: NewRecord, by: string): Promise<EndAnswer> {
+    const job = this.#endable(record.id)
+    if (typeof job === 'string') return job
+    this.#end(job, record, by)
+    return 'ended'
+  }
+
+  async endIn(tx: MemoryTx, record: NewRecord, by: string): Promise<EndAnswer> {
+    await this.#table.operations.assertTransaction(tx)
+    const job = this.#endable(record.id)
+    if (typeof job === 'string') return job
+    this.#atCommit(tx, record.id, () => this.#end(job, record, by))
+    return 'ended'
+  }
+
+  #endable(id: string): JobRow | Exclude<EndAnswer, 'ended'> {
+    const { records } = this.#table
+    if (records.finished(id) !== undefined) return 'decided'
+    const job = records.unfinished(id)
+    if (job === undefined) return 'missing'
+    const inDoubt = [...job.steps.values()].some(({ state, effect }) => isInDoubt(state, effect?.looks))
+    return job.state === 'parked' || inDoubt ? 'kept' : job
+  }
+
+  #end(job: JobRow, record: NewRecord, by: string): void {
+    this.#table.put(job, 'replaced', by)
+    this.#table.records.keep(record)
+  }
+
+  #waiting(job: NewJob): JobRow | Exclude<ReplaceAnswer, 'replaced'> {
+    const { records } = this.#table
+    if (this.#table.operations.isRunning(job.id) || this.#table.locked.has(job.id)) return 'busy'
+    const found = records.unfinished(job.id)
+    if (found === undefined) return records.finished(job.id) === undefined ? 'missing' : 'started'
+    return isUnclaimed(found) && found.kind === job.kind ? found : 'started'
+  }
+
+  #replace(found: JobRow, { token, fingerprint, version, payload }: NewJob, delayMs: number | null): void {
+    const dueAtMs = delayMs === null ? found.dueAtMs : this.#table.now + delayMs
+    this.#table.put({ ...found, token, fingerprint, version, payload, dueAtMs }, 'replaced')
+  }
+
+  #atCommit(tx: MemoryTx, id: string, act: () => void): void {
+    this.#table.locked.add(id)
+    this.#table.operations.atEnd(tx, (committed) => {
+      this.#table.locked.delete(id)
+      if (committed) act()
+    })
+  }
+}
+
+function isUnclaimed({ state, fence }: JobRow): boolean {
+  return state === 'processing' && fence === 0n
+}

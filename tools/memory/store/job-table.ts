@@ -1,0 +1,52 @@
+/**
+ * The rows of leased operations in memory, with the rules that every write shares.
+ *
+ * @module
+ */
+
+import type { JobEvent, Lease, NewJob } from '../../../src/contracts/store/job.ts'
+import type { MemoryOperations } from './operations.ts'
+import { type JobRow, leftMs, type MemoryRecords } from './records.ts'
+
+export class JobTable {
+  readonly operations: MemoryOperations
+  readonly records: MemoryRecords
+  /** Ids that an open transaction is about to replace or end. */
+  readonly locked: Set<string> = new Set()
+
+  constructor(operations: MemoryOperations) {
+    this.operations = operations
+    this.records = operations.records
+  }
+
+  get now(): number {
+    return this.operations.database.now()
+  }
+
+  /** The operation, if this lease may write to it. `unresolved` makes the owner try again while the row is locked. */
+  writable({ id, token, fence }: Lease): JobRow | 'fenced' | 'unresolved' {
+    const job = this.records.unfinished(id)
+    if (job?.token !== token || job.fence !== fence || !this.isHeld(job)) return 'fenced'
+    return this.locked.has(id) ? 'unresolved' : job
+  }
+
+  isHeld(job: JobRow | undefined): boolean {
+    return job !== undefined && leftMs(job.leaseUntilMs, this.now) !== null
+  }
+
+  /** Stores the operation and appends `event` to its history. A closure is never due, because no worker can run it. */
+  put(job: JobRow, event?: JobEvent['event'], detail: string | null = null): JobRow {
+    const happened = event === undefined ? [] : [{ atMs: this.now, fence: job.fence, event, detail }]
+    const stored = { ...job, dueAtMs: job.kind === null ? null : job.dueAtMs, events: [...job.events, ...happened] }
+    this.records.put(stored)
+    return stored
+  }
+
+  /** Stores an unclaimed job. */
+  add(job: NewJob, delayMs: number, behind: string | null = null): JobRow {
+    const counts = { fence: 0n, claims: 0, failures: 0 }
+    const instants = { createdAtMs: this.now, leaseUntilMs: null, dueAtMs: this.now + delayMs }
+    const empty = { reason: null, steps: new Map(), events: [] }
+    return this.put({ ...job, ...counts, ...instants, ...empty, state: 'processing', behind })
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Leased operations in memory: the same decisions as on a database, readable in one go.
+ *
+ * @module
+ */
+
+import type {
+  ClaimAnswer,
+  ClaimableKind,
+  DueJob,
+  DueJobs,
+  FencedAnswer,
+  JobRecord,
+  JobStore,
+  Lease,
+  NewJob,
+  Release,
+  RenewAnswer,
+  TakeOver,
+  TakeOverAnswer,
+} from '../../../src/contracts/store/job.ts'
+import { asLegacyStep } from '../../../src/contracts/store/legacy.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation.ts'
+import { PARK_DELAY_MS } from '../../../src/contracts/store/park.ts'
+import { randomUUID } from '../../../src/shared/crypto.ts'
+import type { MemoryTx } from './database.ts'
+import { MemoryJobOperator } from './job-operator.ts'
+import { MemoryJobReplacing } from './job-replace.ts'
+import { MemorySteps } from './job-steps.ts'
+import { JobTable } from './job-table.ts'
+import type { MemoryOperations } from './operations.ts'
+import { type JobRow, recordOf } from './records.ts'
+import type { Audit } from './unaccounted.ts'
+
+type Jobs = Required<JobStore<MemoryTx>>
+
+export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> {
+  readonly #table: JobTable
+  readonly #steps: MemorySteps
+  readonly #replacing: MemoryJobReplacing
+
+  constructor(operations: MemoryOperations, audit: Audit) {
+    const table = new JobTable(operations)
+    super(table, audit)
+    this.#table = table
+    this.#steps = new MemorySteps(table)
+    this.#replacing = new MemoryJobReplacing(table)
+  }
+
+  async claim(job: NewJob, leaseMs: number): Promise<ClaimAnswer> {
+    if (this.#table.records.has(job.id)) return { kind: 'exists' }
+    if (this.#table.operations.isRunning(job.id)) return { kind: 'busy' }
+    this.#own(this.#table.add(job, 0), job.token, leaseMs)
+    return { kind: 'claimed', fence: 1n }
+  }
+
+  async enqueue(job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
+    if (this.#table.records.has(job.id)) return 'exists'
+    if (this.#table.operations.isRunning(job.id)) return 'busy'
+    this.#table.add(job, delayMs)
+    return 'stored'
+  }
+
+  async enqueueIn(tx: MemoryTx, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
+    return this.#table.operations.enlist(tx, job, () => this.#table.add(job, delayMs))
+  }
+
+  async find(id: string): Promise<JobRecord | undefined> {
+    const job = this.#table.records.unfinished(id)
+    return job === undefined ? undefined : recordOf(job, this.#table.now)
+  }
+
+  async takeOver(job: TakeOver): Promise<TakeOverAnswer> {
+    const found = this.#table.records.unfinished(job.id)
+    if (found === undefined || found.token !== job.former || this.#table.isHeld(found)) return { kind: 'busy' }
+    if (this.#table.locked.has(job.id)) return { kind: 'busy' }
+    if (found.state === 'parked') return { kind: 'parked' }
+    if (found.claims >= job.claimsMax) {
+      this.#park(found)
+      return { kind: 'parked' }
+    }
+    const { fence, claims } = this.#own(found, job.token, job.leaseMs)
+    return { kind: 'claimed', fence, claims }
+  }
+
+  async claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs> {
+    const kindOf = (job: JobRow) => kinds.find(({ kind, version }) => job.kind === kind && job.version === version)
+    const waiting = () =>
+      this.#table.records
+        .jobs()
+        .filter((job) => job.dueAtMs !== null && kindOf(job) !== undefined)
+        .sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs))
+    const claimed: DueJob[] = []
+    const parked: JobRecord[] = []
+    for (const job of waiting()
+      .filter(
+        ({ id, behind }) =>
+          !this.#table.locked.has(id) && !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
+      )
+      .slice(0, limit)) {
+      const kind = kindOf(job)
+      if (kind === undefined || Number(job.dueAtMs) > this.#table.now) break
+      if (job.claims >= kind.claimsMax) {
+        parked.push(recordOf(this.#park(job), this.#table.now))
+        continue
+      }
+      const owned = this.#own(job, randomUUID(), kind.leaseMs)
+      const { id, token, fence } = owned
+      claimed.push({ ...recordOf(owned, this.#table.now), lease: { id, token, fence }, leaseMs: kind.leaseMs })
+    }
+    const next = waiting()[0]?.dueAtMs ?? null
+    return { claimed, parked, nextDueInMs: next === null ? null : Math.max(0, next - this.#table.now) }
+  }
+
+  async renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {
+    return leases.map(({ lease, leaseMs }) => {
+      const job = this.#table.writable(lease)
+      if (typeof job === 'string') return job === 'fenced' ? 'lost' : 'locked'
+      const leaseUntilMs = this.#table.now + leaseMs
+      this.#table.put({ ...job, leaseUntilMs, dueAtMs: leaseUntilMs })
+      return 'renewed'
+    })
+  }
+
+  steps: Jobs['steps'] = (id) => this.#steps.steps(id)
+  openGuarded: MemorySteps['openGuarded'] = (lease) => this.#steps.openGuarded(lease)
+  openStep: Jobs['openStep'] = (lease) => this.openGuarded(lease).then(asLegacyStep)
+  readonly ownOpen: unknown = this.openStep
+  writeStep: Jobs['writeStep'] = (lease, step) => this.#steps.writeStep(lease, step)
+  changeEffect: Jobs['changeEffect'] = (lease, name, change) => this.#steps.changeEffect(lease, name, change)
+
+  async complete(lease: Lease, record: NewRecord): Promise<FencedAnswer> {
+    const job = this.#table.writable(lease)
+    if (typeof job === 'string') return job
+    this.#table.records.keep(record)
+    return 'stored'
+  }
+
+  async release(lease: Lease, { failed, reason, ...release }: Release): Promise<FencedAnswer> {
+    const job = this.#table.writable(lease)
+    if (typeof job === 'string') return job
+    const proven = job.events.some(({ event, fence }) => event === 'resolved' && fence === lease.fence)
+    const { state, dueInMs } =
+      release.state === 'unknown' && proven ? { state: 'processing' as const, dueInMs: 0 } : release
+    const event = state === 'processing' ? (failed ? 'failed' : 'released') : state
+    this.#table.put(
+      {
+        ...job,
+        state,
+        reason,
+        leaseUntilMs: null,
+        dueAtMs: dueInMs === null ? null : this.#table.now + dueInMs,
+        claims: Math.max(0, job.claims - 1),
+        failures: job.failures + (failed ? 1 : 0),
+      },
+      event,
+      reason,
+    )
+    return 'stored'
+  }
+
+  async park(id: string, reason: string, tx?: MemoryTx): Promise<boolean> {
+    const { operations } = this.#table
+    if (tx === undefined) return this.#parkNew(id, reason)
+    // A job that this same transaction has enqueued exists only after the commit.
+    const parks = operations.hasKey(tx, id) || this.#parkable(id) !== undefined
+    operations.atEnd(tx, (committed) => void (committed && this.#parkNew(id, reason)))
+    return parks
+  }
+
+  replace: Jobs['replace'] = (job, delayMs) => this.#replacing.replace(job, delayMs)
+  replaceIn: Jobs['replaceIn'] = (tx, job, delayMs) => this.#replacing.replaceIn(tx, job, delayMs)
+  latest: Jobs['latest'] = (job, delayMs) => this.#replacing.latest(job, delayMs)
+  latestIn: Jobs['latestIn'] = (tx, job, delayMs) => this.#replacing.latestIn(tx, job, delayMs)
+  end: Jobs['end'] = (record, by) => this.#replacing.end(record, by)
+  endIn: Jobs['endIn'] = (tx, record, by) => this.#replacing.endIn(tx, record, by)
+
+  /** The first claim is not a takeover. */
+  #own(job: JobRow, token: string, leaseMs: number): JobRow {
+    const leaseUntilMs = this.#table.now + leaseMs
+    const lease = { token, fence: job.fence + 1n, leaseUntilMs, dueAtMs: leaseUntilMs, claims: job.claims + 1 }
+    return this.#table.put({ ...job, ...lease, state: 'processing' }, job.fence === 0n ? undefined : 'takenOver')
+  }
+
+  #parkable(id: string): JobRow | undefined {
+    const job = this.#table.records.unfinished(id)
+    if (job?.state !== 'processing' || job.fence !== 0n || job.reason !== null) return undefined
+    return job.kind === null || Number(job.dueAtMs) > this.#table.now + PARK_DELAY_MS / 2 ? job : undefined
+  }
+
+  #parkNew(id: string, reason: string): boolean {
+    const job = this.#parkable(id)
+    if (job !== undefined) this.#park(job, reason)
+    return job !== undefined
+  }
+
+  #park(job: JobRow, reason = 'claims'): JobRow {
+    return this.#table.put({ ...job, state: 'parked', reason, leaseUntilMs: null, dueAtMs: null }, 'parked', reason)
+  }
+}

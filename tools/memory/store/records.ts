@@ -1,0 +1,210 @@
+/**
+ * The table of records: one row for each key, finished or leased.
+ *
+ * @module
+ */
+
+import { ERASED } from '../../../src/contracts/store/eraser.ts'
+import type { JobEvent, JobRecord, NewJob, NewStep, StoredEffect } from '../../../src/contracts/store/job.ts'
+import type { NewRecord, OperationRecord, PurgedOperations } from '../../../src/contracts/store/operation.ts'
+import type { PurgeBatch } from '../../../src/contracts/store/retention.ts'
+import type { MemoryDatabase } from './database.ts'
+import { batchOf, overdueMs } from './retention.ts'
+
+/** A record with an outcome. */
+export interface Finished extends OperationRecord {
+  readonly expiresAtMs: number
+  readonly responseExpiresAtMs: number
+}
+
+/** The state of an effect in addition to its step, with instants instead of ages. */
+export interface EffectRow extends Omit<StoredEffect, 'firstAttemptAgeMs' | 'lastAttemptAgeMs' | 'unknownAgeMs'> {
+  readonly firstAttemptAtMs: number
+  readonly lastAttemptAtMs: number
+  /** A new attempt does not reset it, so the age of the doubt counts from its start. */
+  readonly unknownSinceMs: number | null
+  /** The next attempt is the first with its key. */
+  readonly unused: boolean
+  /** Keys that were sent before the present one. */
+  readonly formerKeys: readonly string[]
+  /** The attempt whose call gave the result; null if the result came from a proof, or there is none. */
+  readonly answeredAttempt: number | null
+}
+
+export interface StepRow extends Omit<NewStep, 'effect'> {
+  readonly fence: bigint
+  readonly effect?: EffectRow | undefined
+}
+
+/** A leased operation. It stays with its record when it is finished: steps and history go when the record goes. */
+export interface JobRow
+  extends NewJob,
+    Pick<JobRecord, 'state' | 'fence' | 'claims' | 'failures' | 'reason' | 'behind'> {
+  readonly createdAtMs: number
+  readonly leaseUntilMs: number | null
+  readonly dueAtMs: number | null
+  readonly steps: ReadonlyMap<string, StepRow>
+  /** When the newest step was added. */
+  readonly steppedAtMs?: number | undefined
+  readonly events: readonly JobEvent[]
+}
+
+interface Row {
+  readonly finished?: Finished | undefined
+  readonly job?: JobRow | undefined
+}
+
+/** The details of these events hold only names and states. */
+const OWN_DETAIL: readonly JobEvent['event'][] = ['resolved', 'undone', 'replaced', 'unaccounted']
+
+export class MemoryRecords {
+  /** Ids whose outcome an operator has stored and no look-up has returned yet. */
+  readonly provisional: Set<string> = new Set()
+  readonly #database: MemoryDatabase
+  readonly #rows: Map<string, Row> = new Map()
+
+  constructor(database: MemoryDatabase) {
+    this.#database = database
+  }
+
+  /** Whether the key is taken. An expired record frees it at once. */
+  has(id: string): boolean {
+    if (this.finished(id) !== undefined || this.unfinished(id) !== undefined) return true
+    this.#rows.delete(id)
+    return false
+  }
+
+  /** The live record, by the store's clock. */
+  finished(id: string): Finished | undefined {
+    const record = this.#rows.get(id)?.finished
+    if (record === undefined || record.expiresAtMs <= this.#database.now()) return undefined
+    return record.responseExpiresAtMs > this.#database.now() ? record : { ...record, response: undefined }
+  }
+
+  unfinished(id: string): JobRow | undefined {
+    const row = this.#rows.get(id)
+    return row?.finished === undefined ? row?.job : undefined
+  }
+
+  /** All leased operations that are not finished, oldest first. */
+  jobs(): JobRow[] {
+    return this.allJobs().filter(({ id }) => this.unfinished(id) !== undefined)
+  }
+
+  allJobs(): JobRow[] {
+    return [...this.#rows.keys()]
+      .flatMap((id) => this.job(id) ?? [])
+      .sort((one, other) => one.createdAtMs - other.createdAtMs || (one.id < other.id ? -1 : 1))
+  }
+
+  /** The leased operation, also when it has its outcome. */
+  job(id: string): JobRow | undefined {
+    return this.has(id) ? this.#rows.get(id)?.job : undefined
+  }
+
+  /** Stores or changes a leased operation. */
+  put(job: JobRow): void {
+    this.#rows.set(job.id, { ...this.#rows.get(job.id), job })
+  }
+
+  isFinal(id: string): boolean {
+    return this.finished(id) !== undefined && !this.provisional.has(id)
+  }
+
+  /** Removes the provisional outcome, if there is one. */
+  reopen(job: JobRow): void {
+    this.provisional.delete(job.id)
+    this.#rows.set(job.id, { job })
+  }
+
+  /** Stores an outcome. A leased operation has it in its own row. */
+  keep(record: NewRecord): void {
+    const now = this.#database.now()
+    const responseExpiresAtMs = now + (record.responseRetentionMs ?? 0)
+    const finished = { ...record, expiresAtMs: now + record.retentionMs, responseExpiresAtMs }
+    this.#rows.set(record.id, { job: this.unfinished(record.id), finished })
+  }
+
+  /** Removes expired records, and erases expired responses of others; not of those that are busy. */
+  purge(batch: PurgeBatch, busy: (id: string) => boolean): PurgedOperations {
+    const before = this.#database.now() - batch.graceMs
+    const free = new Map([...this.#finished()].filter(([id]) => !busy(id)))
+    const { taken, after } = batchOf(free, dueAtMs, before, batch)
+    let erased = 0
+    for (const [id, finished] of taken) {
+      if (finished.expiresAtMs <= before) this.#rows.delete(id)
+      else this.#rows.set(id, { job: this.#withoutRequests(id), finished: { ...finished, response: undefined } })
+      if (finished.expiresAtMs > before) erased += 1
+    }
+    return { removed: taken.length - erased, erased, after }
+  }
+
+  /** All operations that have their data, expired ones too. */
+  unerased(): { readonly id: string; readonly scope: string }[] {
+    const all = [...this.#rows.values()].flatMap(({ finished, job }) => finished ?? job ?? [])
+    return all.filter(({ fingerprint }) => fingerprint.value.byteLength > 0)
+  }
+
+  /** Empties a finished operation. States and provider keys stay, so that a late webhook still finds its call decided. */
+  erase(id: string): void {
+    const { finished, job } = this.#rows.get(id) ?? {}
+    if (finished === undefined) return
+    const fingerprint = { mode: finished.fingerprint.mode, value: new Uint8Array(0), keyId: null }
+    const outcomeVersion = finished.notApplied === true ? finished.outcomeVersion : ERASED
+    const steps = [...(job?.steps ?? [])].map(([name, { effect, ...step }]): [string, StepRow] => [
+      name,
+      { ...step, result: null, effect: effect && { ...effect, request: 'null', requestHash: '' } },
+    ])
+    const events = (job?.events ?? []).map((one) => (OWN_DETAIL.includes(one.event) ? one : { ...one, detail: null }))
+    this.#rows.set(id, {
+      finished: { ...finished, fingerprint, outcomeVersion, outcome: null, response: undefined },
+      job: job && { ...job, fingerprint, payload: null, reason: null, steps: new Map(steps), events },
+    })
+  }
+
+  /** Removes the requests of these calls, which were kept for an undo. */
+  forgetRequests(id: string, isOver?: (step: StepRow) => boolean): void {
+    const job = this.#withoutRequests(id, isOver)
+    if (job !== undefined) this.put(job)
+  }
+
+  #withoutRequests(id: string, isOver: (step: StepRow) => boolean = () => true): JobRow | undefined {
+    const job = this.#rows.get(id)?.job
+    if (job === undefined) return undefined
+    const steps = [...job.steps].map(([name, step]): [string, StepRow] => [
+      name,
+      step.effect === undefined || !isOver(step) ? step : { ...step, effect: { ...step.effect, request: 'null' } },
+    ])
+    return { ...job, steps: new Map(steps) }
+  }
+
+  overdueMs(graceMs: number): number {
+    return overdueMs(this.#finished().values(), dueAtMs, this.#database.now() - graceMs)
+  }
+
+  /** All records with an outcome, expired ones too. */
+  #finished(): Map<string, Finished> {
+    return new Map([...this.#rows].flatMap(([id, { finished }]) => (finished === undefined ? [] : [[id, finished]])))
+  }
+}
+
+/** When the record has to be looked at next. */
+function dueAtMs(record: Finished): number {
+  return record.response === undefined ? record.expiresAtMs : Math.min(record.expiresAtMs, record.responseExpiresAtMs)
+}
+
+/** Milliseconds until an instant; null when it is over, or there is none. */
+export function leftMs(untilMs: number | null, nowMs: number): number | null {
+  return untilMs !== null && untilMs > nowMs ? untilMs - nowMs : null
+}
+
+/** An operation in the form that the store returns. */
+export function recordOf(job: JobRow, nowMs: number): JobRecord {
+  const { createdAtMs, leaseUntilMs, dueAtMs, steps: _steps, events: _events, ...told } = job
+  return {
+    ...told,
+    leaseLeftMs: leftMs(leaseUntilMs, nowMs),
+    dueInMs: dueAtMs === null ? null : Math.max(0, dueAtMs - nowMs),
+    ageMs: nowMs - createdAtMs,
+  }
+}

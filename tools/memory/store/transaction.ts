@@ -1,0 +1,106 @@
+/**
+ * The guarded transaction in memory, for every kind. It has no connection to lose and meets no deadlock.
+ *
+ * @module
+ */
+
+import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
+import {
+  type AnyVerdict,
+  type CommitEnd,
+  endByVerdict,
+  type GuardedTransaction,
+} from '../../../src/contracts/store/transaction.ts'
+import { usedLate } from '../../../src/shared/used-late.ts'
+import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
+
+/** The question and the record of one kind. */
+export interface MemoryGuard<Verdict, Record> {
+  /** Called at most once. May take locks. */
+  ask(): Verdict
+  /** Writes the record and returns `committed`, or writes nothing and returns the reason. */
+  record(record: Record): CommitEnd
+  /** Releases the locks when the transaction ends. */
+  release?(): void
+}
+
+/** The parts of the store that every transaction needs. */
+export interface MemoryHost {
+  readonly database: MemoryDatabase
+  insert(rows: readonly OutboxRow[]): void
+  /** Makes `tx` usable with `once.in(tx)`. */
+  join(tx: MemoryTx, transaction: MemoryTransaction): void
+}
+
+export class MemoryGuardedTransaction<Verdict extends AnyVerdict, Record>
+  implements GuardedTransaction<MemoryTx, Verdict, Record>
+{
+  readonly tx: MemoryTx
+  readonly conflict: undefined = undefined
+  readonly #host: MemoryHost
+  readonly #guard: MemoryGuard<Verdict, Record>
+  readonly #writes: MemoryTransaction
+  #verdict: Verdict | undefined
+
+  constructor(host: MemoryHost, guard: MemoryGuard<Verdict, Record>) {
+    this.#host = host
+    this.#guard = guard
+    this.#writes = new MemoryTransaction(host.database)
+    this.tx = {
+      get: (name) => this.statement().get(name),
+      put: (name, value) => this.statement().put(name, value),
+    }
+    host.join(this.tx, this.#writes)
+    this.#writes.atEnd(() => guard.release?.())
+  }
+
+  get isAsked(): boolean {
+    return this.#verdict !== undefined
+  }
+
+  async ask(): Promise<Verdict> {
+    return this.#ask()
+  }
+
+  async now(): Promise<Date> {
+    this.statement()
+    return new Date(this.#host.database.now())
+  }
+
+  async commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    const end = endByVerdict(this.#ask()) ?? (this.#writes.ended ? 'endedByWork' : this.#guard.record(record))
+    if (end === 'committed') {
+      this.#writes.commit()
+      if (outbox.length > 0) this.#host.insert(outbox)
+    } else {
+      this.#writes.rollback()
+    }
+    return end
+  }
+
+  async untouched(): Promise<boolean> {
+    return !this.#writes.ended
+  }
+
+  async rollback(): Promise<'rolledBack'> {
+    this.#writes.rollback()
+    return 'rolledBack'
+  }
+
+  abort(): void {
+    this.#writes.rollback()
+  }
+
+  /** Starts a statement. The first one asks the question; each fails after a refusal and after the end. */
+  statement(): MemoryTransaction {
+    if (this.#writes.ended || endByVerdict(this.#ask()) !== undefined) throw usedLate('tx was used')
+    return this.#writes
+  }
+
+  #ask(): Verdict {
+    // A lock that is taken after the end would never be released.
+    if (this.#verdict === undefined && this.#writes.ended) throw usedLate('tx was used')
+    this.#verdict ??= this.#guard.ask()
+    return this.#verdict
+  }
+}

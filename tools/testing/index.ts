@@ -1,0 +1,89 @@
+/**
+ * The door `effectively-once/testing`: conformance suites for authors of a store or a broker adapter, the in-memory
+ * reference of both, and private servers for tests.
+ *
+ * @module
+ */
+
+export type { Store } from '../../src/contracts/store/store.ts'
+export {
+  type BrokerCase,
+  type BrokerHarness,
+  type BrokerSetup,
+  brokerConformance,
+} from '../conformance/broker/index.ts'
+export type { Capabilities, ConformanceCase } from '../conformance/case.ts'
+export { eraseCases } from '../conformance/store/erase.cases.ts'
+export type { OpenStore, StoreHarness } from '../conformance/store/harness.ts'
+export { inboxCases } from '../conformance/store/inbox.cases.ts'
+export { inboxWaitingCases } from '../conformance/store/inbox-waiting.cases.ts'
+export { jobCases } from '../conformance/store/job.cases.ts'
+export { operationCases } from '../conformance/store/operation.cases.ts'
+export { outboxCases } from '../conformance/store/outbox.cases.ts'
+export { progressCases } from '../conformance/store/progress.cases.ts'
+export { retentionCases } from '../conformance/store/retention.cases.ts'
+export {
+  type DrillOptions,
+  type DrillProgress,
+  type DrillResult,
+  drillToken,
+} from '../drill/drill.ts'
+export {
+  type Count,
+  type Delivery,
+  type DrillFile,
+  type DrillPlace,
+  type DrillProvider,
+  type DrillWorld,
+  defineDrill,
+  type JobDelivery,
+  type MessageDelivery,
+  type RequestDelivery,
+  type Started,
+} from '../drill/file/format.ts'
+export { DrillRefused } from '../drill/refuse.ts'
+export { writeReports as writeDrillReports } from '../drill/report/files.ts'
+export type { EndedEarly, WindowResult, WindowStatus } from '../drill/result.ts'
+export type { Verdict } from '../drill/run/judge.ts'
+export { assertPassed, drill, replayDrill } from '../drill/runner/in-tests.ts'
+export { type MemoryBroker, type MemoryBrokerOptions, memoryBroker } from '../memory/broker/index.ts'
+export { type MemoryStore, type MemoryTx, memory } from '../memory/store/index.ts'
+export {
+  freePort,
+  type PostgresService,
+  type PostgresServiceOptions,
+  startPostgres,
+} from '../services/postgres.ts'
+export {
+  obtainRabbit,
+  type RabbitObtained,
+  type RabbitService,
+  type RabbitServiceOptions,
+  startRabbit,
+} from '../services/rabbitmq.ts'
+export {
+  type ArmedFault,
+  type HeldBytes,
+  type TcpProxy,
+  type TcpProxyOptions,
+  tcpProxy,
+} from '../services/tcp-proxy.ts'
+export {
+  type FakeProvider,
+  type FakeProviderOptions,
+  fakeProvider,
+  type HeldFilter,
+  type HeldRequest,
+  PROVIDER_FAULTS,
+  type ProviderEffect,
+  type ProviderFault,
+  type ProviderFaultKind,
+  type ProviderKeys,
+  type ProviderLookUp,
+  type ProviderRequest,
+  type ProviderState,
+  type RemoteProvider,
+  remoteProvider,
+  type SeededFaults,
+  type WaitOptions,
+} from './provider/index.ts'
