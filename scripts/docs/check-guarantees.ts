@@ -21,7 +21,7 @@ const LABEL = /^(?:(?:I|R|B|SC|T)\d+(?:-[A-Z]+\d+)?[, ]*)+(?:: *)?/
 const INTRODUCTION = `# Evidence
 
 Written by \`npm run check -- guarantees\`. The tests of each [guarantee](../docs/reference/guarantees.md), then the files with
-tests for each [requirement and scenario](../test/requirements.md), [failure](../docs/reference/failure-classes.md) and
+tests for each [requirement and scenario](../scripts/docs/requirements.md), [failure](../docs/reference/failure-classes.md) and
 [threat](../docs/reference/threats.md). \`npx vitest run -t 'I1\\b'\` runs the tests of I1. \`…\` stands for values that a test fills in.
 `
 
