@@ -18,6 +18,8 @@ export default defineDrill({
       channel.ack(message)
     })
   },
+  // #region deliver
   deliver: { queue: 'orders', messageId: 'm-1', body: { orderId: 'order-1' } },
   effects: 'select count(*) from invoices',
+  // #endregion
 })

@@ -217,7 +217,7 @@ differs, an installed package was changed: install it again.`,
 **Cause.** The pool is connected to a standby, to a server that is read-only after a failover, or with a role that has
 \`default_transaction_read_only\`.
 
-**What to do.** After a [fail-over](operate/deployment.md#fail-overs) nothing: the connection is replaced, and a retry succeeds. If
+**What to do.** After a [fail-over](operate/database.md#fail-overs) nothing: the connection is replaced, and a retry succeeds. If
 the error lasts, connect to the primary. This query must answer \`f\`:
 
 \`\`\`sh

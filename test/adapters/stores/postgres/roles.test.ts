@@ -1,4 +1,4 @@
-/** The SQL of docs/operate/deployment.md and docs/operate/troubleshooting.md on a private server: roles with enough rights and no more. */
+/** The SQL of docs/operate/database.md on a private server: roles with enough rights and no more. */
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
