@@ -100,7 +100,7 @@ export interface OnceAdmin {
    */
   discardMessages(reference: DiscardReference, act: ActOptions): Promise<readonly DiscardedMessage[]>
   /**
-   * Takes back a resolve, redrive, finish, discard or account of the last 24 hours, unless something has built on it. An outcome
+   * Takes back a resolve, redrive, finish, discard or account of the last 24 hours, unless later work depends on it. An outcome
    * that a caller may have got is never taken back. Written to the audit log.
    *
    * @example

@@ -217,7 +217,7 @@ function dateOf(time: unknown): Date | undefined {
 }
 
 function skippedMode(live: boolean): string {
-  return `acknowledged a ${live ? 'test' : 'live'} event without running it, because the provider has live: ${live}.`
+  return `acknowledged a ${live ? 'test' : 'live'} event without running it, because you set live: ${live}.`
 }
 
 function signed(

@@ -11,7 +11,7 @@ import type { ConsumerReport } from './events.ts'
 import { type Envelope, NAMELESS } from './message/envelope.ts'
 import type { ConsumerSettings } from './settings.ts'
 
-/** The words and codes in which a listener differs. */
+/** Warning texts and codes that differ between consumers and listeners. */
 export interface ConsumerPart {
   readonly subject: string
   readonly connections: Part

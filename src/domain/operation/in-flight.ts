@@ -17,7 +17,7 @@ export class FirstAttempt {
   readonly id: string
   /** Fingerprint of its payload. */
   readonly payload: Uint8Array
-  /** Its work is over and its caller has the answer, which the store could not take yet: this process must not take over. */
+  /** True while the outcome is being saved. The caller already has its answer, so this process must not take over. */
   saving = false
   /** The next one whose id starts alike. */
   next: FirstAttempt | undefined

@@ -249,8 +249,8 @@ class Transaction<Tx, W> {
   }
 
   /**
-   * Refused only the key's lock: another payload holds it. The holder takes its two locks one after the other, so one
-   * refusal may be an accident; a second one is not.
+   * Only the key's lock failed, so another payload may hold it. The holder takes its two locks one after the other, so
+   * one failure may be an accident; a second one is not.
    */
   async #otherPayload(): Promise<undefined> {
     this.#otherPayloads += 1

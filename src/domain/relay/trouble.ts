@@ -11,7 +11,7 @@ import { ConnectionTrouble, type Part, quoted, type Reporters } from '../standst
 import { keepLooking, watchOldest } from '../transaction/watch.ts'
 import type { RelayReport } from './events.ts'
 
-/** The words and codes in which the relay of `once.listen` differs. */
+/** Warning texts and codes that differ between `once.relay` and the relay of `once.listen`. */
 export interface RelayPart extends Part {
   readonly quarantineCode: string
   readonly copyCode: string

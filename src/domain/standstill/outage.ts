@@ -22,7 +22,7 @@ export class Outage {
   readonly #firstCauses: Map<Reporter, string> = new Map()
   #failures = 0
 
-  /** @param unheard - For errors, which the part's own listener gets too. */
+  /** @param unheard - Reports errors. It stays silent if the worker or schedule has `onEvent`, which gets them too. */
   constructor(subject: keyof typeof CODES, reporter: Reporter, unheard: Reporter) {
     this.#subject = subject
     this.#reporter = reporter

@@ -77,7 +77,7 @@ export type StoredAnswerRules<Req> = Pick<Policy<Req>, 'authorizeReplay' | 'reco
 
 /** The outcome of a route's record; undefined for other operations. */
 export function responseMetaOf(record: OperationRecord): ResponseMeta | undefined {
-  // A kind's, an operator's, or one that needs a key of createOnce which this process lacks.
+  // Skip encrypted outcomes: a job or an operator wrote them, or this process lacks the key.
   return record.outcomeVersion >= ENCRYPTED ? undefined : metaOf(decodeOutcome(record))
 }
 

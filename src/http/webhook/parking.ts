@@ -21,7 +21,7 @@ import type { Setup } from './setup.ts'
 /** The kind of job of a route's parked events. */
 export type ParkedEvents<Tx> = Kind<Tx, string, void>
 
-/** The provider chooses the ids, and may well count them. */
+/** The provider's ids may be sequential, so the check for weak keys is skipped. */
 const PROVIDERS_IDS = { [OUR_KEYS]: true }
 
 export class Parking<Tx> {

@@ -1,5 +1,5 @@
 /**
- * `effectively-once undo`: takes back a resolve, redrive, finish, discard or account, unless something has built on it.
+ * `effectively-once undo`: takes back a resolve, redrive, finish, discard or account, unless later work depends on it.
  *
  * @module
  */
@@ -25,7 +25,7 @@ const FORMS = `
   undo account PROVIDER_KEY`
 
 export function undo(program: Command, io: CliIo): void {
-  const what = 'take back a resolve, redrive, finish, discard or account, unless something has built on it'
+  const what = 'take back a resolve, redrive, finish, discard or account, unless later work depends on it'
   actOptions(program.command('undo <act> [id...]').description(what))
     .option('--effect <name>', 'the call that was resolved; without it, the whole operation')
     .option('--provider-key <key>', 'the call that was resolved, instead of an operation id')

@@ -57,7 +57,7 @@ export const callThatCannotBeRepeated: Rule = ({ doubled }) => {
   return {
     cause: 'call-that-cannot-be-repeated',
     about: [doubled],
-    sentence: `${named(doubled)} was sent again${doubled.kind === 'http' ? ' with the same key' : ''}, and the effect doubled: give the receiver an id by which it drops a repeat, or record the try first and find out its outcome before another one.`,
+    sentence: `${named(doubled)} was sent again${doubled.kind === 'http' ? ' with the same key' : ''}, and the effect doubled: send an idempotency key that the receiver honours, or record the attempt and check its result before retrying.`,
   }
 }
 

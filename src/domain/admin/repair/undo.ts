@@ -1,5 +1,5 @@
 /**
- * Undo: takes back an operator's act, unless something has built on it. The store decides that atomically.
+ * Undo: takes back an operator's act, unless later work depends on it. The store decides that atomically.
  *
  * The caller names the act, not just "the last one", so an undo cannot hit another kind of act that came in between.
  *

@@ -17,7 +17,7 @@ import { databaseOf, type Place, roleOf, serverAt } from './place.ts'
  * @returns COMMIT_UNRESOLVED where the answer is missing, else as {@link toStoreError}.
  */
 export function actError(error: unknown, doing: string, place: Place): unknown {
-  // One of ours: no connection was had, so nothing was sent. A TypeError: a value that cannot be sent.
+  // Nothing was sent after a OnceError (no connection) or a TypeError (a value that cannot be sent).
   const sent = !(error instanceof OnceError || error instanceof TypeError)
   if (!sent || classify(error) !== 'connection') return toStoreError(error, doing, place)
   const message = `No answer from ${serverAt(place)} while ${doing}: ${diagnose(error, place).words}. It may have been done or not`

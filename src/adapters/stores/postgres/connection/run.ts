@@ -43,7 +43,7 @@ export class StatementRunner<C extends PgClient> {
     try {
       return await this.#send(statement)
     } catch (error) {
-      // One of ours: no connection was had, so nothing was sent. A TypeError: a value that cannot be sent.
+      // Nothing was sent after a OnceError (no connection) or a TypeError (a value that cannot be sent).
       if (!(error instanceof OnceError || error instanceof TypeError) && classify(error) === 'connection') {
         return 'unresolved'
       }
