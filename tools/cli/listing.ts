@@ -8,7 +8,7 @@ import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
-import { command, jsonLine, type NextStep, paragraphs, printable, tableText } from './table.ts'
+import { command, flattened, jsonLine, type NextStep, paragraphs, tableText } from './table.ts'
 
 export interface Listed extends Entries, Partial<Standstills> {}
 
@@ -34,7 +34,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
     ...groupTables(standstills).map(tableText),
     unread
-      .map(({ of, cause }) => `The list is incomplete. Could not inspect the ${of}: ${printable(cause)}`)
+      .map(({ of, cause }) => `The list is incomplete. Could not inspect the ${of}: ${flattened(cause)}`)
       .join('\n'),
   ])
   if (text !== '') io.out(text)

@@ -6,7 +6,7 @@
 
 import { isFailure } from '../probe/advice.ts'
 import { type ProbeResult, type ProbeStart, TESTS, type TestResult } from '../probe/probe.ts'
-import { paragraphs, printable } from './table.ts'
+import { flattened, paragraphs } from './table.ts'
 
 const VERDICT_CHARS = 11
 const TEST_CHARS = 37
@@ -18,9 +18,9 @@ const RUN_MAX = 3
 export function headText({ request, effect, varied }: ProbeStart): string {
   const changes = effect.map((change) => (change > 0 ? `+${change}` : String(change))).join(', ')
   return [
-    printable(request),
+    flattened(request),
     `One effect changes the ${effect.length > 1 ? 'counts' : 'count'} by ${changes}.`,
-    ...(varied === undefined ? [] : [`Each test gives "${printable(varied)}" a new value.`]),
+    ...(varied === undefined ? [] : [`Each test gives "${flattened(varied)}" a new value.`]),
     '',
     columns('', '', 'effects', 'answers'),
   ].join('\n')
@@ -39,7 +39,7 @@ export function endText({ tests, tookMs }: ProbeResult): string {
     .sort((a, b) => Number(isFailure(b.verdict)) - Number(isFailure(a.verdict)))
     .map(({ verdict, advice, docs }) => {
       const names = advised.filter((one) => one.advice === advice).map(({ test }) => test)
-      return `${wrapped(`${verdict} (${names.join(', ')}): ${printable(advice ?? '')}`)}\n  See ${docs}`
+      return `${wrapped(`${verdict} (${names.join(', ')}): ${flattened(advice ?? '')}`)}\n  See ${docs}`
     })
   const failed = tests.filter(({ verdict }) => isFailure(verdict)).length
   const down = tests.filter(({ verdict }) => verdict === 'down').length

@@ -14,11 +14,11 @@ import { LIST } from '../../src/shared/command.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import type { CliIo } from './io.ts'
 import { groupTables } from './list/groups.ts'
-import { paragraphs, printable, tableText } from './table.ts'
+import { flattened, paragraphs, tableText } from './table.ts'
 
 /** Failures that repeat are summed up, as they are in an application. */
 export function relayLog(io: CliIo, broker: Broker): (event: RelayEvent) => void {
-  const reporter = new Reporter({ onEvent: ({ message }) => io.err(printable(message)) })
+  const reporter = new Reporter({ onEvent: ({ message }) => io.err(flattened(message)) })
   let step: string | undefined
   return (event) => {
     switch (event.event) {
@@ -67,7 +67,7 @@ export async function leftInOutbox(admin: OnceAdmin, relay: Relay): Promise<stri
   const quarantined = groups
     .filter(({ state }) => state === 'quarantined')
     .map(({ name = '', count, first }) =>
-      printable(`In quarantine: ${count} of topic ${quoted(name)} (${first.lastError})`),
+      flattened(`In quarantine: ${count} of topic ${quoted(name)} (${first.lastError})`),
     )
   // This text goes into logs, which get no ordering keys.
   const tables = groupTables(groups.map((group) => ({ ...group, first: { ...group.first, key: undefined } })))

@@ -6,6 +6,7 @@
 
 import { Command, CommanderError } from 'commander'
 import { isOnceError } from '../../src/shared/errors.ts'
+import { messageOf } from '../drill/error-message.ts'
 import { printable } from '../drill/printable.ts'
 import * as commands from './commands.ts'
 import { type CliIo, EXIT, ToldError, UsageError } from './io.ts'
@@ -43,7 +44,7 @@ function inherit(parent: Command): void {
 }
 
 function printError(error: unknown, json: boolean, io: CliIo): void {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = messageOf(error)
   if (isOnceError(error)) {
     const { code, retryable, hint, docs } = error
     if (json) io.out(JSON.stringify({ error: { code, message, retryable, hint, docs } }))

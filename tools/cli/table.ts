@@ -29,7 +29,7 @@ export function tableText({ title, columns, rows, next = [] }: Table): string {
   if (rows.length === 0) return ''
   const isUsed = columns.map((_, column) => rows.some((row) => (row[column] ?? null) !== null))
   const lines = [columns, ...rows].map((row) =>
-    row.filter((_, column) => isUsed[column]).map((cell) => shortened(printable(String(cell ?? '-')))),
+    row.filter((_, column) => isUsed[column]).map((cell) => shortened(flattened(String(cell ?? '-')))),
   )
   const widths = columns.map((_, column) =>
     Math.min(COLUMN_CHARS_MAX, Math.max(...lines.map((cells) => cells[column]?.length ?? 0))),
@@ -47,7 +47,7 @@ export function paragraphs(texts: readonly string[]): string {
 }
 
 /** Text that cannot break a line, imitate a column or control the terminal. */
-export function printable(text: string): string {
+export function flattened(text: string): string {
   return text.replace(/[\p{C}\p{Z}]+/gu, ' ').trim()
 }
 

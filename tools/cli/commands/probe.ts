@@ -11,7 +11,7 @@ import { type ProbeOptions, probe as probeService, TESTS, type TestName } from '
 import { ProbeRefused } from '../../probe/refusal.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { endText, headText, rowText } from '../probe-report.ts'
-import { jsonLine, printable } from '../table.ts'
+import { flattened, jsonLine } from '../table.ts'
 
 interface ProbeFlags {
   readonly data?: string
@@ -72,7 +72,7 @@ export function probe(program: Command, io: CliIo): void {
         if (!result.passed || io.signal.aborted) throw new ToldError('the probe did not pass')
       } catch (error) {
         if (io.signal.aborted) throw new ToldError('interrupted', { cause: error })
-        throw error instanceof ProbeRefused ? new UsageError(printable(error.message), { cause: error }) : error
+        throw error instanceof ProbeRefused ? new UsageError(flattened(error.message), { cause: error }) : error
       }
     })
 }
@@ -118,7 +118,7 @@ async function bodyOf(text: string | undefined, { env, cwd }: CliIo): Promise<st
     return (await readFile(path, 'utf8')).replace(/^\uFEFF/, '').replace(/\r?\n$/, '')
   } catch (error) {
     throw new UsageError(
-      `Cannot read ${printable(path)} (${(error as NodeJS.ErrnoException).code}). Correct the path after @`,
+      `Cannot read ${flattened(path)} (${(error as NodeJS.ErrnoException).code}). Correct the path after @`,
     )
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import { isAbsolute, relative, resolve } from 'node:path'
+import { messageOf } from '../../drill/error-message.ts'
 import {
   isReplaceable,
   REPORT_KINDS,
@@ -74,7 +75,7 @@ export class SavedReports {
   }
 
   #failed(flag: keyof ReportFlags, error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = messageOf(error)
     if (this.#flags[flag] !== undefined) {
       this.problem ??= `--${flag} cannot be written: ${reason}`
     } else if (!this.#hasWarned) {

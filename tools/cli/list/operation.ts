@@ -5,7 +5,7 @@
  */
 
 import type { ShownOperation, ShownStep } from '../../../src/domain/admin/inspection/show.ts'
-import { actCommand, age, type NextStep, paragraphs, printable, stepText, tableText } from '../table.ts'
+import { actCommand, age, flattened, type NextStep, paragraphs, stepText, tableText } from '../table.ts'
 import { isKept, needsCaller, reasonText } from './entries.ts'
 import { NO_KIND } from './groups.ts'
 import { callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
@@ -67,14 +67,14 @@ function factsText({ id, scope, key, state, resource, unfinished: job }: ShownOp
     Reason: job && reasonText(job.reason),
   }
   return Object.entries(facts)
-    .flatMap(([name, value]) => (value === null ? [] : `${name.padEnd(9)}  ${printable(value)}`))
+    .flatMap(([name, value]) => (value === null ? [] : `${name.padEnd(9)}  ${flattened(value)}`))
     .join('\n')
 }
 
 function dataLines({ name, request = 'null', result = 'null' }: ShownStep): string[] {
   return Object.entries({ Request: request, Result: result })
     .filter(([, json]) => json !== 'null')
-    .map(([part, json]) => printable(`${part} of ${name}: ${json}`))
+    .map(([part, json]) => flattened(`${part} of ${name}: ${json}`))
 }
 
 function nextSteps({ id, state, steps, unfinished: job }: ShownOperation): NextStep[] {
@@ -103,5 +103,5 @@ function undoStep({ id, audit, unfinished }: ShownOperation): NextStep[] {
     'operation.finish': `finish ${id}`,
   }[last.act]
   if (words === undefined) return []
-  return [['If the last act was a mistake, and nothing has built on it', actCommand(`undo ${words}`)]]
+  return [['If the last act was a mistake, and no later work depends on it', actCommand(`undo ${words}`)]]
 }

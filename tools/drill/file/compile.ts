@@ -15,6 +15,7 @@ import { readFile, realpath, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, extname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { messageOf } from '../error-message.ts'
 import { openFolder } from './folder.ts'
 import { watchOwnConnections } from './own-connections.ts'
 
@@ -96,7 +97,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
 /** The first error of esbuild, with its position. */
 function firstOf(error: unknown): string {
   const [first] = (error as { readonly errors?: readonly EsbuildMessage[] }).errors ?? []
-  if (first === undefined) return error instanceof Error ? error.message : String(error)
+  if (first === undefined) return messageOf(error)
   const { text, location } = first
   return location === null ? text : `${location.file}:${location.line}:${location.column + 1}: ${text}`
 }

@@ -6,6 +6,7 @@
  */
 
 import { bounded } from '../../../src/shared/waiting.ts'
+import { messageOf } from '../error-message.ts'
 import { withoutPasswords } from '../passwords.ts'
 
 /** Longer than migrations of a large schema take. */
@@ -33,5 +34,4 @@ export function uncaughtError(error: unknown): Error {
   )
 }
 
-const reasonOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).split('\n', 1)[0] ?? ''
+const reasonOf = (error: unknown): string => messageOf(error).split('\n', 1)[0] ?? ''

@@ -6,6 +6,7 @@
 
 import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
+import { messageOf } from '../error-message.ts'
 
 export interface PgClient {
   connect(): Promise<unknown>
@@ -68,7 +69,7 @@ export async function reach<T>(what: string, url: string, connecting: Promise<T>
   } catch (error) {
     // A host with several addresses fails with an AggregateError, whose own message is empty.
     const reason: unknown = error instanceof AggregateError ? error.errors[0] : error
-    const message = reason instanceof Error ? reason.message : String(reason)
+    const message = messageOf(reason)
     throw new Error(`${what} at ${new URL(url).host} cannot be reached: ${message}`, { cause: error })
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import { pause } from '../../../src/shared/waiting.ts'
+import { messageOf } from '../error-message.ts'
 import { isMessage } from '../file/checked.ts'
 import type { Delivery, MessageDelivery } from '../file/format.ts'
 import type { Attempt } from './attempt.ts'
@@ -115,5 +116,3 @@ async function untilAcknowledged(run: Run, delivery: MessageDelivery): Promise<E
   }
   return { delivery: number, kind: 'unsettled', reason }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

@@ -6,6 +6,7 @@
  */
 
 import { pause } from '../../../src/shared/waiting.ts'
+import { messageOf } from '../error-message.ts'
 import { withoutPasswords } from '../passwords.ts'
 import { type DrillResult, type EndedEarly, isFailure, notRun, type WindowResult } from '../result.ts'
 import type { FoundWindow } from './find-windows.ts'
@@ -114,7 +115,7 @@ export class Tally {
     if (this.ended.aborted) return
     this.#failure ??= { error }
     this.#running.delete(found.name)
-    this.#windows.set(found.name, { ...notRun(found), error: messageOf(error) })
+    this.#windows.set(found.name, { ...notRun(found), error: withoutPasswords(messageOf(error)) })
     this.#onChange()
   }
 
@@ -148,7 +149,7 @@ export class Tally {
         withFaults &&
         windows.every(({ status }) => status !== 'not run'),
       endedEarly,
-      error: endedEarly === 'error' ? messageOf(this.#failure?.error) : undefined,
+      error: endedEarly === 'error' ? withoutPasswords(messageOf(this.#failure?.error)) : undefined,
       windows,
       run: windows.filter(({ run }) => run !== undefined).length,
       startedAt: this.#startedAt,
@@ -156,5 +157,3 @@ export class Tally {
     }
   }
 }
-
-const messageOf = (error: unknown): string => withoutPasswords(error instanceof Error ? error.message : String(error))
