@@ -1,8 +1,8 @@
 /**
- * Torture of the relay: real processes that are killed and stopped, writers that overlap in every way, and an oracle
+ * Crash test of the relay: real processes that are killed and stopped, writers that overlap in every way, and an oracle
  * that two wrong ways of reading must not pass.
  *
- * TORTURE_MS sets how long is written (default 12_000), SEED draws another run.
+ * CRASH_TEST_MS sets how long is written (default 12_000), SEED draws another run.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +21,7 @@ import { SEED, seededRandom } from '../support/seeded-random.ts'
 const RELAY = await programOf('outbox-relay.ts')
 const WRITERS = await programOf('outbox-writers.ts')
 
-const WRITE_MS = Number(process.env['TORTURE_MS'] ?? 12_000)
+const WRITE_MS = Number(process.env['CRASH_TEST_MS'] ?? 12_000)
 const LEASE_MS = 1_500
 /** A disturbance can show itself for a lease of the silent owner, a takeover and the messages in flight. */
 const NEAR_MS = 8_000
@@ -114,7 +114,7 @@ async function early(recorder: Recorder): Promise<void> {
 test('I7, I8, I15, R25, R29, SC7, SC26, SC30, SC34: under kills, stops, rollbacks and late commits nothing is skipped or out of order', {
   timeout: WRITE_MS + 120_000,
 }, async () => {
-  console.log(`torture seed ${SEED}; SEED=${SEED} repeats it`)
+  console.log(`crash test seed ${SEED}; SEED=${SEED} repeats it`)
   const recorder = await startRecorder()
   try {
     await makeKeys(KEYS)
@@ -145,7 +145,7 @@ test('I7, I8, I15, R25, R29, SC7, SC26, SC30, SC34: under kills, stops, rollback
     const verdict = judge(recorder.arrivals, last, at, NEAR_MS)
     const committed = [...last.values()].reduce((sum, n) => sum + n, 0)
     console.log(
-      `torture: ${committed} messages, ${at.length} disturbances, ${verdict.duplicates} duplicates, seed ${SEED}`,
+      `crash test: ${committed} messages, ${at.length} disturbances, ${verdict.duplicates} duplicates, seed ${SEED}`,
     )
     expect({ ...verdict, duplicates: 0 }, `SEED=${SEED}`).toEqual({
       skipped: [],

@@ -1,5 +1,5 @@
 /**
- * The oracle of the relay's torture: compares the messages that arrived with those that were committed.
+ * The oracle of the relay's crash tests: compares the messages that arrived with those that were committed.
  */
 import type { Arrival } from './recorder.ts'
 

@@ -1,5 +1,5 @@
 /**
- * The consumer that dies in the torture of the inbox, and the messages it gets: one row and one message of its own for
+ * The consumer that dies in the crash tests of the inbox, and the messages it gets: one row and one message of its own for
  * each message. Nothing in its table forbids a second row.
  */
 import type pg from 'pg'

@@ -1,5 +1,5 @@
 /**
- * A broker that only the torture has: every message arrives in the test process over a socket, in one order, and is
+ * A broker that only the crash tests have: every message arrives in the test process over a socket, in one order, and is
  * confirmed. Messages that a relay wrote before it was killed or stopped still arrive, late, as they do at a real broker.
  */
 import { connect, createServer, type Socket } from 'node:net'

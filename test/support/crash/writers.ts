@@ -1,5 +1,5 @@
 /**
- * Writers of the relay's torture: each key's writers are serialised by a row lock and number their messages, so that
+ * Writers of the relay's crash tests: each key's writers are serialised by a row lock and number their messages, so that
  * order of commit per key is known. They roll back, use savepoints, take their transaction id long before the lock,
  * and commit late.
  */

@@ -1,4 +1,4 @@
-/** The private PostgreSQL of `./testing`, when it is killed or cannot start. */
+/** The private PostgreSQL of `effectively-once/testing`, when it is killed or cannot start. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

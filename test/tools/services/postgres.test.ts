@@ -1,4 +1,4 @@
-/** The private PostgreSQL of `./testing`. */
+/** The private PostgreSQL of `effectively-once/testing`. */
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { expect, test } from 'vitest'
