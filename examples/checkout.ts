@@ -12,27 +12,28 @@ await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, charge text)')
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
-// #region route
+type Attempt = { idempotencyKey: string; signal: AbortSignal }
+async function createCharge(request: { amount: number }, { idempotencyKey, signal }: Attempt) {
+  const response = await fetch(`${provider.url}/effects`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
+    body: JSON.stringify({ ...request, decline: request.amount > 100_000 }), // for the fake provider
+    signal,
+  })
+  return (response.ok ? await response.json() : response) as { id: string }
+}
+
 const app = express()
 app.use(express.json())
-// With customers who sign in, their id: scope: (req) => req.user.id
+// #region route
 const guard = idempotency(once, { scope: () => 'shop', mode: 'run' })
 app.post('/checkout', guard, async (req, res) => {
   const { op } = onceOf(once, req)
   const { cart, cents } = req.body as { cart: string; cents: number }
   try {
     const charge = await op.effect('charge', {
-      // `decline` is an order to the fake provider; leave it out.
-      request: { reference: cart, amount: cents, decline: cents > 100_000 },
-      call: async (request, { idempotencyKey, signal }) => {
-        const response = await fetch(`${provider.url}/effects`, {
-          method: 'POST',
-          headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
-          body: JSON.stringify(request),
-          signal,
-        })
-        return (response.ok ? await response.json() : response) as { id: string }
-      },
+      request: { reference: cart, amount: cents },
+      call: createCharge,
       delivery: 'keyed',
       provider: 'stripeV1',
     })
@@ -43,7 +44,7 @@ app.post('/checkout', guard, async (req, res) => {
     res.status(201).json(order)
   } catch (error) {
     if (!(error instanceof EffectRefused)) throw error
-    res.status(402).json({ message: 'Your card was declined.' }) // stored: every repeat gets it
+    res.status(402).json({ message: 'Your card was declined.' }) // every retry gets this
   }
 })
 // #endregion
@@ -58,7 +59,7 @@ async function checkOut(key: string, body: { cart: string; cents: number }) {
   const response = await fetch(`http://127.0.0.1:${port}/checkout`, init)
   console.log(response.status, await response.text())
 }
-provider.fault({ kind: 'answerLost' }) // it charges the card, and its answer is lost
+provider.fault({ kind: 'answerLost' }) // it charges the card, and its response is lost
 await checkOut('tap-1', { cart: 'cart-1', cents: 4200 })
 await checkOut('tap-1', { cart: 'cart-1', cents: 4200 })
 console.log('charged:', provider.count('cart-1'))

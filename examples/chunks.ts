@@ -22,7 +22,7 @@ while (advanced) {
     const last = rows.at(-1)
     if (last === undefined) return undefined // nothing is left
     await tx.query('insert into target select unnest($1::int[])', [rows.map(({ n }) => n)])
-    return { after: last.n } // committed together with the rows above
+    return { after: last.n }
   })
   console.log(chunk)
   advanced = chunk.advanced

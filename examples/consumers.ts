@@ -1,5 +1,4 @@
 /** A sender publishes every message twice. Each is applied once. */
-// #region consumer
 import amqp from 'amqplib'
 import { createOnce, unprocessable } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
@@ -17,8 +16,9 @@ const connect = () => amqp.connect(process.env.AMQP_URL ?? 'amqp://127.0.0.1')
 
 let handled = 0 // tells this example when to end
 
+// #region consumer
 const consumer = once.consumer({
-  name: 'billing', // a renamed consumer applies redelivered messages again
+  name: 'billing',
   source: rabbitmqQueue(connect, 'billing.inbox', { topology: [quorumQueue('billing.inbox')] }),
   handlers: {
     'order.created.v1': async ({ tx, message, outbox }) => {
@@ -37,10 +37,12 @@ const consumer = once.consumer({
       )
     },
   },
+  // #endregion
   onEvent: (event) => {
     if (event.event === 'applied' || event.event === 'duplicate') handled += 1
     if (event.event === 'duplicate') console.log('recognised', event.type)
   },
+  // #region consumer
 })
 await consumer.start()
 // #endregion

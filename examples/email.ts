@@ -1,4 +1,4 @@
-/** One e-mail for each order, also when the process dies or the mail service's answer is lost. */
+/** One e-mail for each order, also when the process dies or the mail service's response is lost. */
 import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
@@ -10,30 +10,29 @@ await once.migrate()
 await pool.query('create table if not exists orders (id int primary key, email text)')
 const mailService = await fakeProvider({ keys: 'stripe-v1' }) // in place of yours
 
+type Attempt = { idempotencyKey: string; signal: AbortSignal }
+async function sendMail(mail: { subject: string }, { idempotencyKey, signal }: Attempt) {
+  const response = await fetch(`${mailService.url}/effects`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
+    body: JSON.stringify({ ...mail, reference: mail.subject, amount: 1 }), // the fake counts these
+    signal,
+  })
+  return response.ok ? await response.json() : response
+}
+
 // #region mail
 const confirmation = once.define('order.confirm', {
   handler: async (op, { orderId, email }: { orderId: number; email: string }) => {
     await op.effect('send', {
-      request: {
-        to: email,
-        subject: `Your order ${orderId}`,
-        reference: `order-${orderId}`,
-        amount: 1,
-      },
-      call: async (mail, { idempotencyKey, signal }) => {
-        const response = await fetch(`${mailService.url}/effects`, {
-          method: 'POST',
-          headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
-          body: JSON.stringify(mail),
-          signal,
-        })
-        return response.ok ? await response.json() : response
-      },
+      request: { to: email, subject: `Order ${orderId}` },
+      call: sendMail,
       delivery: 'keyed', // without keys at your mail service: 'at-most-once'
       keyLifetimeMs: 24 * 3_600_000, // how long it remembers a key
     })
   },
 })
+// #endregion
 const worker = once.worker({ kinds: [confirmation] })
 await worker.start()
 
@@ -44,13 +43,12 @@ async function placeOrder(key: string, order: { orderId: number; email: string }
     await confirmation.startIn(tx, { scope: 'shop', key: `order-${order.orderId}`, payload: order })
   })
 }
-// #endregion
 
-mailService.fault({ kind: 'answerLost' }) // it sends the mail, and its answer is lost
+mailService.fault({ kind: 'answerLost' }) // it sends the mail, and its response is lost
 await placeOrder('tap-1', { orderId: 7, email: 'ada@example.com' })
 await placeOrder('tap-1', { orderId: 7, email: 'ada@example.com' }) // the customer taps again
 await worker.drain()
-console.log('mails:', mailService.count('order-7'))
+console.log('mails:', mailService.count('Order 7'))
 await worker.stop()
 await pool.end()
 await mailService.stop()

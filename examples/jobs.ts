@@ -1,5 +1,4 @@
 /** A monthly report is made in the background, once, even if processes crash. */
-// #region start
 import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
@@ -9,6 +8,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists reports (id text primary key, rows int)')
 
+// #region start
 const report = once.define('report.make', {
   handler: (op, { rows }: { rows: number }) =>
     op.transaction('write', async ({ tx }) => {
@@ -20,20 +20,20 @@ const worker = once.worker({ kinds: [report] })
 await worker.start()
 
 const november = { scope: 'acme', key: '2026-11', payload: { rows: 3 } }
-console.log(await report.start(november))
-console.log(await report.start(november)) // the same job: nothing new is stored
-await worker.drain()
-console.log((await pool.query('select * from reports')).rows) // [ { id: '2026-11', rows: 3 } ]
+console.log(await report.start(november)) // started
+console.log(await report.start(november)) // exists
 // #endregion
+await worker.drain()
+console.log((await pool.query('select * from reports')).rows)
 
-// #region startIn
 const client = await pool.connect()
+// #region startIn
 await client.query('begin')
 await client.query(`insert into reports (id, rows) values ('2026-12-draft', 0)`)
 await report.startIn(client, { scope: 'acme', key: '2026-12', payload: { rows: 5 } })
 await client.query('commit') // from here on the job exists
-client.release()
 // #endregion
+client.release()
 
 // #region run
 const december = { scope: 'acme', key: '2026-12', payload: { rows: 5 } }

@@ -13,8 +13,11 @@ const once = createOnce({
     clientOfflineMs: 14 * DAY, // our app sends stored requests when it is online again
     resubmitMs: 45 * DAY, // support resubmits dead letters for up to 45 days
   },
+  // #endregion
   onEvent: ({ code }) => console.log('warning:', code),
+  // #region horizon
 })
+// #endregion
 
 const refund = once.define('refund', {
   retentionMs: 60 * DAY, // with the default of 30 days: the warning retention-short
@@ -25,7 +28,6 @@ const refund = once.define('refund', {
 for (const { entryPoint, retentionMs, horizonMs } of await once.admin.horizons()) {
   console.log(entryPoint, 'remembers', retentionMs / DAY, 'days and needs', horizonMs / DAY)
 }
-// #endregion
 
 await once.migrate()
 const worker = once.worker({ kinds: [refund] })

@@ -1,13 +1,16 @@
 /** Money as movements that are only ever added. */
-// #region post
 import { createOnce, rejected } from 'effectively-once'
+// #region post
 import { createLedger, transfer } from 'effectively-once/ledger'
+// #endregion
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })
 await once.migrate()
+// #region post
+
 const ledger = createLedger(pool)
 
 const charge = {
@@ -22,12 +25,12 @@ console.log((await ledger.post(charge)).kind, (await ledger.post(charge)).kind)
 console.log(await ledger.balance('customer:7', 'EUR'))
 // #endregion
 
-// #region hold
 await ledger.post({ id: 'gift-8', movements: transfer('gifts', 'customer:8', 500n, 'EUR') })
+// #region hold
 const buy = (key: string) =>
   once.transaction({ scope: 'wallet.buy', key, payload: { cents: 400 } }, async ({ tx }) => {
     const books = ledger.in(tx)
-    await books.hold('customer:8') // one such transaction at a time
+    await books.hold('customer:8')
     if ((await books.balance('customer:8', 'EUR')) < 400n) return rejected({ code: 'NO_FUNDS' })
     await books.post({
       id: `buy/${key}`,
@@ -35,20 +38,20 @@ const buy = (key: string) =>
     })
     return { bought: true }
   })
+// #endregion
 const bought = await Promise.all([buy('a'), buy('b')])
 console.log(bought.map(({ state }) => state).sort(), await ledger.balance('customer:8', 'EUR'))
-// #endregion
 
-// #region reverse
 const { recordedAt } = await ledger.post({
   id: 'order-9/charge',
   movements: transfer('customer:9', 'revenue', 1999n, 'EUR'),
 })
+// #region reverse
 await ledger.reverse('order-9/charge', { id: 'order-9/cancelled', note: 'paid twice' })
+// #endregion
 console.log((await ledger.entry('order-9/charge'))?.reversedBy)
 console.log(await ledger.balance('customer:9', 'EUR')) // now
 console.log(await ledger.balance('customer:9', 'EUR', { asOf: recordedAt })) // as it was then
-// #endregion
 await pool.end()
 
 // Output:

@@ -1,5 +1,4 @@
 /** An order and its event are committed together; a relay publishes the event. */
-// #region outbox
 import amqp from 'amqplib'
 import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
@@ -11,6 +10,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id text primary key, cents int)')
 
+// #region outbox
 const order = { id: 'o-7', cents: 4200 }
 await once.transaction({ scope: 'orders', key: 'k-1', payload: order }, async ({ tx, outbox }) => {
   await tx.query('insert into orders values ($1, $2)', [order.id, order.cents])

@@ -3,7 +3,6 @@ import { type Broker, createOnce, type OutgoingMessage, type PublishResult } fro
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 
-// #region adapter
 /** Your client: resolves with the broker's answer, and throws if there is none or the signal aborts. */
 async function send(message: OutgoingMessage, signal: AbortSignal): Promise<PublishResult> {
   signal.throwIfAborted()
@@ -11,6 +10,7 @@ async function send(message: OutgoingMessage, signal: AbortSignal): Promise<Publ
   return { kind: 'confirmed' }
 }
 
+// #region adapter
 const broker: Broker = {
   name: 'mine',
   openPublisher: ({ publishTimeoutMs }) => ({

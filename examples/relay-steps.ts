@@ -11,13 +11,13 @@ await once.transaction({ scope: 'orders', key: 'k-1', payload: null }, ({ outbox
   outbox.add({ topic: 'order.created.v1', payload: { orderId: 7 } }),
 )
 
-// #region steps
 /** Your broker: resolves when it has stored the message, throws if the result is unknown. */
 async function send(message: { id: string; topic: string }): Promise<'confirmed' | 'refused'> {
   console.log('sent', message.topic)
   return 'confirmed'
 }
 
+// #region steps
 const steps = createRelaySteps(store.outbox)
 const batch = await steps.claimBatch({ limit: 100, leaseMs: 30_000 })
 if (batch !== undefined) {

@@ -10,6 +10,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists invoices (order_id text)')
 
+// #region wrap
 const invoice = processor(
   once,
   { scope: ['acme', 'invoice'], key: (job: Job<{ orderId: string }>) => job.data.orderId },
@@ -18,12 +19,15 @@ const invoice = processor(
     return { invoiced: job.data.orderId }
   },
 )
+// #endregion
 
 const { hostname, port } = new URL(process.env.REDIS_URL ?? 'redis://127.0.0.1:6379')
 const connection = { host: hostname, port: Number(port) }
+// #region wrap
 const worker = new Worker('invoices', invoice, { connection, maxStalledCount: 10 })
 worker.on('failed', invoice.onFailed)
 const queue = new Queue('invoices', { connection, defaultJobOptions: { attempts: 5 } })
+// #endregion
 const events = new QueueEvents('invoices', { connection })
 
 const first = await queue.add('invoice', { orderId: 'o-1' })

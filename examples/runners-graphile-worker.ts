@@ -10,6 +10,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists invoices (order_id text)')
 
+// #region wrap
 const invoice = task(
   once,
   {
@@ -21,6 +22,7 @@ const invoice = task(
     await tx.query('insert into invoices values ($1)', [payload.orderId])
   },
 )
+// #endregion
 const runner = await run({
   connectionString: process.env.DATABASE_URL ?? '',
   taskList: { invoice: (payload, helpers) => invoice(payload as { orderId: string }, helpers) },

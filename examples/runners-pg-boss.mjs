@@ -17,6 +17,7 @@ const boss = new PgBoss({ connectionString: process.env.DATABASE_URL })
 await boss.start()
 await boss.createQueue('reports')
 
+// #region wrap
 const report = workHandler(
   once,
   boss,
@@ -25,11 +26,14 @@ const report = workHandler(
     await tx.query('insert into reports values ($1)', [job.data.month])
   },
 )
+// #endregion
 const ids = [
   await boss.send('reports', { month: '2026-11' }),
   await boss.send('reports', { month: '2026-11' }),
 ]
+// #region wrap
 await boss.work('reports', { pollingIntervalSeconds: 0.5 }, report)
+// #endregion
 
 for (const id of ids) {
   while ((await boss.getJobById('reports', id))?.state !== 'completed') {

@@ -28,18 +28,20 @@ const count = once.define('carts.count', {
 // #region nightly
 const nightly = once.schedule('carts.clean-up', {
   cron: '30 2 * * *',
-  timeZone: 'Europe/Berlin', // without it cron means UTC
+  timeZone: 'Europe/Berlin',
   kind: cleanUp,
   payload: null,
 })
+const worker = once.worker({ kinds: [cleanUp] })
+await Promise.all([nightly.start(), worker.start()])
 // #endregion
 const everySecond = once.schedule('carts.count', {
   everyMs: 1_000,
   kind: count,
   payload: ({ at }) => ({ at: at.toISOString() }),
 })
-const worker = once.worker({ kinds: [cleanUp, count] })
-await Promise.all([nightly.start(), everySecond.start(), worker.start()])
+const counter = once.worker({ kinds: [count] })
+await Promise.all([everySecond.start(), counter.start()])
 
 const countsOf = async () => {
   const counts =
@@ -52,7 +54,7 @@ while ((counts?.ticks ?? 0) < 2) {
   counts = await countsOf()
 }
 console.log('no tick was done twice:', counts?.ticks === counts?.instants)
-await Promise.all([nightly.stop(), everySecond.stop(), worker.stop()])
+await Promise.all([nightly.stop(), everySecond.stop(), worker.stop(), counter.stop()])
 await pool.end()
 
 // Output:

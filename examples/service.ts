@@ -17,19 +17,22 @@ await pool.query(
 // #region payment
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
+type Attempt = { idempotencyKey: string; signal: AbortSignal }
+async function createCharge(request: object, { idempotencyKey, signal }: Attempt) {
+  const response = await fetch(`${provider.url}/effects`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
+    body: JSON.stringify(request),
+    signal,
+  })
+  return (response.ok ? await response.json() : response) as { id: string }
+}
+
 const payment = once.define('order.pay', {
   handler: async (op, { orderId, cents }: { orderId: number; cents: number }) => {
     const charge = await op.effect('charge', {
       request: { reference: `order-${orderId}`, amount: cents },
-      call: async (request, { idempotencyKey, signal }) => {
-        const response = await fetch(`${provider.url}/effects`, {
-          method: 'POST',
-          headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
-          body: JSON.stringify(request),
-          signal,
-        })
-        return (response.ok ? await response.json() : response) as { id: string }
-      },
+      call: createCharge,
       delivery: 'keyed', // the provider recognises the key, so the call may be sent again
       provider: 'stripeV1',
     })
@@ -45,7 +48,6 @@ await worker.start()
 // #region route
 const app = express()
 app.use(express.json())
-// With customers who sign in, their id: scope: (req) => req.user.id
 app.post('/orders', idempotency(once, { scope: () => 'shop' }), async (req, res) => {
   const { tx } = onceOf(once, req)
   const { cents } = req.body as { cents: number }
@@ -60,7 +62,7 @@ const server = app.listen(port, '127.0.0.1')
 // #endregion
 
 // #region client
-provider.fault({ kind: 'answerLost' }) // it will charge the card, and its answer will be lost
+provider.fault({ kind: 'answerLost' }) // it will charge the card, and its response will be lost
 const placeOrder = createOperation({
   url: `http://127.0.0.1:${port}/orders`,
   body: { cents: 4200 },

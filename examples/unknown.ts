@@ -43,12 +43,12 @@ await once.admin.resolve(letter, found({ id: 'letter-1' }), proof)
 await send('order-7')
 
 await send('order-8')
-// #region webhook
 type ProviderEvent = {
   id: string
   request: { idempotency_key: string }
   data: { object: { id: string } }
 }
+// #region webhook
 async function onWebhook(event: ProviderEvent) {
   const call = { providerKey: event.request.idempotency_key }
   await once.admin.resolve(call, found(event.data.object), { actor: 'stripe', reason: event.id })

@@ -10,7 +10,7 @@ import type pg from 'pg'
 import { createApp, definePayment, invoice, tables } from './shop.ts'
 
 // #region database
-const pool = pglite<pg.Pool>(undefined, { quiet: true }) // a database in memory, inside this process
+const pool = pglite<pg.Pool>(undefined, { quiet: true })
 const once = createOnce({ store: postgres(pool) })
 
 before(async () => {
@@ -42,7 +42,7 @@ test('an order that is sent twice is placed once', async () => {
 // #endregion
 
 // #region job
-test('a card is charged once although the first answer is lost', async () => {
+test('a card is charged once although the first response is lost', async () => {
   const provider = await fakeProvider({ keys: 'stripe-v1' })
   provider.fault({ kind: 'answerLost' })
   const payment = definePayment(once, provider.url)
@@ -59,7 +59,7 @@ test('a card is charged once although the first answer is lost', async () => {
 // #endregion
 
 // #region consumer
-test('an event that arrives twice makes one invoice', async () => {
+test('an event makes one invoice', async () => {
   const broker = memoryBroker()
   broker.queue('billing', { topics: ['order.created.v1'] })
   const consumer = once.consumer({

@@ -15,38 +15,46 @@ declare const scope: () => string, intent: (transfer: Transfer) => Omit<Transfer
   'docs/guides/client.md': `
 import { createOperation } from 'effectively-once/client'
 declare const url: string, body: { cents: number }`,
-  // The classes stand for the client that Prisma generates. test/adapters/stores/postgres/libraries uses the real one.
+  // The class stands for the client that Prisma generates. test/adapters/stores/postgres/libraries uses the real one.
   'docs/integrations/database-libraries.md': `
-import { joinPool, outside } from 'effectively-once/postgres'
-declare class PrismaPg { constructor(pool: pg.Pool) }
 declare class PrismaClient {
-  constructor(options: { adapter: PrismaPg })
   order: { create(args: { data: object }): Promise<{ id: number }> }
   $connect(): Promise<void>
   $queryRawUnsafe(query: string, ...values: unknown[]): Promise<unknown>
   $executeRawUnsafe(query: string, ...values: unknown[]): Promise<number>
   $transaction<T>(work: (tx: Omit<PrismaClient, '$connect' | '$transaction'>) => Promise<T>): Promise<T>
 }
-declare const prisma: PrismaClient, data: object, reason: string
+declare const prisma: PrismaClient, data: object
 const confirmation = once.define('order.confirm', { handler: async () => {} })`,
-  'docs/guides/effects.md': `
+  'docs/reference/effects.md': `
 declare const key: Uint8Array, handler: ${HANDLER}`,
   'docs/guides/first-deployment.md': `
 import { HttpException } from '@nestjs/common'
 import { idempotency } from 'effectively-once/express'
 import { Idempotent } from 'effectively-once/nestjs'
 declare const scope: () => string`,
-  'docs/integrations/frameworks.md': `
-import { IdempotencyModule, type NestRequest } from 'effectively-once/nestjs'
-import { Pool } from 'pg'
-declare class DatabaseModule {}
-type SignedInRequest = NestRequest & { user: { id: string } }`,
+  'docs/start/first-route.md': `
+import { onceOf } from 'effectively-once/express'
+import { joinPool } from 'effectively-once/postgres'
+declare class PrismaPg { constructor(pool: pg.Pool) }
+declare class PrismaClient { constructor(options: { adapter: PrismaPg }); $connect(): Promise<void> }
+declare const req: import('express').Request, order: { id: number }
+const sendReceipt = once.define('receipt.send', { handler: async () => {} })`,
+  'docs/guides/http.md': `
+import { idempotency, onceOf } from 'effectively-once/express'
+declare const app: import('express').Express, scope: () => string
+declare function chargeCard(request: { cents: number }, key: string): Promise<{ id: string }>
+declare function insertOrder(tx: pg.PoolClient, charge: string): Promise<{ id: number }>`,
+  'docs/reference/guarded-pool.md': `
+import { outside } from 'effectively-once/postgres'
+declare const reason: string`,
   'docs/guides/jobs.md': `
-declare const tx: pg.PoolClient, id: number, handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}
+declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}`,
+  'docs/reference/jobs.md': `
+declare const tx: pg.PoolClient, id: number
 const index = once.define('index', { handler: async (_op, _payload: { id: number }) => {} })`,
   'docs/guides/listeners.md': `
-import { memoryBroker } from 'effectively-once/testing'
-const broker = memoryBroker(), handle = async () => {}, listeners = { sales: { topics: ['order.created.v1'], handle } }`,
+const handle = async () => {}`,
   'docs/integrations/runners.md': `
 import type { Job } from 'bullmq'
 import { processor } from 'effectively-once/bullmq'

@@ -2,7 +2,7 @@
  * Resolution: how a store treats a proof about an effect. The proof comes from a webhook, an operator or a late answer.
  *
  * The first answer of an effect is final. A call that was applied but cannot become that answer is listed as unaccounted,
- * because it may have moved money (I11). Both stores decide by this table; docs/guides/effects.md shows it.
+ * because it may have moved money (I11). Both stores decide by this table; docs/reference/effects.md shows it.
  *
  * @module
  */

@@ -96,8 +96,8 @@ export interface ConsumerOptions<Tx> {
   readonly replies?: boolean | undefined
 
   /**
-   * Returns the message id. Default: the id that the sender or its library set; see docs/guides/consumers.md. A message
-   * without an id goes to quarantine.
+   * Returns the message id. Default: the id that the sender or its library set; see docs/reference/messages.md.
+   * A message without an id goes to quarantine.
    */
   readonly identify?: Identify | undefined
   /**
