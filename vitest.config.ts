@@ -1,6 +1,8 @@
 import { defineConfig, type ViteUserConfig } from 'vitest/config'
 import { writeSqlModules } from './scripts/build/sql-modules.ts'
 import { PLAIN_WASM } from './test/support/plain-wasm.ts'
+import { ProgressReporter } from './test/support/progress-reporter.ts'
+import { SIZED } from './test/support/sized-files.ts'
 
 // A single test file, run without a build, must see the last edit of a `.sql` file.
 writeSqlModules()
@@ -11,17 +13,8 @@ const HEAVY = 'test/**/*.heavy.test.ts'
 /** Each project starts it for itself: at the top it would start once more, for no test. */
 const SERVER = 'test/support/global-setup.ts'
 
-/** Tests that `npm test` runs with a sample, and the heavy run with more: test/support/sized.ts. */
-const SIZED = [
-  'test/tools/conformance/{inbox,job,operation,own-store,progress,retention}.test.ts',
-  'test/http/fuzz.test.ts',
-  'test/domain/inbox/random.test.ts',
-  'test/domain/relay/relay-plan.test.ts',
-  'test/adapters/stores/postgres/guarded/random.test.ts',
-  'test/tools/testing/fake-provider.test.ts',
-  'test/domain/schedule/schedule.test.ts',
-  'test/crash/guard-{lost-answers,races}.test.ts',
-]
+/** CI reads the results from this file. */
+const REPORT = process.env['EO_TEST_REPORT']
 
 /** Vitest cannot mix projects with different numbers of workers, so these run after the quick one. */
 const AFTER_QUICK = { groupOrder: 1 }
@@ -33,6 +26,8 @@ const config: ViteUserConfig = defineConfig({
     hookTimeout: 120_000,
     // Most tests cause failures on purpose, and the package warns of each.
     onConsoleLog: (log) => !log.startsWith('effectively-once: '),
+    reporters: ['minimal', new ProgressReporter(), ...(REPORT === undefined ? [] : (['json'] as const))],
+    outputFile: REPORT === undefined ? {} : { json: REPORT },
     pool: 'forks',
     maxWorkers: 2,
     execArgv: [...PLAIN_WASM],

@@ -1,13 +1,17 @@
-/** `ci-verdict [SCRIPT...]`: prints the result of CI. SCRIPTs are the npm scripts that failed; the last line is `N passed, N failed`. */
+/**
+ * `[--report=SCRIPT]... [SCRIPT]...`: prints the result of CI, as `N passed, N failed` in the last line. `--report` names
+ * an npm script that ran tests; the other arguments are the scripts that failed.
+ */
 import { readFileSync } from 'node:fs'
+import { parseArgs } from 'node:util'
 import { verdict } from './verdict.ts'
 
-const reports = {
-  test: read('.tmp/test.json'),
-  'test:heavy': read('.tmp/test-heavy.json'),
-  'test:versions': read('.tmp/test-versions.json'),
-}
-const { lines, ok } = verdict(reports, process.argv.slice(2))
+const { values, positionals } = parseArgs({
+  options: { report: { type: 'string', multiple: true, default: [] } },
+  allowPositionals: true,
+})
+const reports = values.report.map((script) => [script, read(`.tmp/${script.replace(':', '-')}.json`)] as const)
+const { lines, ok } = verdict(Object.fromEntries(reports), positionals)
 for (const line of lines) console.log(line)
 process.exitCode = ok ? 0 : 1
 

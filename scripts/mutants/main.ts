@@ -2,33 +2,27 @@
  * `npm run mutants`: breaks our protocol in one place at a time (scripts/mutants), and checks that the test named for
  * it fails. The same tests must pass on the unchanged code, and the text to replace must occur exactly once.
  *
- * `--only IDS` these mutants, separated by commas (a text that is not an id selects all ids that contain it) · `--third
- * N` a third of them, N = 0, 1 or 2 (without a number: by the day) · `--workers N` at once, 1 or 2, default 2. The last
+ * `--only IDS` these mutants, separated by commas (a text that is not an id selects all ids that contain it) · `--sample
+ * N` that many of them, chosen by the commit · `--workers N` at once, 1 or 2, default 2. The last
  * line is `mutants: 41/41 killed`; the exit code is 1 if one survives, is stale, or its test fails by itself.
  */
 import { parseArgs } from 'node:util'
 import { startPostgres } from '../../tools/services/postgres.ts'
-import { withThird } from '../ci/third.ts'
+import { sampleOf } from '../ci/sample.ts'
 import { mutants as all } from './all.ts'
 import type { Mutant } from './mutant.ts'
 import { runTests } from './run-tests.ts'
-import { thirdOf } from './thirds.ts'
 import { Tree } from './tree.ts'
 
 const MUTANT_MS_MAX = 60_000
 const UNBROKEN_MS_MAX = 180_000
 
 const { values: asked } = parseArgs({
-  args: withThird(process.argv.slice(2)),
-  options: { only: { type: 'string' }, third: { type: 'string' }, workers: { type: 'string', default: '2' } },
+  options: { only: { type: 'string' }, sample: { type: 'string' }, workers: { type: 'string', default: '2' } },
 })
 const wanted = (asked.only ?? '').split(',')
 const known = new Set(all.map(({ id }) => id))
-if (asked.third !== undefined && !/^[012]$/.test(asked.third)) {
-  console.error('--third takes 0, 1 or 2')
-  process.exit(2)
-}
-const within = asked.third === undefined ? all : thirdOf(all, Number(asked.third))
+const within = sampleOf(all, ({ id }) => id, asked.sample)
 const chosen = within.filter(({ id }) => wanted.some((one) => (known.has(one) ? id === one : id.includes(one))))
 if (chosen.length === 0 || known.size !== all.length) {
   console.error(`no such mutant, or two of one id; known: ${all.map(({ id }) => id).join(', ')}`)

@@ -15,7 +15,7 @@ process.once('exit', () => busy.kill('SIGKILL'))
 let failed = 0
 for (let run = 1; run <= runs; run += 1) {
   const startedMs = performance.now()
-  const child = spawn('npm', ['test', '--silent', '--', '--reporter=dot', '--silent=passed-only'], {
+  const child = spawn('npm', ['test', '--silent'], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const chunks: Buffer[] = []

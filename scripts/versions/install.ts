@@ -25,7 +25,7 @@ export function fromConda(spec: string): Promise<Installed> {
     // micromamba refuses a folder that exists.
     rmSync(folder, { recursive: true })
     await run('micromamba', ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge', spec], CACHE)
-    const record = readdirSync(join(folder, 'conda-meta')).find((file) => file.startsWith(`${spec.replace('=', '-')}.`))
+    const record = readdirSync(join(folder, 'conda-meta')).find((file) => file.startsWith(spec.replace('=', '-')))
     return record?.replace(/-[^-]*$/, '') ?? spec
   })
 }

@@ -1,21 +1,22 @@
 /**
- * `npm run test:versions -- [PART...] [--only TEXT]...`: runs tests again on the oldest and the newest versions of Node.js,
+ * `npm run test:versions -- [PART...] [--only TEXT]... [--sample N]`: runs tests again on the oldest and the newest versions of Node.js,
  * the servers and the libraries. `--only` takes the files whose path contains the text, instead of the part's own.
- * The reports of all parts become one, which scripts/ci reads.
+ * `--sample` takes that many files of each part, chosen by the commit. The reports of all parts become one, which scripts/ci reads.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { sampleOf } from '../ci/sample.ts'
 import type { Report } from '../ci/verdict.ts'
 import { NEEDS, type Need, type Provided } from './needs.ts'
-import { PARTS, type Part } from './parts.ts'
+import { filesOf, PARTS, type Part } from './parts.ts'
 
 const REPORT = '.tmp/test-versions.json'
 
 const { values, positionals } = parseArgs({
-  options: { only: { type: 'string', multiple: true } },
+  options: { only: { type: 'string', multiple: true }, sample: { type: 'string' } },
   allowPositionals: true,
 })
 const parts = (positionals.length > 0 ? positionals : Object.keys(PARTS)).map((name) => {
@@ -55,12 +56,15 @@ async function run(name: string, part: Part): Promise<boolean> {
   const report = resolve(`.tmp/test-versions-${name}.json`)
   rmSync(report, { force: true })
   const path = [...all.flatMap((one) => one.path ?? []), dirname(process.execPath), process.env['PATH']]
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
-  const args = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--project', part.project, ...reporters]
-  const vitest = spawn('node', [...args, ...(values.only ?? filesOf(part))], {
+  const args = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--project', part.project]
+  const files = values.only ?? sampleOf(filesOf(part), (file) => `${name} ${file}`, values.sample)
+  const vitest = spawn('node', [...args, ...files], {
     cwd: all.find(({ cwd }) => cwd !== undefined)?.cwd,
     // AMQP_URL would name a broker of an unknown version.
-    env: Object.assign({ ...process.env, AMQP_URL: '', PATH: path.join(delimiter) }, ...all.map(({ env }) => env)),
+    env: Object.assign(
+      { ...process.env, AMQP_URL: '', EO_TEST_REPORT: report, PATH: path.join(delimiter) },
+      ...all.map(({ env }) => env),
+    ),
     stdio: 'inherit',
   })
   const [code] = (await once(vitest, 'close')) as [number | null]
@@ -69,10 +73,4 @@ async function run(name: string, part: Part): Promise<boolean> {
     testResults.push({ ...file, name: `[${name}] ${file.name}`, assertionResults })
   }
   return code === 0
-}
-
-/** Vitest drops the files that are not in the part's project. */
-function filesOf(part: Part): readonly string[] {
-  const files = readdirSync('test', { recursive: true, encoding: 'utf8' })
-  return files.filter((file) => file.endsWith('.test.ts') && part.runs(file)).map((file) => `test/${file}`)
 }

@@ -37,11 +37,12 @@ const POSTGRES_19 = '19.0.0-beta.20'
 /** The optional peer of BullMQ, which does not find the project's copy from the cache. */
 const PEERS = { ioredis: '6.0.0' }
 
+/** The parts that CI samples need only exact versions, so that a new release elsewhere does not change a verdict. */
 export const NEEDS: Readonly<Record<Need, () => Promise<Provided>>> = {
-  node24: () => inPath('nodejs=24'),
-  node26: () => inPath('nodejs=26'),
-  postgres14: () => postgres('postgresql=14'),
-  postgres18: () => postgres('postgresql=18'),
+  node24: () => inPath('nodejs=24.16.0'),
+  node26: () => inPath('nodejs=26.10.0'),
+  postgres14: () => postgres('postgresql=14.23'),
+  postgres18: () => postgres('postgresql=18.6'),
   // Debian compiles RabbitMQ with the Erlang of its own release, and an older one cannot load it.
   erlang: () => inPath('erlang=29'),
 

@@ -1,4 +1,6 @@
 /** Parts: which tests run again on which versions. docs/reference/versions.md says the same to users. */
+import { readdirSync } from 'node:fs'
+import { SIZED } from '../../test/support/sized-files.ts'
 import type { Need } from './needs.ts'
 
 export interface Part {
@@ -6,15 +8,15 @@ export interface Part {
   /** A project of vitest.config.ts. */
   readonly project: 'quick' | 'heavy'
   /** Whether a test file runs, by its path below test/. */
-  runs(file: string): boolean
+  readonly runs: (file: string) => boolean
 }
 
 /** These files test the repository or its scripts, not the package. */
-const OF_REPOSITORY = /^(boundary|core-size|docs|mutants|third|types|verdict|sql\/(file|rules))\.|^(soak|windows)\//
+const OF_REPOSITORY = /^package\/(boundary|core-size|docs|layout|types)\.|^scripts\//
 /** These files use no PostgreSQL server, or test the layers above the stores, whose statements other files send too. */
 const ABOVE_STORES =
-  /^(brokers|client|effect|fingerprint|http|pglite|provider|shared)\/|^(demo|private-postgres|tcp-proxy)\./
-const OF_SERVERS = /^(brokers|pgbouncer|runners|plugins)\/|rabbitmq/
+  /^(adapters\/(brokers|frameworks|stores\/pglite|webhooks)|client|domain\/effect|fingerprint|http|shared|tools\/(memory|services|testing))\/|^tools\/cli\/demo\./
+const OF_SERVERS = /\/(brokers|pgbouncer|runners|plugins)\/|rabbitmq/
 
 export const PARTS: Readonly<Record<string, Part>> = {
   // The Node.js of this process, which is 20 in CI. `npm test` has run everything on it already.
@@ -22,13 +24,13 @@ export const PARTS: Readonly<Record<string, Part>> = {
     needs: ['postgres14'],
     project: 'quick',
     // The plans need `explain (generic_plan)`, which came with PostgreSQL 16.
-    runs: (file) => !OF_REPOSITORY.test(file) && !ABOVE_STORES.test(file) && file !== 'sql/plans.test.ts',
+    runs: (file) => !OF_REPOSITORY.test(file) && !ABOVE_STORES.test(file) && !file.endsWith('/sql/plans.test.ts'),
   },
   // The other kinds of pools, and the time limits that the server has only since PostgreSQL 17.
   'oldest-heavy': {
     needs: ['postgres14'],
     project: 'heavy',
-    runs: (file) => /^(conformance\/(inbox|job|operation)|postgres\/frozen-step)\./.test(file),
+    runs: (file) => /\/(conformance\/(inbox|job|operation)|frozen-step)\./.test(file),
   },
   newest: {
     needs: ['node24', 'newestPackages'],
@@ -40,9 +42,18 @@ export const PARTS: Readonly<Record<string, Part>> = {
     project: 'heavy',
     runs: (file) => OF_SERVERS.test(file),
   },
-  sample: {
+  stores: {
     needs: ['node26', 'postgres18'],
     project: 'quick',
-    runs: (file) => /^(conformance\/|migrate\.)/.test(file),
+    runs: (file) => /\/(conformance\/|migrate\.)/.test(file),
   },
+}
+
+/** The test files of a part, by their paths from the root. */
+export function filesOf({ project, runs }: Part): readonly string[] {
+  const isHeavy = (path: string): boolean => path.endsWith('.heavy.test.ts')
+  return readdirSync('test', { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.test.ts') && runs(file))
+    .map((file) => `test/${file}`)
+    .filter((path) => (project === 'quick' ? !isHeavy(path) : isHeavy(path) || SIZED.includes(path)))
 }

@@ -15,7 +15,7 @@ export function needsBroker(code: string): boolean {
 export async function runExample(file: string, env: Readonly<Record<string, string>>): Promise<string> {
   if (!existsSync('dist/index.js')) throw new Error('the package is not built: npm run build')
   const quick = await quickPglite()
-  const preloaded = [...quick.args, '--import', './test/loopback.mjs', '--import', 'tsx']
+  const preloaded = [...quick.args, '--import', './test/support/loopback.mjs', '--import', 'tsx']
   const options = { env: { ...process.env, ...quick.env, ...env }, timeout: 90_000 }
   const { stdout } = await run(process.execPath, [...preloaded, file], options)
   return stdout.trimEnd()

@@ -1,8 +1,9 @@
-/** CI runs a third of the mutants on every second day, so a stale one would otherwise fail days after the change that caused it. */
+/** CI runs only a sample of the mutants, so a stale one would otherwise fail long after the change that caused it. */
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { mutants } from '../../../scripts/mutants/all.ts'
 import { brokenFile, readSources } from '../../../scripts/mutants/locate.ts'
+import { withoutTest } from '../../../scripts/mutants/unnamed.ts'
 
 test('each mutant finds its text exactly once, and its test file exists', () => {
   const sources = readSources('.')
@@ -35,4 +36,12 @@ test('a mutant is stale if its text occurs twice, or only as part of another nam
   expect(() => broken({ 'src/b.ts': MUTANT.find, 'src/c.ts': MUTANT.find })).toThrow('2 times in src/b.ts, src/c.ts')
   expect(() => broken({ 'src/a.ts': `${MUTANT.find}\n${MUTANT.find}` })).toThrow('2 times in src/a.ts')
   expect(() => broken({ 'src/b.ts': `re${MUTANT.find}` })).toThrow('neither in src/a.ts nor elsewhere')
+})
+
+test('a mutant has lost its test if the name is gone, or stands only in another file', () => {
+  const naming = (file: string, name: string) => ({ ...MUTANT, id: `${file} ${name}`, test: { file, name } })
+  const assertionResults = [{ status: 'passed', fullName: 'on postgres a late owner is fenced' }]
+  const report = { testResults: [{ name: '/clone/test/a.test.ts', status: 'passed', assertionResults }] }
+  const lost = [naming('test/a.test.ts', 'is refused'), naming('test/b.test.ts', 'is fenced')]
+  expect(withoutTest([naming('test/a.test.ts', 'is fenced'), ...lost], [report])).toEqual(lost)
 })

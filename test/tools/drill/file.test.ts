@@ -50,7 +50,7 @@ test('R48: a drill file that was compiled to CommonJS has its export one level d
 
 test('R48: a path that is not a file is refused with the reason', async () => {
   await expect(compile('test/tools/drill')).rejects.toThrow('test/tools/drill is not a file')
-  await expect(compile('test/drill/none.ts')).rejects.toThrow('does not exist')
+  await expect(compile('test/tools/drill/none.ts')).rejects.toThrow('does not exist')
 })
 
 test('R48: the same code has the same hash in every checkout, other code another one', async () => {
