@@ -1,5 +1,4 @@
 /** A client that sends one order until there is an answer, also after a restart. */
-// #region send
 import { createOperation, resumeOperations } from 'effectively-once/client'
 import { fileStorage } from 'effectively-once/client/file'
 import { fakeProvider } from 'effectively-once/testing'
@@ -10,16 +9,16 @@ service.fault({ kind: 'answerLost' }) // it places the order, and its answer is 
 const storage = fileStorage({ folder: `${process.env.TMPDIR ?? '/tmp'}/pending-${process.pid}` })
 const token = () => 'secret'
 
+// #region send
 const send = createOperation({
   url: `${service.url}/orders`,
   body: { reference: 'order-7', amount: 4200 },
   storage,
-  owner: 'user-1', // who is signed in
-  attemptHeaders: () => ({ authorization: `Bearer ${token()}` }), // asked for before each attempt
+  owner: 'user-1', // the signed-in user
+  attemptHeaders: () => ({ authorization: `Bearer ${token()}` }), // called before each attempt
 })
 // #endregion
 
-// #region result
 const result = await send()
 switch (result.state) {
   case 'completed': {
@@ -36,11 +35,9 @@ switch (result.state) {
   case 'gaveUp':
     console.log('no answer yet:', result.reason)
 }
-// #endregion
 
 service.fault({ kind: 'silentBefore' }) // the service does not answer, and the user signs out
 
-// #region sign-out
 const session = new AbortController()
 const next = createOperation({
   url: `${service.url}/orders`,
@@ -51,7 +48,6 @@ const next = createOperation({
 })
 const sending = next({ signal: session.signal })
 const signOut = () => session.abort() // stops sending; the order stays in the storage
-// #endregion
 
 await service.waitFor(({ requests }) => requests.length === 3) // the request is on its way
 signOut()
@@ -69,11 +65,11 @@ const { results, failed, unknown, others, unreadable } = await resumeOperations(
     console.log('keep', reference)
   },
 })
+// #endregion
 for (const { operation, result } of results) console.log(operation.label, result.state)
 for (const operation of unknown) console.log('look it up:', operation.label)
 for (const { owner } of others) console.log('waits until this user is back:', owner)
 for (const entry of [...unreadable, ...failed]) console.error(entry)
-// #endregion
 console.log('orders:', service.count())
 await service.stop()
 

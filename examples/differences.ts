@@ -7,7 +7,6 @@ const secrets = { current: 'demo', keys: { demo: randomBytes(32) } }
 const once = createOnce({ store: memory(), secrets })
 const book = () => 'booked'
 
-// #region differences
 const operation = { scope: 'transfers', key: 't-7' }
 await once.transaction({ ...operation, payload: { cents: 500, sentAt: '10:00:00' } }, book)
 const retry = { ...operation, payload: { cents: 500, sentAt: '10:00:07' } }
@@ -17,12 +16,9 @@ try {
   if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) throw error
   console.log(error.differences) // [ 'sentAt' ]
 }
-// #endregion
 
-// #region ignore
 const { replayed } = await once.transaction({ ...retry, ignoreMembers: ['sentAt'] }, book)
 console.log(replayed) // true
-// #endregion
 
 // Output:
 // [ 'sentAt' ]

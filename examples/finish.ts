@@ -15,7 +15,8 @@ type Cart = { cents: number }
 let charges = 0
 const chargeCard = (_cart: Cart, _idempotencyKey: string) => ({ id: `ch_${++charges}` }) // in place of your provider
 
-// #region route
+const app = express().use(express.json())
+
 async function checkOut(op: Op<Tx>, cart: Cart) {
   const charge = await op.effect('charge', {
     request: cart,
@@ -27,10 +28,10 @@ async function checkOut(op: Op<Tx>, cart: Cart) {
     return (await tx.query<{ id: number; charge: string }>(insert, [charge.id])).rows[0]
   })
 }
+
+// #region route
 const checkout = once.define('checkout', { handler: checkOut })
 
-const app = express()
-app.use(express.json())
 const guard = idempotency(once, {
   scope: () => 'shop', // with customers who sign in: (req) => req.user.id
   mode: 'run',

@@ -14,13 +14,13 @@ await once.migrate()
 const scope = () => 7 // yours: (req) => req.user.id
 const app = express().use(express.json())
 
-// #region accept
 const report = once.define('report', {
   handler: (_op, { month }: { month: string }) => ({ month, rows: 3 }),
 })
 const worker = once.worker({ kinds: [report] })
 await worker.start()
 
+// #region accept
 app.post('/reports', idempotency(once, { scope, statusPath: '/operations' }), async (req, res) => {
   const job = await onceOf(once, req).accept(report, { month: String(req.body.month) })
   res.status(202).location(job.location).json(job)

@@ -13,6 +13,7 @@ await pool.query(`
   create table if not exists balances (customer text primary key, cents int);
   insert into balances values ('cus_ada', 0) on conflict do nothing`)
 
+// #region route
 const from = stripe({ secrets: 'whsec_test' }) // yours: process.env.STRIPE_WEBHOOK_SECRET
 const route = webhook(
   once,
@@ -29,12 +30,14 @@ const route = webhook(
 const app = express()
 app.all('/hooks/stripe', route)
 app.use(express.json()) // body parsers come after webhook routes
+// #endregion
 
 const port = Number(process.env.PORT ?? 3000)
 const server = app.listen(port, '127.0.0.1')
 await new Promise((resolve) => server.once('listening', resolve))
 
 // A signed test event, delivered twice. Without the lines from here on, the server keeps running.
+// #region test
 const payment = { customer: 'cus_ada', amount: 4200 }
 const event = { id: 'evt_1', type: 'payment_intent.succeeded', data: { object: payment } }
 for (const pending_webhooks of [2, 1]) {
@@ -42,6 +45,7 @@ for (const pending_webhooks of [2, 1]) {
   const { status, headers } = await fetch(url, from.sign({ ...event, pending_webhooks }))
   console.log(status, 'replayed:', headers.has('idempotent-replayed'))
 }
+// #endregion
 console.log((await pool.query('select * from balances')).rows)
 server.close()
 await pool.end()

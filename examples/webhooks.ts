@@ -16,7 +16,6 @@ await pool.query(`
   create table log (id serial, line text)`)
 const app = express()
 
-// #region github
 const gitHub = github({ secrets: 'github-secret' }) // yours: process.env.GITHUB_WEBHOOK_SECRET
 const gitHubRoute = webhook(
   once,
@@ -28,7 +27,6 @@ const gitHubRoute = webhook(
   },
 )
 app.all('/hooks/github', gitHubRoute)
-// #endregion
 
 // #region custom
 const carrier = custom({
@@ -39,13 +37,12 @@ const carrier = custom({
   id: ({ payload }) => payload.event_id, // or from a header: ({ headers }) => headers['x-event-id']
   type: ({ payload }) => payload.kind,
 })
+// #endregion
 const carrierRoute = webhook(once, { from: carrier }, async ({ type, payload }, { tx }) => {
   await tx.query('insert into log (line) values ($1)', [`parcel ${payload.parcel} ${type}`])
 })
 app.all('/hooks/carrier', carrierRoute)
-// #endregion
 
-// #region job
 const sendInvoice = once.define('invoice.send', {
   async handler(_op, { invoice }: { invoice: string }) {
     console.log('sending', invoice) // slow work; call other services with op.effect
@@ -53,15 +50,12 @@ const sendInvoice = once.define('invoice.send', {
 })
 const worker = once.worker({ kinds: [sendInvoice] })
 await worker.start()
-// #endregion
 
 const from = stripe({ secrets: 'whsec_test' })
 const stripeRoute = webhook(
   once,
   { from },
   {
-    // #region order
-    // The table: customers (id text primary key, email text, as_of bigint, deleted boolean default false)
     'customer.created': async ({ payload: { data, created } }, { tx }) => {
       await tx.query('insert into customers values ($1, $2, $3) on conflict (id) do nothing', [
         data.object.id,
@@ -69,6 +63,8 @@ const stripeRoute = webhook(
         created,
       ])
     },
+    // #region order
+    // The table: customers (id primary key, email, as_of, deleted default false)
     'customer.updated': async ({ payload: { data, created } }, { tx }) => {
       await tx.query(
         `insert into customers values ($1, $2, $3)
@@ -77,6 +73,7 @@ const stripeRoute = webhook(
         [data.object.id, data.object.email, created],
       )
     },
+    // #endregion
     'customer.deleted': async ({ payload: { data } }, { tx }) => {
       await tx.query(
         `insert into customers (id, deleted) values ($1, true)
@@ -84,14 +81,11 @@ const stripeRoute = webhook(
         [data.object.id],
       )
     },
-    // #endregion
-    // #region twice
     'checkout.session.completed': async ({ payload: { data } }, { tx }) => {
       const { payment_status, payment_intent } = data.object // a subscription has no payment_intent
       if (payment_status === 'paid' && payment_intent) await fulfil(tx, payment_intent)
     },
     'payment_intent.succeeded': ({ payload: { data } }, { tx }) => fulfil(tx, data.object.id),
-    // #endregion
     // #region slow
     'invoice.paid': async ({ id, payload: { data } }, { tx }) => {
       await sendInvoice.startIn(tx, {
@@ -127,23 +121,19 @@ const payments = custom({
 })
 // #endregion
 
-// #region gateway
 export const handler = gatewayWebhook(once, { from: payments }, async ({ id }, { tx }) => {
   await tx.query('insert into log (line) values ($1)', [`payment ${id}`])
 })
-// #endregion
 
 const port = Number(process.env.PORT ?? 3000)
 const server = app.listen(port, '127.0.0.1')
 await new Promise((resolve) => server.once('listening', resolve))
 
 for (let delivery = 0; delivery < 2; delivery++) {
-  // #region test
   const hooks = `http://127.0.0.1:${port}/hooks`
   const issue = { action: 'opened', issue: { number: 7 } }
   await fetch(`${hooks}/github`, gitHub.sign(issue, { id: 'delivery-1', type: 'issues' }))
   await fetch(`${hooks}/carrier`, carrier.sign({ event_id: 'e1', kind: 'delivered', parcel: 'P1' }))
-  // #endregion
   await handler({ body: Buffer.from('{"id":"tr_1"}').toString('base64'), isBase64Encoded: true })
 }
 

@@ -1,3 +1,19 @@
+/**
+ * Starts your server, kills it after the handler's last write and compares all tables. Then it retries and repeats the request.
+ *
+ * It runs on Linux and macOS, for a route in the default mode and the default schema. Use a development database that nothing
+ * else writes to: the script blocks guarded requests, reads every table and runs the handler twice.
+ *
+ * - "These tables kept writes": their code uses a pool without `guardedPool`, or an ORM without `joinPool`.
+ * - "The guard did not store this answer": the route has no guard, or the request failed.
+ *
+ * A write that the handler does not await goes unnoticed. For the applications in this folder, set DATABASE_URL to an empty database:
+ *
+ *     npm run build && node dist/cli/main.js migrate
+ *     cd examples/existing && psql "$DATABASE_URL" -f tables.sql
+ *     node kill-test.mjs node express-pg/server.cjs
+ *     node kill-test.mjs node --import tsx nestjs-prisma/main.ts
+ */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'

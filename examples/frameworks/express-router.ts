@@ -17,6 +17,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, customer text)')
 
+// #region route
 const orders = express.Router()
 const guard = idempotency(once, {
   scope: (req: Request) => req.user.id, // two customers may use the same key
@@ -27,6 +28,7 @@ orders.post('/', guard, async (req, res) => {
   const { rows } = await tx.query(insert, [req.user.id])
   res.status(201).json(rows[0])
 })
+// #endregion
 
 const app = express()
 app.use(express.json())

@@ -10,6 +10,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, cents int)')
 
+// #region route
 const app = fastify()
 // With customers who sign in, their id: scope: (request) => request.user.id
 await app.register(idempotencyPlugin(once, { scope: () => 'shop' }))
@@ -19,6 +20,7 @@ app.post('/orders', { config: { idempotent: true } }, async (request, reply) => 
   const { rows } = await tx.query(insert, [request.body.cents])
   return reply.code(201).send(rows[0])
 })
+// #endregion
 
 const port = Number(process.env.PORT ?? 3000)
 await app.listen({ port, host: '127.0.0.1' })

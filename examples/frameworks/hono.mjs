@@ -11,6 +11,7 @@ await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, cents int)')
 
 const app = new Hono()
+// #region route
 // With customers who sign in, their id: scope: (c) => c.get('user').id
 const guard = idempotency(once, { scope: () => 'shop' })
 app.post('/orders', guard, async (c) => {
@@ -19,6 +20,7 @@ app.post('/orders', guard, async (c) => {
   const { rows } = await tx.query('insert into orders (cents) values ($1) returning id', [cents])
   return c.json(rows[0], 201)
 })
+// #endregion
 
 const port = Number(process.env.PORT ?? 3000)
 serve({ fetch: app.fetch, port, hostname: '127.0.0.1' }, () => {

@@ -12,6 +12,7 @@ await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, cents int)')
 
 const router = new Router()
+// #region route
 // With customers who sign in, their id: scope: (ctx) => ctx.state.user.id
 const guard = idempotency(once, { scope: () => 'shop' })
 router.post('/orders', guard, async (ctx) => {
@@ -21,6 +22,7 @@ router.post('/orders', guard, async (ctx) => {
   ctx.status = 201
   ctx.body = rows[0]
 })
+// #endregion
 
 const app = new Koa().use(bodyParser()).use(router.routes())
 const port = process.env.PORT ?? 3000

@@ -8,6 +8,7 @@ import { guardedPool, postgres } from 'effectively-once/postgres'
 const pool = guardedPool(pglite()) // a server: guardedPool(new pg.Pool({ connectionString }))
 const once = createOnce({ store: postgres(pool) })
 
+// #region route
 @Controller('orders')
 class OrdersController {
   @Post()
@@ -24,6 +25,7 @@ class OrdersController {
   controllers: [OrdersController],
 })
 class AppModule {}
+// #endregion
 
 async function bootstrap() {
   await pool.query('create table if not exists orders (id serial primary key, cents int)')

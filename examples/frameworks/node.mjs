@@ -10,6 +10,7 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, cents int)')
 
+// #region route
 // With customers who sign in, their id: scope: (request) => request.user.id
 const options = { scope: () => 'shop', operation: 'POST /orders' }
 const createOrder = idempotency(once, options, async (request, response, { tx }) => {
@@ -18,6 +19,7 @@ const createOrder = idempotency(once, options, async (request, response, { tx })
   response.writeHead(201, { 'content-type': 'application/json' })
   response.end(JSON.stringify(rows[0]))
 })
+// #endregion
 
 const server = http.createServer((request, response) => {
   if (request.method === 'POST' && request.url === '/orders') createOrder(request, response)

@@ -49,7 +49,7 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'webhook',
-    text: 'Options of `webhook` in every framework module. Those of providers are in [the guide](../guides/webhooks.md#providers).',
+    text: 'Options of `webhook` in every framework module. Those of providers are in [the webhook reference](webhooks.md#providers).',
     options: ['src/http/webhook/options.ts', 'WebhookOptions', WEBHOOK_OPTIONS],
   },
   { title: 'encryption', options: ['src/encryption/key-ring.ts', 'EncryptionKeys'] },

@@ -1,4 +1,4 @@
-/** The applications of docs/guides/existing-applications.md under its kill test, against the built package. */
+/** The applications of docs/start/first-route.md and docs/guides/existing-applications.md under the kill test, against the built package. */
 import { execFile } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -9,6 +9,10 @@ import { freePort } from '../../tools/services/postgres.ts'
 import { migratedDatabase } from '../support/database.ts'
 
 const FOLDER = 'examples/existing'
+const PASSED = `killed: no table changed
+retried: wrote to public.items, public.orders
+repeated: same answer, no table changed
+`
 
 async function killTest(...args: string[]): Promise<{ readonly printed: string; readonly rows: unknown }> {
   const database = await migratedDatabase()
@@ -36,14 +40,16 @@ function expressWithout(file: string, word: RegExp): string {
   return `${copy}/server.cjs`
 }
 
-test.each(['express-pg/server.cjs', '--import tsx nestjs-prisma/main.ts', '--import tsx nestjs-typeorm/main.ts'])(
-  'node %s passes the kill test, and has one whole order',
-  async (command) => {
-    const { printed, rows } = await killTest(...command.split(' '))
-    expect(readFileSync('docs/guides/existing-applications.md', 'utf8')).toContain(`text\n${printed}\`\`\``)
-    expect(rows).toEqual([{ items: 2 }])
-  },
-)
+test.each([
+  'express-pg/server.cjs',
+  '--import tsx express-drizzle/server.ts',
+  '--import tsx nestjs-prisma/main.ts',
+  '--import tsx nestjs-typeorm/main.ts',
+])('node %s passes the kill test, and has one whole order', async (command) => {
+  const { printed, rows } = await killTest(...command.split(' '))
+  expect(printed).toBe(PASSED)
+  expect(rows).toEqual([{ items: 2 }])
+})
 
 test('the kill test names the tables that a plain pool writes to', async () => {
   await expect(killTest(expressWithout('db.cjs', /guardedPool(?=\()/))).rejects.toThrow(

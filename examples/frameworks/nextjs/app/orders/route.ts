@@ -6,6 +6,7 @@ import pg from 'pg'
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })
+// #region route
 // With customers who sign in, their id: scope: (request) => userIdOf(request)
 const options = { scope: () => 'shop', operation: 'POST /orders' }
 
@@ -14,3 +15,4 @@ export const POST = idempotency(once, options, async (request, { tx }) => {
   const { rows } = await tx.query('insert into orders (cents) values ($1) returning id', [cents])
   return Response.json(rows[0], { status: 201 })
 })
+// #endregion
