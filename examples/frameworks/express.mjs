@@ -14,11 +14,11 @@ const app = express()
 app.use(express.json())
 
 const guard = idempotency(once, {
-  scope: () => 'shop', // whose keys these are: usually the signed-in customer's id
-  whenInProgress: 'wait', // a second tap waits for the answer to the first
+  scope: () => 'shop', // the owner of the keys: usually the signed-in customer's id
+  whenInProgress: 'wait', // a second tap waits for the first response
 })
 app.post('/orders', guard, async (req, res) => {
-  const { tx } = onceOf(once, req) // your pg client, in the transaction that stores the answer
+  const { tx } = onceOf(once, req) // your pg client, in the transaction that stores the response
   const insert = 'insert into orders (cents) values ($1) returning id'
   const { rows } = await tx.query(insert, [req.body.cents])
   res.status(201).json(rows[0])

@@ -12,7 +12,7 @@ export interface Part {
 }
 
 /** These files test the repository or its scripts, not the package. */
-const OF_REPOSITORY = /^package\/(boundary|core-size|docs|layout|types)\.|^scripts\//
+const OF_REPOSITORY = /^package\/(boundary|core-size|docs|layout|manual|types)\.|^scripts\//
 /** These files use no PostgreSQL server, or test the layers above the stores, whose statements other files send too. */
 const ABOVE_STORES =
   /^(adapters\/(brokers|frameworks|stores\/pglite|webhooks)|client|domain\/effect|fingerprint|http|shared|tools\/(memory|services|testing))\/|^tools\/cli\/demo\./

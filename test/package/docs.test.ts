@@ -73,8 +73,19 @@ describe('documents', () => {
     const fences = fencesOf(readme)
 
     test('begins with the commands that install and test a clone, and shows a whole program', () => {
-      expect(fences[0]?.code).toMatch(/^npm ci\nnpm test /)
+      expect(fences[0]?.code).toMatch(/^npm ci && npm run demo .*\nnpm test /)
       expect(fences.find(({ words }) => words.length > 1)?.words).toEqual(['js', 'examples/frameworks/express.mjs'])
+    })
+
+    test('ends with a table of at most 15 pages', () => {
+      const table = readme.slice(readme.lastIndexOf('\n## '))
+      expect(table).toMatch(/^\n## Documentation\n\n(\|.*\n)+$/)
+      expect(linksOf(table).length).toBeLessThanOrEqual(15)
+    })
+
+    test('installs the tarball of this version', () => {
+      const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
+      expect(readme).toContain(`effectively-once-${version}.tgz`)
     })
 
     test('has at most 800 words, and no line of code of more than 100 characters', () => {
@@ -96,7 +107,7 @@ describe('documents', () => {
       const stock = /^\| `guard-stock-pool` \|[^|]*\| ([\d.]+) /m.exec(
         readFileSync('docs/reference/benchmarks.md', 'utf8'),
       )
-      expect(readme).toContain(`${stock?.[1]} times`)
+      expect(readme).toContain(`adds ${Math.round((Number(stock?.[1]) - 1) * 100)}% CPU`)
     })
   })
 })

@@ -1,6 +1,6 @@
 // Stands for the client that `prisma generate` writes. It runs on Prisma's own runtime.
 import type { PrismaPg } from '@prisma/adapter-pg'
-import { prismaClientOf } from '../../../test/shop/prisma-client.mjs'
+import { prismaClientOf } from '../../../test/adapters/stores/postgres/libraries/applications/prisma-client.mjs'
 
 interface Client {
   orders: { create(args: { data: { customer: string } }): Promise<{ id: number }> }

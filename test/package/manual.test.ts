@@ -1,0 +1,43 @@
+/** The manual stays short enough to read. Words are counted as `wc -w` does, with code. */
+import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
+import { expect, test } from 'vitest'
+import { exampleFiles } from '../../scripts/docs/examples.ts'
+import { linksOf } from '../../scripts/docs/markdown.ts'
+
+const GENERATED = ['docs/errors.md', 'docs/reference/options.md']
+const ONE_ROUTE = ['README.md', 'docs/start/first-route.md', 'docs/guides/http.md']
+const SHOP = [
+  ...ONE_ROUTE,
+  'docs/integrations/fastify.md',
+  'docs/start/service.md',
+  ...['effects', 'jobs', 'webhooks', 'listeners', 'schedules', 'testing'].map((name) => `docs/guides/${name}.md`),
+  'docs/operate/deployment.md',
+]
+
+const wordsOf = (pages: readonly string[]): number =>
+  pages.reduce((sum, page) => sum + (readFileSync(page, 'utf8').match(/\S+/g)?.length ?? 0), 0)
+
+test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])(
+  'one route with an ORM on %s takes at most 3,000 words of reading',
+  (framework) => {
+    expect(wordsOf([...ONE_ROUTE, `docs/integrations/${framework}.md`])).toBeLessThanOrEqual(3_000)
+  },
+)
+
+test('a shop with payments, webhooks, listeners and a schedule takes at most 9,000 words of reading', () => {
+  expect(wordsOf(SHOP)).toBeLessThanOrEqual(9_000)
+})
+
+test('the hand-written pages have at most 55,000 words together', () => {
+  expect(wordsOf(exampleFiles().filter((page) => !GENERATED.includes(page)))).toBeLessThanOrEqual(55_000)
+})
+
+test('CONTRIBUTING.md has at most 800 words', () => {
+  expect(wordsOf(['CONTRIBUTING.md'])).toBeLessThanOrEqual(800)
+})
+
+test('the index of the manual names every page', () => {
+  const named = linksOf(readFileSync('docs/README.md', 'utf8')).map(({ target }) => posix.join('docs', target))
+  expect(exampleFiles().filter((page) => !page.endsWith('README.md') && !named.includes(page))).toEqual([])
+})
