@@ -6,7 +6,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type Page, type Screen, startChromium } from '../../test/support/services/chromium.ts'
+import type { Page } from 'playwright-core'
+import { startChromium } from '../../test/support/services/chromium.ts'
 import { drill } from '../../tools/drill/drill.ts'
 import { html } from '../../tools/drill/report/html.ts'
 import { palettePng } from './palette-png.ts'
@@ -16,10 +17,10 @@ const IMAGES = 'docs/images'
 const BYTES_MAX = 60_000
 const MARGIN = 4
 
-const PICTURES: readonly (readonly [name: string, screen: Screen, from: string, to: string])[] = [
-  ['drill-page-desktop', { width: 860, scheme: 'light' }, 'html', '#f1 figure'],
-  ['drill-page-phone', { width: 360, scheme: 'dark' }, '#f2', '#f2 figure'],
-]
+const PICTURES = [
+  { name: 'drill-page-desktop', width: 860, colorScheme: 'light', from: 'html', to: '#f1 figure' },
+  { name: 'drill-page-phone', width: 360, colorScheme: 'dark', from: '#f2', to: '#f2 figure' },
+] as const
 
 const result = await drill('examples/drills/orders.drill.ts', { databaseUrl: '' })
 const folder = await mkdtemp(join(tmpdir(), 'effectively-once-screenshots-'))
@@ -32,10 +33,13 @@ try {
     Math.round(Number(await page.evaluate(`document.querySelector('${selector}').getBoundingClientRect().${side}`)))
   await mkdir(IMAGES, { recursive: true })
   let bytes = 0
-  for (const [name, screen, from, to] of PICTURES) {
-    await page.emulate(screen)
-    const shot = await page.screenshot(await edge(from, 'top'), (await edge(to, 'bottom')) + MARGIN)
-    const image = palettePng(await pixelsOf(shot, page), screen.width)
+  for (const { name, width, colorScheme, from, to } of PICTURES) {
+    await page.setViewportSize({ width, height: 800 })
+    await page.emulateMedia({ colorScheme })
+    const y = await edge(from, 'top')
+    const height = (await edge(to, 'bottom')) + MARGIN - y
+    const shot = await page.screenshot({ fullPage: true, clip: { x: 0, y, width, height } })
+    const image = palettePng(await pixelsOf(shot, page), width)
     await writeFile(join(IMAGES, `${name}.png`), image)
     bytes += image.length
   }

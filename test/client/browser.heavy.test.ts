@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { type Chromium, hasChromium, startChromium } from '../support/services/chromium.ts'
+import { type Chromium, crash, hasChromium, startChromium } from '../support/services/chromium.ts'
 import { installedForHeavy } from '../support/services/heavy.ts'
 import { type Shop, startShop } from './shop.ts'
 import { storageCases } from './storage-cases.ts'
@@ -72,9 +72,9 @@ describe.skipIf(!canStartChromium)('in Chromium, with the built files as they ar
       const customer = customerOf('kill')
       const held = shop.hold(phase)
       const first = await browser.open(shop.url)
-      await first.start(submit(kind, customer))
+      await first.evaluate(`void ${submit(kind, customer)}`)
       await held.reached
-      if (killed === 'the page') await first.crash()
+      if (killed === 'the page') await crash(first)
       else {
         await browser.kill()
         browser = await startChromium(profile)
@@ -105,7 +105,7 @@ describe.skipIf(!canStartChromium)('in Chromium, with the built files as they ar
       const customer = customerOf('tabs')
       const held = shop.hold('after')
       const one = await browser.open(shop.url)
-      await one.start(submit(kind, customer))
+      await one.evaluate(`void ${submit(kind, customer)}`)
       await held.reached
       const two = await browser.open(shop.url)
       expect(await two.evaluate(resume(kind))).toMatchObject({
@@ -139,9 +139,9 @@ describe.skipIf(!canStartChromium)('in Chromium, with the built files as they ar
       const held = shop.hold('after')
       const one = await browser.open(shop.url)
       await one.evaluate(noLocks)
-      await one.start(submit(kind, customer))
+      await one.evaluate(`void ${submit(kind, customer)}`)
       await held.reached
-      await one.crash()
+      await crash(one)
       held.release()
       const two = await browser.open(shop.url)
       await two.evaluate(noLocks)

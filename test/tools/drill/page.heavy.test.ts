@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { drillToken } from '../../../tools/drill/drill.ts'
 import { findings } from '../../../tools/drill/report/findings.ts'
@@ -10,7 +11,7 @@ import { html } from '../../../tools/drill/report/html.ts'
 import { type DrillResult, notRun, resultOf, type WindowResult } from '../../../tools/drill/result.ts'
 import type { RunResult } from '../../../tools/drill/run/execute.ts'
 import { type Window, windowName } from '../../../tools/drill/run/window.ts'
-import { type Chromium, hasChromium, type Page, type Screen, startChromium } from '../../support/services/chromium.ts'
+import { type Chromium, hasChromium, startChromium } from '../../support/services/chromium.ts'
 import { installedForHeavy } from '../../support/services/heavy.ts'
 import { begin, commit, delivery, insert, step, struck } from './events.ts'
 import { DEAD_LINKS, OPEN_ALL, UNREADABLE } from './page-checks.ts'
@@ -120,18 +121,19 @@ describe.skipIf(!canStartChromium)('the page of a drill', { timeout: 90_000 }, (
   test('R48: with nine lanes and long labels all text is readable on a phone and a desktop, dark, light and in print', async () => {
     const page = await open(crowded())
     await page.evaluate(OPEN_ALL)
-    const screens: readonly Screen[] = [
-      { width: 360, scheme: 'dark' },
-      { width: 360, scheme: 'light' },
-      { width: 720, scheme: 'dark' },
-      { width: 1_280, scheme: 'light' },
-      { width: 700, scheme: 'dark', media: 'print' },
-    ]
-    for (const screen of screens) {
-      await page.emulate(screen)
-      expect(await page.evaluate(UNREADABLE), JSON.stringify(screen)).toEqual([])
+    const screens = [
+      [360, 'dark', 'screen'],
+      [360, 'light', 'screen'],
+      [720, 'dark', 'screen'],
+      [1_280, 'light', 'screen'],
+      [700, 'dark', 'print'],
+    ] as const
+    for (const [width, colorScheme, media] of screens) {
+      await page.setViewportSize({ width, height: 800 })
+      await page.emulateMedia({ colorScheme, media })
+      expect(await page.evaluate(UNREADABLE), `${width} ${colorScheme} ${media}`).toEqual([])
       const scheme = await page.evaluate('getComputedStyle(document.body).colorScheme')
-      expect(scheme).toBe(screen.media === 'print' ? 'light' : screen.scheme)
+      expect(scheme).toBe(media === 'print' ? 'light' : colorScheme)
     }
   })
 
@@ -139,7 +141,7 @@ describe.skipIf(!canStartChromium)('the page of a drill', { timeout: 90_000 }, (
     const page = await open(crowded())
     expect(await texts(page, 'img, script, link, [onerror], [src]')).toEqual([])
     expect(await texts(page, 'header .eyebrow b')).toEqual([TAGS])
-    const source = String(await page.evaluate('document.documentElement.outerHTML'))
+    const source = await page.content()
     for (const secret of ['hunter2', '/home/ann', process.cwd(), 'url(']) expect(source).not.toContain(secret)
     const script = `document.body.append(Object.assign(document.createElement('script'), { text: 'self.ran = true' }))`
     expect(await page.evaluate(`(${script}, 'ran' in self)`)).toBe(false)
