@@ -111,7 +111,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R13, SC14: 409 is final: stored and replayed, its writes rolled back'),
     ],
   }),
-  ...inFile('src/http/request/key-time.ts', {
+  ...inFile('src/http/flows/atomic.ts', {
     'key-from-before-the-retention-runs': [
       'if ((await now()).getTime() - madeAt > windowMs) {',
       'if (false) {',

@@ -22,6 +22,7 @@ import { callScope, isPromise } from './hooks.ts'
 import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'
 import { Overdue } from './reports/overdue.ts'
+import { placeOfCaller } from './reports/place.ts'
 import type { RoutedRequest } from './reports/trouble.ts'
 import { fieldKey } from './request/field-key.ts'
 import { fingerprintOfRequest, tenantOf } from './request/intent.ts'
@@ -34,7 +35,6 @@ import { isProblem, type ProblemResponse } from './response/problem.ts'
 import { formattedRefusal } from './response/refusal.ts'
 import { headerOf, headOf } from './response/response.ts'
 import { countRefusal, countRequest } from './routes/counts.ts'
-import { stateHorizon } from './routes/horizon.ts'
 import { routesOf } from './routes/registry.ts'
 import { checkTablesSoon } from './routes/start-check.ts'
 
@@ -219,4 +219,15 @@ export class Guard<Tx, Req> {
     if (wantsPage(this.policy, routed)) return plainPage(problem)
     return formattedRefusal(this.policy, routed, problem)
   }
+}
+
+/**
+ * Lists the route among the entry points whose retention is compared with their horizon. Its path is not known before
+ * its first request, so a route without `operation` is named by its line.
+ */
+function stateHorizon<Req>({ horizons }: Engine<unknown>, policy: Policy<Req>): void {
+  const { operation, observe, horizonMs, transaction } = policy
+  if (observe) return
+  const name = operation === undefined ? `at ${placeOfCaller() ?? policy.where}` : `"${operation}"`
+  horizons.state(`Route ${name}`, { retentionMs: transaction.retentionMs, horizonMs }, ['clientOfflineMs'])
 }

@@ -7,12 +7,11 @@
 import { type Advice, adviceFor, NO_FAILURE } from './advice.ts'
 import { differingMember, outcomeMembers } from './answers.ts'
 import { type Baseline, refuseTraffic, type Sample, sample, worked } from './baseline.ts'
+import { membersOf, named } from './body.ts'
 import { isCut, isInterrupted, type Play } from './faults.ts'
 import { type Cause, causeOf, type Evidence } from './judge.ts'
-import { mayFinishLater } from './marks.ts'
-import { asksTooMuch } from './patience.ts'
-import { type Recognition, recognitionOf } from './recognition.ts'
-import { hasPlaceholder } from './request.ts'
+import { asksTooMuch, isBusy } from './patience.ts'
+import { hasPlaceholder, type Ids, isFixed, newIds } from './request.ts'
 import { type Attempt, invitesRetry, succeeded } from './send.ts'
 import { moved, type Scene, Trial } from './trial.ts'
 
@@ -175,4 +174,47 @@ function comparable(successes: readonly Attempt[], usual: Attempt): string[] {
   return successes
     .filter(({ status }) => Number(status) < 300 && (status === 202) === (usual.status === 202))
     .map(({ text }) => text)
+}
+
+/** A timestamp, or the seconds or a finer unit since 1970. */
+const TIME = /\d{4}-\d\d-\d\d[T ]\d\d:|\b[12]\d{9}(\d{3})*\b/
+const OF_A_JOB =
+  /(^|_)(attempts?|retry|retries|tries|leased?|locked|claimed|until|vt|(run|visible|available)_(at|after))(_|$)/
+
+/**
+ * Whether an interrupted operation may still finish after the probe has stopped waiting.
+ *
+ * Answers cannot tell a long lease from a key that is blocked for ever, or a late worker from none. The rows that the
+ * operation has left can: a mark without a time cannot expire, and a job that is tried again records its attempts or lease.
+ *
+ * @param rows - As JSON.
+ * @param unresolved - The answer at which the client gave up; without one, the effect is missing.
+ */
+function mayFinishLater(rows: readonly string[], unresolved: Attempt | undefined): boolean {
+  if (unresolved === undefined)
+    return rows.some((row) => membersOf(row, 'json').some((column) => column.value !== null && named(column, OF_A_JOB)))
+  const hasTime = rows.some((row) => TIME.test(row))
+  // Without any row, the mark is in another store, such as Redis.
+  return isBusy(unresolved) ? hasTime || rows.length === 0 : hasTime && unresolved.status === 'timeout'
+}
+
+/** The service recognises a repeat by the probe's key, by something else in the request, or not at all. */
+type Recognition = 'key' | 'content' | 'none'
+
+/**
+ * Changes either the key or the rest of a request that has had its effect.
+ *
+ * @param repeatPassed - A plain repeat is known to have no effect.
+ */
+async function recognitionOf({ scene, ids }: Trial, repeatPassed: boolean): Promise<Recognition> {
+  const { template, lagMs } = scene
+  const runs = async (variant: Ids, lagMsMax?: number): Promise<boolean> =>
+    moved((await sample(scene, variant, lagMsMax)).change)
+  if (!repeatPassed && (await runs(ids, lagMs))) return 'none'
+  if (template.keyHeader === undefined) return 'content'
+  if (isFixed(template)) return 'key'
+  const runsWithNewKey = (): Promise<boolean> => runs({ ...ids, key: newIds().key }, lagMs)
+  // An identity was only chosen because a new key had not been enough. One effect alone may be another writer's.
+  if (template.identity === undefined && (await runsWithNewKey()) && (await runsWithNewKey())) return 'key'
+  return (await runs({ ...newIds(), key: ids.key })) ? 'content' : 'key'
 }

@@ -13,9 +13,8 @@ import { connector, tablesRead } from './database.ts'
 import { Examiner, type Finding } from './examine.ts'
 import { cutAfter, cutAt, dropAnswer, hangUp, otherBody, type Play, race, repeat } from './faults.ts'
 import { NotRun } from './hold.ts'
-import { newIds, type RequestOptions, templateOf } from './request.ts'
+import { decoded, newIds, type RequestOptions, templateOf } from './request.ts'
 import { hider, refuseTargets, refuseValuable } from './safety.ts'
-import { socketUrlOf } from './socket.ts'
 import { isSame, type Scene } from './trial.ts'
 
 /** In their order. The cut comes last, because a service may not survive it. */
@@ -175,3 +174,25 @@ async function worstOf(examiner: Examiner, plays: readonly Play[]): Promise<Find
 }
 
 const notRun = (reason: string): Finding => ({ ...NO_FAILURE.notRun(reason), effects: [], answers: [] })
+
+const URL_PARTS =
+  /^(postgres[\w+]*):\/\/(?:([^/?#:]*)(?::([^/?#]*))?@)?([^/?#:@]*)(?::(\d+))?\/([^/?#@]+)(?:\?([^#]*))?$/
+
+/**
+ * The same database with the socket's folder as the URL's host, so that the checks and the driver read the same place.
+ * Undefined if the URL does not name exactly one socket.
+ */
+function socketUrlOf(given: string): URL | undefined {
+  const [, scheme, user = '', password = '', host = '', port = '', name = '', query] = URL_PARTS.exec(given) ?? []
+  const parameters = new URLSearchParams(query)
+  const [folder = decoded(host), another] = parameters.getAll('host')
+  if (!folder.startsWith('/') || another !== undefined) return undefined
+  // `pg` encodes a URL with a stray % once more, and would then look the folder up as a host.
+  const part = (text: string): string => encodeURIComponent(decoded(text))
+  const url = new URL(`${scheme}://${part(user)}:${part(password)}@${encodeURIComponent(folder)}/${part(name)}`)
+  url.port = parameters.get('port') ?? port
+  parameters.delete('host')
+  parameters.delete('port')
+  url.search = parameters.toString()
+  return url
+}

@@ -13,7 +13,6 @@ import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Engine } from '../operation/engine.ts'
-import { Pending } from './pending.ts'
 import { reportNotStored } from './trouble.ts'
 
 /** Renewed when a third of it has passed. */
@@ -227,3 +226,33 @@ export function keeperOf<Tx>(engine: Engine<Tx>): LeaseKeeper {
 }
 
 function ignore(): void {}
+
+/**
+ * Effects whose answer may still come, or is on its way into the store, when their handler has ended.
+ *
+ * A process that stops waits for them: afterwards it closes its pool, and the only proof of a payment would be gone.
+ */
+class Pending {
+  #size = 0
+  #waiting: (() => void)[] = []
+
+  get size(): number {
+    return this.#size
+  }
+
+  /** Counts `effect` until it has ended. */
+  add<T>(effect: Promise<T>): Promise<T> {
+    this.#size += 1
+    const end = () => {
+      this.#size -= 1
+      if (this.#size === 0) for (const resolve of this.#waiting.splice(0)) resolve()
+    }
+    effect.then(end, end)
+    return effect
+  }
+
+  /** Resolves when none is left. A call may never end: the caller needs a bound. */
+  none(): Promise<void> {
+    return this.#size === 0 ? Promise.resolve() : new Promise((resolve) => this.#waiting.push(resolve))
+  }
+}

@@ -10,6 +10,7 @@
 import { type Attempt, type FoundRecord, isFinished } from '../../contracts/store/operation.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle } from '../../domain/operation/transaction.ts'
+import { keyTimeMs } from '../../domain/retention/age.ts'
 import type { WorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
@@ -17,7 +18,6 @@ import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { routeOf } from '../request/intent.ts'
-import { refuseExpiredKey } from '../request/key-time.ts'
 import { endingOfResponse } from '../response/outcome.ts'
 import { acceptedResponse } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
@@ -136,5 +136,17 @@ export class AtomicFlow<Tx, Req> {
       if (ending === undefined) throw RELEASE
       return ending
     }
+  }
+}
+
+/** Above this share of the key's lifetime the process clock is not trusted to say that a key is young enough. */
+const SUSPECT_SHARE = 0.5
+
+/** Implements `timeOrderedKeys: 'check'` for a key that has no record. The store's clock, `now`, decides (I14). */
+async function refuseExpiredKey(key: string, windowMs: number, now: () => Promise<Date>): Promise<void> {
+  const madeAt = keyTimeMs(key)
+  if (madeAt === undefined || Date.now() - madeAt < windowMs * SUSPECT_SHARE) return
+  if ((await now()).getTime() - madeAt > windowMs) {
+    throw new OnceError('KEY_EXPIRED', 'The key is older than `retentionMs`, so its record may have been deleted')
   }
 }

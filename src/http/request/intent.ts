@@ -5,9 +5,15 @@
  */
 
 import { type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
+import { type Difference, notKnown } from '../../fingerprint/difference.ts'
 import type { Fingerprint } from '../../fingerprint/fingerprint.ts'
+import { Members } from '../../fingerprint/members/members.ts'
+import { ignoredOf } from '../../fingerprint/members/path.ts'
+import { RequestMembers } from '../../fingerprint/members/request.ts'
 import { plainJsonFingerprint } from '../../fingerprint/plain-json.ts'
+import type { FingerprintRequest } from '../../fingerprint/request.ts'
 import { requestFingerprint } from '../../fingerprint/request.ts'
+import type { AskedFingerprint } from '../../fingerprint/stored.ts'
 import { describe } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import { awaitHook } from '../hooks.ts'
@@ -15,7 +21,6 @@ import type { FingerprintBody } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { comparedForm } from './compared-form.ts'
-import { withMembers } from './members.ts'
 
 /** A request's operation, apart from its route. */
 export interface Intent {
@@ -134,5 +139,43 @@ function jsonOf(body: RequestBody, parse: (text: string) => unknown): unknown {
     return parse(new TextDecoder('utf-8', { fatal: true }).decode(body.bytes))
   } catch {
     return undefined
+  }
+}
+
+const CONCEALED = notKnown('the route does not have showDifferences')
+/** Long enough for the refusal to have left the process. */
+const COMPARE_AFTER_MS = 20
+
+/**
+ * The fingerprint under `ignoreMembers`, which can also report the members in which a request differs.
+ *
+ * @param whole - The fingerprint of `request`.
+ */
+function withMembers<Req>(
+  { ignoreMembers, fingerprintHeaders, showDifferences, trouble }: Policy<Req>,
+  { method, template }: Pick<Exchange<unknown, Req>, 'method' | 'template'>,
+  request: FingerprintRequest,
+  whole: Fingerprint,
+): AskedFingerprint {
+  const ignored = ignoredOf(ignoreMembers)
+  const read = new RequestMembers(request, fingerprintHeaders)
+  const kept = ignoreMembers === undefined ? undefined : read.without(ignored.patterns)
+  const members = new Members(() => read.content(), ignored, kept === undefined ? [] : [whole])
+  const reported = (difference: Difference): Difference => {
+    if (difference.paths !== undefined) trouble.keyReused({ method, template }, difference)
+    return difference
+  }
+  return {
+    ...(kept ?? whole),
+    members: {
+      digests: (fingerprint, secrets) => members.digests(fingerprint, secrets),
+      repeats: (stored, secrets) => members.repeats(stored, secrets),
+      differenceFrom(stored, secrets) {
+        if (showDifferences) return reported(members.differenceFrom(stored, secrets))
+        // The time of the comparison depends on which members are equal, so the caller must not wait for it (T4).
+        setTimeout(() => reported(members.differenceFrom(stored, secrets)), COMPARE_AFTER_MS).unref()
+        return CONCEALED
+      },
+    },
   }
 }

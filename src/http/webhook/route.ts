@@ -6,6 +6,8 @@
  * @module
  */
 
+import { promisify } from 'node:util'
+import { brotliDecompress, unzip } from 'node:zlib'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once.ts'
 import { hasReason } from '../../shared/error-reason.ts'
@@ -19,7 +21,6 @@ import { headerOf, NO_BODY, type WholeResponse } from '../response/response.ts'
 import { countRefusal, countRequest } from '../routes/counts.ts'
 import { checkTablesSoon } from '../routes/start-check.ts'
 import { Applier, Declined, type Scoped, scopeOf } from './apply.ts'
-import { inflated } from './inflate.ts'
 import type { WebhookHandler, WebhookHandlers, WebhookOptions } from './options.ts'
 import { type ParkedEvents, Parking } from './parking.ts'
 import type { ReadEvent, WebhookEvent, WebhookPost, WebhookRequest } from './provider.ts'
@@ -192,5 +193,33 @@ async function bodyOf(exchange: WebhookExchange, bytesMax: number): Promise<Read
   } catch (error) {
     if (error instanceof SetupError) return { parsed: undefined }
     throw error
+  }
+}
+
+type Inflate = (bytes: Uint8Array, limit: { readonly maxOutputLength: number }) => Promise<Uint8Array>
+
+const CODINGS: ReadonlyMap<string, Inflate> = new Map<string, Inflate>([
+  ['gzip', promisify(unzip)],
+  ['x-gzip', promisify(unzip)],
+  ['deflate', promisify(unzip)],
+  ['br', promisify(brotliDecompress)],
+])
+
+/**
+ * Decompresses within a bound, because the sender is not known yet.
+ * Returns `bytes` themselves for any other coding, because some senders put their character set into the header.
+ *
+ * @param mayBePlain - A parser or a gateway has had the body, and may have decompressed it without removing the header.
+ */
+async function inflated(
+  bytes: Uint8Array,
+  coding: string,
+  { bytesMax, mayBePlain }: { readonly bytesMax: number; readonly mayBePlain: boolean },
+): Promise<Uint8Array | 'too-large' | 'damaged'> {
+  try {
+    return (await CODINGS.get(coding.trim().toLowerCase())?.(bytes, { maxOutputLength: bytesMax })) ?? bytes
+  } catch (error) {
+    if ((error as { readonly code?: unknown }).code === 'ERR_BUFFER_TOO_LARGE') return 'too-large'
+    return mayBePlain ? bytes : 'damaged'
   }
 }

@@ -12,7 +12,6 @@
 
 import { codesIn, readBody, valuesAt } from './body.ts'
 import type { AnswerKind, AnswerRule, ProviderProfile } from './profile.ts'
-import { retryAfterOf } from './retry-after.ts'
 
 /** Headers as `fetch` returns them, or as an object. */
 export type AnswerHeaders =
@@ -135,4 +134,27 @@ function headerReader(headers: AnswerHeaders | undefined): HeaderReader {
 
 function isHeaders(headers: AnswerHeaders): headers is { get(name: string): string | null } {
   return typeof Reflect.get(headers, 'get') === 'function'
+}
+
+const HTTP_DATE = /^[A-Z][a-z]{2}, \d{2} [A-Z][a-z]{2} \d{4} \d{2}:\d{2}:\d{2} GMT$/
+/** A day. Longer waits are not followed: the provider's clock or units are off. */
+const WAIT_MAX_MS = 86_400_000
+
+/**
+ * Milliseconds to wait; undefined when the answer does not say. A date is compared with the answer's own `Date`, which
+ * comes from the same clock. (RFC 9110, sections 6.6.1 and 10.2.3)
+ */
+function retryAfterOf(header: (name: string) => string | undefined): number | undefined {
+  const text = header('retry-after')?.trim() ?? ''
+  if (/^\d{1,9}$/.test(text)) return Math.min(Number(text) * 1_000, WAIT_MAX_MS)
+  const until = instant(text)
+  const from = instant(header('date')?.trim() ?? '')
+  if (until === undefined || from === undefined) return undefined
+  return Math.min(Math.max(0, until - from), WAIT_MAX_MS)
+}
+
+function instant(text: string): number | undefined {
+  if (!HTTP_DATE.test(text)) return undefined
+  const at = Date.parse(text)
+  return Number.isNaN(at) ? undefined : at
 }
