@@ -44,7 +44,8 @@ export interface Child {
 /** Starts `name` (a file beside this one, in the sources and in the built package) as a process of its own. */
 export function startChild(name: string, settings: object): Child {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-  const child = fork(new URL(`./${name}.${extension}`, import.meta.url), [JSON.stringify(settings)], {
+  // The build moves this code to dist/shared/chunks, so the path must be right from there too.
+  const child = fork(new URL(`../../cli/demo/${name}.${extension}`, import.meta.url), [JSON.stringify(settings)], {
     stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'ipc'],
   })
   const lines: ChildLine[] = []
