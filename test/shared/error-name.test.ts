@@ -14,10 +14,10 @@ describe('the stored description of an error', () => {
       )
       const repeated = await client.query("insert into card values ('4111')").catch((error: unknown) => error)
       expect(describeError(repeated)).toMatch(
-        /^error 23505, constraint card_once, table card at test\/error-name\.test\.ts:\d+:\d+$/,
+        /^error 23505, constraint card_once, table card at shared\/error-name\.test\.ts:\d+:\d+$/,
       )
       const odd = await client.query("select '4111 1111'::int").catch((error: unknown) => error)
-      expect(describeError(odd)).toMatch(/^error 22P02 at test\//)
+      expect(describeError(odd)).toMatch(/^error 22P02 at shared\//)
       expect(nameOfError(odd)).toBe('error 22P02')
     } finally {
       await client.end()
@@ -30,7 +30,7 @@ describe('the stored description of an error', () => {
     ['a message that is repeated', new Error('at')],
     ['an empty message', new TypeError('')],
   ])('%s does not get into it', (_name, error) => {
-    expect(describeError(error)).toMatch(/^(Type)?Error at test\/error-name\.test\.ts:\d+:\d+$/)
+    expect(describeError(error)).toMatch(/^(Type)?Error at shared\/error-name\.test\.ts:\d+:\d+$/)
   })
 
   it.each([
