@@ -29,7 +29,7 @@ async function left(key: string): Promise<Left> {
     `select (select count(*)::int from orders where ref = $1) as orders,
       (select count(*)::int from effectively_once.operation where scope = $2) as records,
       (select count(*)::int from effectively_once.outbox where payload = $3) as messages`,
-    [key, JSON.stringify(['torture', key]), `{"id":${await orderId(key)}}`],
+    [key, JSON.stringify(['crash', key]), `{"id":${await orderId(key)}}`],
   )
   return rows[0]
 }

@@ -102,7 +102,7 @@ async function early(recorder: Recorder): Promise<void> {
     await client.query('begin')
     const outbox = createOnce({ store: postgres(pool) }).in(client).outbox
     await client.query(`insert into counter values ('early', 1)`)
-    await outbox.add({ topic: 'torture.v1', orderingKey: 'early', payload: { key: 'early', n: 1 } })
+    await outbox.add({ topic: 'crash.v1', orderingKey: 'early', payload: { key: 'early', n: 1 } })
     await pause(Math.max(4 * LEASE_MS, WRITE_MS * 0.6))
     expect(recorder.arrivals.some((arrival) => arrival.key === 'early')).toBe(false)
     await client.query('commit')

@@ -248,7 +248,7 @@ describe.each([
       (app) => app.post('/orders', guarded({ onError, storeIf }), (_req, res) => res.sendStatus(400)),
       async (post) => expect((await post()).status).toBe(500),
     )
-    expect(printed).toEqual([expect.stringContaining('the onError callback failed too: Error at http/express')])
+    expect(printed).toEqual([expect.stringContaining('the onError callback failed too: Error at frameworks/express')])
   })
 
   test.each([

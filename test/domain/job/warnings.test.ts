@@ -63,7 +63,7 @@ describe.concurrent('without a listener of the part', () => {
   withWatches()
 
   test.each<[string, string, Options, RegExp]>([
-    ['a handler throws', 'job-failed', { handler: fail }, /Job "bill" .* RangeError at silence\/jobs.test.ts/],
+    ['a handler throws', 'job-failed', { handler: fail }, /Job "bill" .* RangeError at job\/warnings.test.ts/],
     ['an effect has a wrong option', 'job-failed', charging({ delivery: 'reconciled' }), /needs reconcile/],
     [
       'a job fails too often',

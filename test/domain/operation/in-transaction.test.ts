@@ -362,7 +362,7 @@ test('SC57, R14, B113: clocks ten minutes apart and odd time zones give the same
   }
   const { rows } = await guard.admin.query(
     `select max(abs(extract(epoch from expires_at - clock_timestamp()) - 30 * 86400))::float8 as off
-     from effectively_once.operation where scope like '["torture"%'`,
+     from effectively_once.operation where scope like '["crash"%'`,
   )
   expect(rows[0].off).toBeLessThan(240)
   for (const child of children) await child.stop()

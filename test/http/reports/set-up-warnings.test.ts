@@ -33,7 +33,7 @@ async function sendTwo(listener: http.RequestListener, method = 'POST') {
 
 function expectLine(text: string): void {
   expect(lines).toEqual([expect.stringContaining(text)])
-  expect(lines[0]).toMatch(/idempotency at silence\/routes-set-up\.test\.ts:\d+/)
+  expect(lines[0]).toMatch(/idempotency at reports\/set-up-warnings\.test\.ts:\d+/)
   expect(lines[0]).not.toContain('secret')
 }
 
@@ -104,7 +104,7 @@ test('Koa: a forgotten body is named', async () => {
 
 test("the line for a handler's error has its place and not its message", async () => {
   await sendTwo(onNode(once, NAMED, () => Promise.reject(new RangeError('secret'))))
-  expectLine('RangeError at silence/routes-set-up')
+  expectLine('RangeError at reports/set-up-warnings')
 })
 
 test('onError takes the place of the console, and an error after the time-out is still seen', async () => {

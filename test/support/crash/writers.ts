@@ -31,7 +31,7 @@ export async function write({ url, seed, writers, keys, forMs, commitsMin }: Wri
     const pause = (maxMs: number) => client.query('select pg_sleep($1::float8)', [(random() * maxMs) / 1_000])
     const number = async (key: string) => {
       const { rows } = await client.query('update counter set n = n + 1 where key = $1 returning n', [key])
-      await once.in(client).outbox.add({ topic: 'torture.v1', orderingKey: key, payload: { key, n: rows[0].n } })
+      await once.in(client).outbox.add({ topic: 'crash.v1', orderingKey: key, payload: { key, n: rows[0].n } })
     }
     try {
       while (performance.now() < end || commits < commitsMin) {

@@ -72,7 +72,7 @@ function run(): void {
     return rows[0].id
   }
   const attempt = async (command: GuardCommand, key: string): Promise<{ value: unknown; replayed: boolean }> => {
-    const operation = { scope: ['torture', key], key, payload: { key } }
+    const operation = { scope: ['crash', key], key, payload: { key } }
     const { mode, isolation, wait, stops, timeoutMs } = command
     switch (mode) {
       case 'statement': {
