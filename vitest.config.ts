@@ -2,7 +2,7 @@ import { defineConfig, type ViteUserConfig } from 'vitest/config'
 import { writeSqlModules } from './scripts/build/sql-modules.ts'
 import { PLAIN_WASM } from './test/support/plain-wasm.ts'
 import { ProgressReporter } from './test/support/progress-reporter.ts'
-import { SIZED } from './test/support/sized-files.ts'
+import { MIXING, SIZED } from './test/support/sized-files.ts'
 
 // A single test file, run without a build, must see the last edit of a `.sql` file.
 writeSqlModules()
@@ -52,9 +52,20 @@ const config: ViteUserConfig = defineConfig({
         extends: true,
         test: {
           name: 'heavy',
-          include: [HEAVY, ...SIZED],
+          include: [HEAVY, ...SIZED, ...MIXING],
           provide: { heavy: true },
           globalSetup: [SERVER, 'test/support/global-setup.heavy.ts'],
+          sequence: AFTER_QUICK,
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: 'release',
+          include: [...MIXING],
+          provide: { heavy: true, release: true },
+          globalSetup: [SERVER],
+          testTimeout: 1_200_000,
           sequence: AFTER_QUICK,
         },
       },

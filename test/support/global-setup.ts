@@ -17,6 +17,8 @@ declare module 'vitest' {
     programs: string
     /** Whether these are the heavy tests, which may need more than npm installs. */
     heavy?: boolean
+    /** Whether this is the run before a release, whose tests are heavy too and may take minutes. */
+    release?: boolean
     /** AMQP URL of this run's RabbitMQ, for heavy tests only; null when none is installed. */
     amqpUrl?: string | null
   }

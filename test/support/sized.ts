@@ -1,7 +1,10 @@
 import { inject } from 'vitest'
 
 /**
- * The size of an open-ended test: `npm test` takes a sample, the heavy run takes more. ./sized-files.ts lists the
- * files that have both sizes.
+ * The size of an open-ended test: `npm test` takes a sample, the heavy run takes more, and `npm run test:release` the
+ * most. ./sized-files.ts lists the files that have several sizes.
  */
-export const sized = <T>(sample: T, more: T): T => (inject('heavy') === true ? more : sample)
+export function sized<T>(sample: T, more: T, most: T = more): T {
+  if (inject('release') === true) return most
+  return inject('heavy') === true ? more : sample
+}
