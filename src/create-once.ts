@@ -26,6 +26,7 @@ import { createRelay } from './domain/relay/create-relay.ts'
 import { type HorizonOptions, Horizons } from './domain/retention/horizon.ts'
 import { createScheduler } from './domain/schedule/index.ts'
 import { FollowUp } from './domain/standstill/follow-up.ts'
+import { reportOlderVersions } from './domain/standstill/older-versions.ts'
 import { Unstarted } from './domain/standstill/unstarted.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
@@ -157,6 +158,7 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     ...deprecatedMembers(admin),
   }
   lendEngine(once, engine)
+  reportOlderVersions(engine.reporter)
   return once
 }
 

@@ -44,8 +44,9 @@ export function retryBudget(options: RetryBudgetOptions = {}): RetryBudget {
   }
 }
 
-/** Raise the `1` if RetryBudget changes, because another release may have created the existing budgets. */
-const BUDGETS = Symbol.for('effectively-once client budgets 1')
+/** Set by the build. The client cannot import src/shared/process-wide.ts, but names its state in the same way. */
+declare const VERSION: string | undefined
+const BUDGETS = Symbol.for(`effectively-once ${typeof VERSION === 'string' ? VERSION : 'sources'} client budgets`)
 const page: { [BUDGETS]?: Map<string, RetryBudget> } = globalThis as object
 
 /** The budget of operations that were given none: one per host in this page or process, even if it loads this module twice. */

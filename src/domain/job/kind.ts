@@ -13,7 +13,7 @@ import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { AS_GIVEN, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { processWide } from '../../shared/process-wide.ts'
+import { processWide, RELEASE } from '../../shared/process-wide.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
 import type { Engine } from '../operation/engine.ts'
@@ -130,7 +130,7 @@ export interface DefinedKind<Tx> {
 }
 
 /** A member of the options of a kind whose keys the application does not choose, so that `weakKeys` does not apply. */
-export const OUR_KEYS: unique symbol = Symbol.for('effectively-once.our-keys')
+export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 const START = { minMs: 20, maxMs: 1_000 }

@@ -7,11 +7,12 @@
 import { engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
+import { RELEASE } from '../../shared/process-wide.ts'
 import type { HandlerContext } from '../exchange.ts'
 import { placeOfCaller } from '../reports/place.ts'
 
 /** A member and no WeakMap: entries of one for each request are work for the garbage collector. */
-const CONTEXT = Symbol.for('effectively-once context')
+const CONTEXT = Symbol.for(`${RELEASE} context`)
 
 /**
  * Also sets the member `once`. A request of Node.js has a method of that name, which body parsers call, so there it stays

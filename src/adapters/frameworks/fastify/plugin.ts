@@ -28,7 +28,10 @@ declare module 'fastify' {
 }
 
 const WHERE = 'idempotencyPlugin'
-/** Set in the `config` of a route that has got its hooks. */
+/**
+ * Set in the `config` of a route that has got its hooks. All versions share this flag, so that their plugins refuse to
+ * put two guards on one route: the inner guard would find the operation busy, and the outer one would store that response.
+ */
 const GUARDED = Symbol.for('effectively-once guarded route')
 
 interface Route {

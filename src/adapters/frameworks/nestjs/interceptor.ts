@@ -12,6 +12,7 @@ import { guardNode } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
 import type { WholeResponse } from '../../../http/response/response.ts'
+import { RELEASE } from '../../../shared/process-wide.ts'
 
 /** The part of the request that this package uses, on both platforms. */
 export interface NestRequest {
@@ -42,7 +43,7 @@ export interface NestInterceptor {
 }
 
 /** Set on Nest's context, which all interceptors of one request share. */
-const INTERCEPTED = Symbol.for('effectively-once intercepted')
+const INTERCEPTED = Symbol.for(`${RELEASE} intercepted`)
 
 /** Guards the HTTP requests for which `guardOf` returns a guard. */
 export function interceptor<Tx, Req>(guardOf: (context: NestContext) => Guard<Tx, Req> | undefined): NestInterceptor {

@@ -25,7 +25,10 @@ interface Shared {
 /** Exists while the database is being created, so that files left by a crash are not taken for a database. */
 const UNFINISHED = 'effectively-once.unfinished'
 
-/** By folder. Global, because a bundler or a reload may load this module twice. */
+/**
+ * By folder. Global, because a bundler or a reload may load this module twice. All versions share it, because two PGlite
+ * instances on one folder would corrupt it. So the members of `Shared` must never change.
+ */
 const OPEN = Symbol.for('effectively-once.pglite.open')
 const shared: Map<string, Shared> = ((globalThis as { [OPEN]?: Map<string, Shared> })[OPEN] ??= new Map())
 
