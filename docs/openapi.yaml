@@ -1,7 +1,7 @@
 # Components for the OpenAPI description of guarded routes. Refer to them:
 #   parameters: [{ $ref: 'openapi.yaml#/components/parameters/IdempotencyKey' }]
 openapi: 3.1.0
-info: { title: effectively-once, version: 0.1.0 }
+info: { title: effectively-once, version: 0.2.0 }
 paths: {}
 components:
   parameters:
