@@ -27,7 +27,7 @@ const config: KnipConfig = {
     'scripts/**/*.ts',
     'test/**/*.ts',
     'test/adapters/stores/postgres/libraries/applications/*.mjs',
-    '!test/released/**',
+    '!test/released/*/**/*',
     '!scripts/check/module-systems/**',
     'bench/**/*.ts',
   ],

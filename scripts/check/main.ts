@@ -40,7 +40,7 @@ const steps: readonly Step[] = [
   },
   { name: 'plugins', command: 'tsc -p test/adapters/frameworks/plugins' },
   { name: 'existing', command: 'tsc -p examples/existing', after: ['build'] },
-  { name: 'released', command: 'tsc -p test/released/tsconfig.json', after: ['build'] },
+  { name: 'released', command: 'tsc -p test/released && tsc -p test/released/tsconfig.blocks.json', after: ['build'] },
   { name: 'libraries', command: 'tsc -p test/adapters/stores/postgres/libraries/types', after: ['build'] },
   { name: 'package', command: 'tsx scripts/check/package.ts', after: ['build'] },
   { name: 'modules', command: 'tsx scripts/check/module-systems.ts', after: ['build'] },

@@ -1,28 +1,42 @@
 /**
- * `npx tsx scripts/docs/freeze-examples.ts`: keeps the programs of README.md, docs and examples as they are in this commit.
+ * `npm run build && npx tsx scripts/docs/freeze-examples.ts`: keeps the documented programs and the surface of this commit.
  *
- * They go to `test/released/COMMIT`, where `npm run check` compiles and test/released.test.ts runs them in every later
- * version. Run it at each release, on the released commit.
+ * Run it at each release, on the released commit. The tests in test/released hold every later version to what it writes
+ * into `test/released/COMMIT`. ./freeze-rows.ts does the same for stored data.
+ *
+ * - `run`: the programs directly in examples/. `examples`: those of examples/frameworks.
+ * - `projects`: the rest of examples/ without the zoo. `test`: the files of test/ that these import.
+ * - `types`: the blocks of pages that no file holds. `docstrings`: the examples of docstrings.
+ * - `surface`: exported names, members, commands and flags (./surface.ts).
  */
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { writeDocstringExamples } from './docstrings.ts'
 import { writeExamples } from './examples.ts'
+import { writeSurface } from './surface.ts'
 
-const commit = execFileSync('git', ['rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' }).trim()
-const folder = join('test/released', commit)
-const written = '.tmp/frozen-examples'
+const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim()
+const folder = join('test/released', git('rev-parse', '--short=7', 'HEAD'))
 
-rmSync(folder, { recursive: true, force: true })
-for (const part of ['run', 'types', 'examples']) mkdirSync(join(folder, part), { recursive: true })
-const programs = writeExamples(written)
-for (const { file } of programs) renameSync(file, join(folder, 'types', basename(file)))
-for (const [source, target] of [
-  ['examples', 'run'],
-  ['examples/frameworks', 'examples'],
-] as const) {
-  for (const name of readdirSync(source).filter((file) => /\.(mjs|ts)$/.test(file))) {
-    copyFileSync(join(source, name), join(folder, target, name))
+for (const part of ['run', 'examples', 'projects', 'test', 'surface']) {
+  rmSync(join(folder, part), { recursive: true, force: true })
+}
+const blocks = [...writeExamples(join(folder, 'types')), ...writeDocstringExamples(join(folder, 'docstrings'))]
+const files = git('ls-files', 'examples', ':!examples/zoo').split('\n')
+for (const file of files) {
+  cpSync(file, join(folder, placeOf(file.slice('examples/'.length))))
+  for (const [, imported = ''] of readFileSync(file, 'utf8').matchAll(/ from '(?:\.\.\/)+(test\/[^']+)'/g)) {
+    cpSync(imported, join(folder, imported))
   }
 }
-console.log(`${folder}: ${programs.length} programs of documents, and the examples`)
+mkdirSync(join(folder, 'surface'))
+await writeSurface('.', join(folder, 'surface'))
+console.log(
+  `${folder}: ${blocks.length} programs of pages and docstrings, ${files.length} files of examples, and the surface`,
+)
+
+function placeOf(path: string): string {
+  if (/^[^/]+\.(mjs|ts)$/.test(path)) return join('run', path)
+  return path.startsWith('frameworks/') ? path.replace('frameworks', 'examples') : join('projects', path)
+}

@@ -3,46 +3,101 @@
  * scripts/docs/freeze-examples.ts. They are never edited. A failure here is a break for users, unless a vendor's package
  * changed. `npm run check -- build released` compiles all of them.
  */
-import { readdirSync } from 'node:fs'
-import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest'
+import { execFile } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { promisify } from 'node:util'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, inject, type TestContext, test, vi } from 'vitest'
+import { drill } from '../../tools/drill/drill.ts'
+import { freePort } from '../../tools/services/postgres.ts'
+import type { RabbitService } from '../../tools/services/rabbitmq.ts'
 import { type RedisService, startRedis } from '../../tools/services/redis.ts'
-import { createDatabase } from '../support/database.ts'
-import { runExample } from '../support/example.ts'
+import { createDatabase, migratedDatabase } from '../support/database.ts'
+import { needsBroker, runExample } from '../support/example.ts'
 import { placesOneOrder } from '../support/http/order-example.ts'
-import { amqpUrl } from '../support/rabbitmq.ts'
+import { canStartNode } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
+import { startChosenRabbit } from '../support/services/versions.ts'
 
-const released = readdirSync('test/released', { withFileTypes: true }).filter((entry) => entry.isDirectory())
+const released = readdirSync('test/released').filter((name) => /^[0-9a-f]{7}$/.test(name))
+const hasBrokers = canStartNode && canStartRedis
 
-async function ownDatabase({ onTestFinished }: TestContext): Promise<string> {
-  const database = await createDatabase()
+// Two programs use the processors while a third one waits.
+vi.setConfig({ maxConcurrency: 3 })
+
+const vhostOf = (path: string): string => path.replaceAll(/\W/g, '-')
+
+async function ownDatabase({ onTestFinished }: TestContext, create = createDatabase): Promise<string> {
+  const database = await create()
   onTestFinished(() => database.drop())
   return database.url
 }
 
-describe.skipIf(amqpUrl === null || !canStartRedis).each(released)(
-  'programs documented in $name',
-  ({ name: commit }) => {
-    const folder = `test/released/${commit}`
-    let redis: RedisService
+// The programs of each release and of today declare queues of the same names, so each gets a virtual host on this node.
+let rabbit: RabbitService | undefined
+beforeAll(async () => {
+  if (hasBrokers) rabbit = await startChosenRabbit()
+  const programs = released.flatMap((commit) =>
+    readdirSync(`test/released/${commit}/run`).map((name) => `${commit}/run/${name}`),
+  )
+  await rabbit?.addVhosts(
+    programs.filter((path) => readFileSync(`test/released/${path}`, 'utf8').includes('AMQP_URL')).map(vhostOf),
+  )
+})
+afterAll(() => rabbit?.stop())
 
-    beforeAll(async () => {
-      redis = await startRedis()
+describe.each(released)('programs documented in %s', (commit) => {
+  const folder = `test/released/${commit}`
+  let redis: RedisService | undefined
+  beforeAll(async () => {
+    if (hasBrokers) redis = await startRedis()
+  })
+  afterAll(() => redis?.stop())
+
+  test.concurrent.for(readdirSync(`${folder}/run`))('%s still runs', async (name, context) => {
+    const code = readFileSync(`${folder}/run/${name}`, 'utf8')
+    context.skip(needsBroker(code) && !hasBrokers, 'needs RabbitMQ and Redis')
+    const printed = await runExample(`${folder}/run/${name}`, {
+      DATABASE_URL: await ownDatabase(context),
+      AMQP_URL: rabbit?.urlOf(vhostOf(`${commit}/run/${name}`)) ?? '',
+      REDIS_URL: redis?.url ?? '',
+      PORT: String(await freePort()),
     })
-    afterAll(() => redis.stop())
+    const [, output] = code.split('\n// Output:\n')
+    if (output !== undefined) context.expect(printed).toBe(output.replaceAll(/^\/\/ ?/gm, '').trimEnd())
+  })
 
-    test.concurrent.for(readdirSync(`${folder}/run`))('%s still runs', { timeout: 120_000 }, async (name, context) => {
-      await runExample(`${folder}/run/${name}`, {
-        DATABASE_URL: await ownDatabase(context),
-        AMQP_URL: amqpUrl ?? '',
-        REDIS_URL: redis.url,
-      })
-    })
+  const servers = readdirSync(`${folder}/examples`).filter((name) => /\.(mjs|ts)$/.test(name) && name !== 'orders.mjs')
+  test.concurrent.for(servers)('the example %s still places an order once', async (name, context) =>
+    placesOneOrder(`${folder}/examples/${name}`, await ownDatabase(context), 'test/released/tsconfig.json'),
+  )
 
-    test.for(readdirSync(`${folder}/examples`).filter((name) => name !== 'orders.mjs'))(
-      'the example %s still places an order once',
-      async (name, context) =>
-        placesOneOrder(`${folder}/examples/${name}`, await ownDatabase(context), 'test/released/tsconfig.json'),
-    )
-  },
-)
+  const projects = `${folder}/projects`
+  if (!existsSync(projects)) return
+
+  const suites = readdirSync(`${projects}/tests`).filter((name) => name.endsWith('.test.ts'))
+  test.concurrent.for(suites)('the tests in %s still pass', async (name) => {
+    await runExample(`${projects}/tests/${name}`, {})
+  })
+
+  test.concurrent('the Express application in CommonJS still passes its kill test', async (context) => {
+    const env = {
+      ...process.env,
+      DATABASE_URL: await ownDatabase(context, migratedDatabase),
+      PORT: `${await freePort()}`,
+    }
+    const pool = new pg.Pool({ connectionString: env.DATABASE_URL })
+    await pool.query(readFileSync(`${projects}/existing/tables.sql`, 'utf8'))
+    await pool.end()
+    const words = ['kill-test.mjs', process.execPath, 'express-pg/server.cjs']
+    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: `${projects}/existing`, env })
+    context.expect(stdout).toContain('repeated: same answer, no table changed')
+  })
+
+  test('a drill file still passes a window', async () => {
+    const window = 'kill after http:POST /v1/charges'
+    const options = { databaseUrl: inject('postgresUrl'), throwAway: 'postgres', only: [window] }
+    const { windows } = await drill(`${projects}/drills/charge.drill.ts`, options)
+    expect(windows.find(({ name }) => name === window)).toMatchObject({ status: 'passed', verdict: 'one effect' })
+  })
+})
