@@ -38,5 +38,7 @@ console.log(
 
 function placeOf(path: string): string {
   if (/^[^/]+\.(mjs|ts)$/.test(path)) return join('run', path)
-  return path.startsWith('frameworks/') ? path.replace('frameworks', 'examples') : join('projects', path)
+  if (path.startsWith('frameworks/')) return path.replace('frameworks', 'examples')
+  // Vitest would collect a file with the ending .test.ts, but these are written for node:test.
+  return join('projects', path.replace(/\.test\.ts$/, '.suite.ts'))
 }

@@ -75,7 +75,7 @@ describe.each(released)('programs documented in %s', (commit) => {
   const projects = `${folder}/projects`
   if (!existsSync(projects)) return
 
-  const suites = readdirSync(`${projects}/tests`).filter((name) => name.endsWith('.test.ts'))
+  const suites = readdirSync(`${projects}/tests`).filter((name) => name.endsWith('.suite.ts'))
   test.concurrent.for(suites)('the tests in %s still pass', async (name) => {
     await runExample(`${projects}/tests/${name}`, {})
   })
