@@ -18,6 +18,10 @@ const ABOVE_STORES =
   /^(adapters\/(brokers|frameworks|stores\/pglite|webhooks)|client|domain\/effect|fingerprint|http|shared|tools\/(memory|services|testing))\/|^tools\/cli\/demo\./
 const OF_SERVERS = /\/(brokers|pgbouncer|runners|plugins)\/|rabbitmq/
 
+/** Heavy only because they start processes: the command, crashes, a standby. They need no other server than PostgreSQL. */
+const OF_PROCESSES =
+  /(^crash\/guard-(races|lost-answers|shared-connections)|\/(cli|quarantine|drill|former-labels|pg-boss|standby|relay-poison))\.heavy/
+
 export const PARTS: Readonly<Record<string, Part>> = {
   // The Node.js of this process, which is 20 in CI. `npm test` has run everything on it already.
   oldest: {
@@ -30,7 +34,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   'oldest-heavy': {
     needs: ['postgres14'],
     project: 'heavy',
-    runs: (file) => /\/(conformance\/(inbox|job|operation)|frozen-step)\./.test(file),
+    runs: (file) => /\/(conformance\/(inbox|job|operation)|frozen-step)\./.test(file) || OF_PROCESSES.test(file),
   },
   newest: {
     needs: ['node24', 'newestPackages'],
@@ -40,7 +44,10 @@ export const PARTS: Readonly<Record<string, Part>> = {
   'newest-heavy': {
     needs: ['node24', 'newestPackages', 'erlang', 'rabbitmq', 'pgbouncer'],
     project: 'heavy',
-    runs: (file) => OF_SERVERS.test(file),
+    runs: (file) =>
+      OF_SERVERS.test(file) ||
+      OF_PROCESSES.test(file) ||
+      /\/(demo-memory|keyed-route|restart)\.|^http\/processes\./.test(file),
   },
   stores: {
     needs: ['node26', 'postgres18'],

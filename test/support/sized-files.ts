@@ -1,8 +1,6 @@
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
 export const SIZED: readonly string[] = [
   'adapters/stores/postgres/guarded/random',
-  'crash/guard-lost-answers',
-  'crash/guard-races',
   'domain/inbox/random',
   'domain/relay/relay-plan',
   'domain/schedule/schedule',

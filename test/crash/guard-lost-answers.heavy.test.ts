@@ -11,7 +11,6 @@ import { fingerprint } from '../../src/fingerprint/fingerprint.ts'
 import { createOnce, isOnceError, type Once } from '../../src/index.ts'
 import { type TcpProxy, tcpProxy } from '../../tools/services/tcp-proxy.ts'
 import { type Guard, insertOrder, openGuard, POOLS, until } from '../support/scenes/guard.ts'
-import { sized } from '../support/sized.ts'
 
 // Most of them wait for answers that never come.
 vi.setConfig({ maxConcurrency: 12 })
@@ -123,7 +122,7 @@ const waitsForLock = (application: string): Promise<void> =>
 const lastTrip = (mode: Mode): string => (mode === 'statement' ? 'operation.single' : 'operation.record')
 const firstTrip = (mode: Mode): string => (mode === 'statement' ? 'operation.single' : 'begin deferrable')
 
-describe.concurrent.each(sized(POOLS.slice(0, 1), POOLS))('%s pool', (name, config) => {
+describe.concurrent.each(POOLS)('%s pool', (name, config) => {
   describe.each(MODES)('%s', (mode) => {
     const refOf = (what: string): string => `${name} ${mode} ${what}`
 
@@ -196,21 +195,20 @@ describe.concurrent.each(sized(POOLS.slice(0, 1), POOLS))('%s pool', (name, conf
     })
 
     // It takes all of the bounds one after the other.
-    if (sized(false, true))
-      test('I12: a connection that falls silent in the middle is given up within the bounds, and so is a look-up', async () => {
-        const ref = refOf('silence')
-        const faulty = await through(config, mode, ref, 2_000)
-        const fault = faulty.proxy.hold(lastTrip(mode))
-        void fault.met.then(() => {
-          faulty.proxy.silence()
-          faulty.proxy.refuse()
-        })
-        const first = await told(faulty.run())
-        expect(first).toMatchObject({ code: expect.stringMatching(/^(COMMIT_UNRESOLVED|STORE_UNAVAILABLE)$/) })
-        // The bytes in the proxy are never delivered, and the session ends.
-        await faulty.close()
-        await settled(ref, mode, first)
+    test('I12: a connection that falls silent in the middle is given up within the bounds, and so is a look-up', async () => {
+      const ref = refOf('silence')
+      const faulty = await through(config, mode, ref, 2_000)
+      const fault = faulty.proxy.hold(lastTrip(mode))
+      void fault.met.then(() => {
+        faulty.proxy.silence()
+        faulty.proxy.refuse()
       })
+      const first = await told(faulty.run())
+      expect(first).toMatchObject({ code: expect.stringMatching(/^(COMMIT_UNRESOLVED|STORE_UNAVAILABLE)$/) })
+      // The bytes in the proxy are never delivered, and the session ends.
+      await faulty.close()
+      await settled(ref, mode, first)
+    })
   })
 
   test.each(['pg_terminate_backend', 'pg_cancel_backend'])(
@@ -260,24 +258,23 @@ describe.concurrent.each(sized(POOLS.slice(0, 1), POOLS))('%s pool', (name, conf
   )
 })
 
-if (sized(false, true))
-  test.concurrent('COMMIT_UNRESOLVED: thrown if COMMIT stays under way longer than the bound, and the same key is safe', async () => {
-    const ref = 'unresolved'
-    const faulty = await through({ pipeline: true }, 'gated', ref)
-    const hold = faulty.proxy.hold('operation.record')
-    void hold.met.then(() => hold.disarm())
-    const first = await told(faulty.run())
-    expect(first).toMatchObject({
-      code: 'COMMIT_UNRESOLVED',
-      error: { status: 503, retryable: true, safeNewKey: false },
-    })
-    expect(await guard.count(ref)).toBe(0)
-    hold.release()
-    await until(async () => (await guard.count(ref)) === 1)
-    expect(await runOn(sound, 'gated', ref)).toMatchObject({ replayed: true })
-    expect(await guard.count(ref)).toBe(1)
-    await faulty.close()
+test.concurrent('COMMIT_UNRESOLVED: thrown if COMMIT stays under way longer than the bound, and the same key is safe', async () => {
+  const ref = 'unresolved'
+  const faulty = await through({ pipeline: true }, 'gated', ref)
+  const hold = faulty.proxy.hold('operation.record')
+  void hold.met.then(() => hold.disarm())
+  const first = await told(faulty.run())
+  expect(first).toMatchObject({
+    code: 'COMMIT_UNRESOLVED',
+    error: { status: 503, retryable: true, safeNewKey: false },
   })
+  expect(await guard.count(ref)).toBe(0)
+  hold.release()
+  await until(async () => (await guard.count(ref)) === 1)
+  expect(await runOn(sound, 'gated', ref)).toMatchObject({ replayed: true })
+  expect(await guard.count(ref)).toBe(1)
+  await faulty.close()
+})
 
 test('control: re-reading without the lock is wrong each time when COMMIT is late; with the lock it is right', async () => {
   const repeats = 30

@@ -7,10 +7,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type GuardChild, startGuardChild } from '../support/crash/guard-child.ts'
 import type { GuardAnswer, GuardCommand } from '../support/processes/guard.ts'
 import { type Guard, openGuard } from '../support/scenes/guard.ts'
-import { sized } from '../support/sized.ts'
 
-const ROUNDS = Number(process.env['GUARD_ROUNDS'] ?? sized(20, 200))
-const KEYS = Number(process.env['GUARD_KEYS'] ?? sized(15, 100))
+const ROUNDS = Number(process.env['GUARD_ROUNDS'] ?? 200)
+const KEYS = Number(process.env['GUARD_KEYS'] ?? 100)
 
 let guard: Guard
 let children: GuardChild[]
