@@ -8,8 +8,6 @@ export const MIXING: readonly string[] = [
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
 export const SIZED: readonly string[] = [
   'adapters/stores/postgres/guarded/random',
-  'crash/guard-lost-answers',
-  'crash/guard-races',
   'domain/inbox/random',
   'domain/relay/relay-plan',
   'domain/schedule/schedule',
