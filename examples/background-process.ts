@@ -41,12 +41,13 @@ async function needsAttention() {
 // #endregion
 
 // #region stop
-process.once('SIGTERM', async () => {
+async function stop() {
   await new Promise((resolve) => server.close(resolve))
   await Promise.all([schedule.stop(), worker.stop(), listeners.stop(), once.stop()])
   await pool.end() // last: the others need it to release their leases
   console.log('stopped')
-})
+}
+process.once('SIGTERM', () => void stop())
 // #endregion
 
 await event(server, 'listening')

@@ -33,7 +33,7 @@ afterAll(() => guard.close())
 
 const scope = ['acme', 'lost answers']
 type Mode = 'gated' | 'optimistic' | 'statement'
-const MODES = sized<readonly Mode[]>(['gated'], ['gated', 'optimistic', 'statement'])
+const MODES: readonly Mode[] = ['gated', 'optimistic', 'statement']
 /** Long for a statement that is answered, also on a busy machine. */
 const ANSWER_MS = 2_500
 
