@@ -107,8 +107,8 @@ export const messageMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/relay/window.ts', {
     'relay-reads-on-from-the-last-seq': [
-      '    for (const row of rows) {\n      this.#ahead.push(row)',
-      "    for (const row of rows) {\n      if (row.seq <= Number(Reflect.get(this, 'last') ?? 0)) continue\n      Reflect.set(this, 'last', row.seq)\n      this.#ahead.push(row)",
+      'this.#ahead.add(rows)',
+      "this.#ahead.add(rows.filter(({ seq }) => seq > Number(Reflect.get(this, 'last') ?? 0) && Reflect.set(this, 'last', seq)))",
       RELAY,
       'B37, SC26, I7: a message whose transaction commits late is published although later ones are gone',
     ],
@@ -124,11 +124,25 @@ export const messageMutants: readonly Mutant[] = [
       REFUSED,
       'R24, B51, SC32: an unroutable message stays pending',
     ],
+    'read-ahead-overtakes-returned-followers': [
+      'this.dropAhead(keys)',
+      '',
+      'test/domain/relay/relay-order.test.ts',
+      'I8: a row that is read while the parked head of its key is confirmed waits for the followers',
+    ],
     'read-ahead-sent-after-a-lost-connection': [
       'this.#confirmedPosition = -1\n    this.dropAhead()',
       'this.#confirmedPosition = -1',
       'test/domain/relay/relay-order.test.ts',
       'I8: messages lost with a connection are sent again before any that were read ahead',
+    ],
+  }),
+  ...inFile('src/domain/relay/aside.ts', {
+    'parked-row-overtakes-returned-followers': [
+      'row.orderingKey === null || row.seq < unread.seq',
+      'true',
+      'test/domain/relay/relay-order.test.ts',
+      'I8: followers that return in portions keep their order',
     ],
   }),
   ...inFile('src/domain/relay/sender.ts', {

@@ -18,6 +18,8 @@ const RETURN_MAX = 2_000
 const KEYS_EVERY_POLLS = 5
 /** Shortest time between two reads of parked rows. Milliseconds. */
 const LOOK_MIN_MS = 5
+/** The same, while a due row waits for earlier rows in the outbox. */
+const LOOK_WAITING_MS = 25
 
 export class AsideRows {
   readonly #settings: RelaySettings
@@ -87,15 +89,15 @@ export class AsideRows {
     const at = performance.now()
     const options = { history, progress: own.aloneLeft === 0, limit: RETURN_MAX }
     const seqs = sent.map((flight) => flight.seq)
-    const { kind, next, moved } = await store.settleParked(own.lease, leaseMs, seqs, options)
+    const { stops } = window
+    const { kind, next } = await store.settleParked(own.lease, leaseMs, seqs, options)
     if (!own.answered(kind, at)) return
-    window.releaseKeys(
-      sent.map((flight) => flight.orderingKey),
-      next,
-    )
+    // Also if no row moved: this may be the repeat of a statement whose answer was lost.
+    window.releaseKeys(new Set(sent.flatMap((flight) => flight.orderingKey ?? [])), next)
+    // A message that failed meanwhile may have stopped one of these keys again.
+    if (window.stops !== stops) this.#keysAt = 0
     window.moved(sent.splice(0))
     if (next.length > 0) this.#dueAt = 0
-    if (moved > 0) window.mayHaveMore = true
     emit({ event: 'published', lane: own.lease.lane, count: seqs.length })
   }
 
@@ -128,8 +130,23 @@ export class AsideRows {
     const limit = single ? 1 : DUE_MAX
     const { rows, nextInMs } = await store.due(own.lease.lane, window.held(), limit, bytesMax)
     refuseLocked(rows)
-    const nextMs = rows.length === limit ? LOOK_MIN_MS : Math.min(nextInMs ?? pollMs * 5, pollMs * 5)
+    const first = rows.some((row) => row.orderingKey !== null) ? await this.#firstOfTheirKeys(rows) : rows
+    const longestMs = first.length < rows.length ? LOOK_WAITING_MS : pollMs * 5
+    const nextMs = rows.length === limit ? LOOK_MIN_MS : Math.min(nextInMs ?? longestMs, longestMs)
     this.#dueAt = at + Math.max(LOOK_MIN_MS, nextMs)
-    return rows
+    return first
+  }
+
+  /**
+   * Followers return to the outbox in portions, and the store makes the next one due at once. It must wait for that
+   * portion, also under a new owner (I8). Any lower row that is still unread may be of its key.
+   */
+  async #firstOfTheirKeys(due: readonly ParkedRow[]): Promise<readonly ParkedRow[]> {
+    const { store, bytesMax } = this.#settings
+    const window = this.#window
+    const [unread] = (await store.read(this.#own.lease.lane, window.held(), 1, bytesMax)).rows
+    if (unread === undefined) return window.firstOfTheirKeys(due)
+    window.mayHaveMore = true
+    return window.firstOfTheirKeys(due.filter((row) => row.orderingKey === null || row.seq < unread.seq))
   }
 }

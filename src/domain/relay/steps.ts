@@ -9,7 +9,7 @@ import type { OutgoingMessage } from '../../contracts/broker/contract.ts'
 import type { LaneLease, OutboxStore, ParkedRow, PendingRow } from '../../contracts/store/outbox.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { randomUUID } from '../../shared/crypto.ts'
-import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { booleanOption, describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { backoffMs } from '../../shared/waiting.ts'
 import { encryptedError } from '../encrypted/error-text.ts'
 import { decryptedMessage, refuseLocked } from '../encrypted/message.ts'
@@ -34,6 +34,8 @@ export interface RelaySteps {
    * @param options.limit - Largest number of messages. 1 to 10_000.
    * @param options.leaseMs - Milliseconds until another relay may take the lane. 500 to 600_000.
    * @param options.lane - Default 0.
+   * @param options.strictOrder - Return a message only after the previous one of its key is marked as published, so that
+   *   a refused message cannot be overtaken. Default false.
    * @returns undefined if another relay has the lane.
    * @throws {TypeError} An option is out of range.
    * @throws {OnceError} SECRET_MISSING if a message is encrypted with a key that these steps lack. The lane is released.
@@ -42,6 +44,7 @@ export interface RelaySteps {
     readonly limit: number
     readonly leaseMs: number
     readonly lane?: number | undefined
+    readonly strictOrder?: boolean | undefined
   }): Promise<ClaimedBatch | undefined>
   /**
    * Call this after the broker confirmed the messages. `fenced`: another relay has the lane and nothing was changed;
@@ -103,7 +106,7 @@ export function makeSteps(store: OutboxStore, ring: KeyRing | undefined): RelayS
 
   const steps: RelaySteps = {
     async claimBatch(options) {
-      const { limit, leaseMs, lane } = checkedClaim(options)
+      const { limit, leaseMs, lane, strictOrder } = checkedClaim(options)
       const claimed = await hold(lane, leaseMs)
       if (claimed === undefined) return undefined
       const { lease, rows, stopped, token } = claimed
@@ -125,7 +128,14 @@ export function makeSteps(store: OutboxStore, ring: KeyRing | undefined): RelayS
         lose(claimed)
         return undefined
       }
-      const batch = await decrypted(claimed, [...due.rows, ...fresh.filter((one) => !isBehind(one))].slice(0, limit))
+      // An unread row may be an earlier one of a due row's key: followers return to the outbox in portions (I8).
+      const readUpTo = fresh.at(-1)?.seq ?? Number.POSITIVE_INFINITY
+      const ready = [...due.rows.filter((one) => one.seq < readUpTo), ...fresh.filter((one) => !isBehind(one))]
+      ready.sort((one, other) => one.seq - other.seq)
+      const batch = await decrypted(
+        claimed,
+        (strictOrder ? oneForEachKey(ready, rows.values()) : ready).slice(0, limit),
+      )
       const deleted = batch.filter(isAtMostOnce)
       if (deleted.length > 0 && (await deleteRows({ store, leaseMs, history: false }, lease, deleted)) === 'lost') {
         lose(claimed)
@@ -183,16 +193,29 @@ export function makeSteps(store: OutboxStore, ring: KeyRing | undefined): RelayS
     },
   }
 
-  // Two claims at the same time would read the same rows, and both return those that are sent at most once.
-  let claiming: Promise<unknown> = Promise.resolve()
-  return {
-    ...steps,
-    claimBatch(options) {
-      const claimed = claiming.then(() => steps.claimBatch(options))
-      claiming = claimed.catch(() => {})
-      return claimed
-    },
+  // Two claims at the same time would read the same rows, and both return those that are sent at most once. A claim that
+  // overlaps the move of a parked row would return later rows of its key first.
+  let last: Promise<unknown> = Promise.resolve()
+  const inTurn = <Result>(step: () => Promise<Result>): Promise<Result> => {
+    const result = last.then(step)
+    last = result.catch(() => {})
+    return result
   }
+  return {
+    claimBatch: (options) => inTurn(() => steps.claimBatch(options)),
+    markPublished: (ids, leaseToken) => inTurn(() => steps.markPublished(ids, leaseToken)),
+    releaseForRetry: (id, leaseToken, error) => inTurn(() => steps.releaseForRetry(id, leaseToken, error)),
+  }
+}
+
+/** The first row of each key that has no unanswered message, and all rows without a key. */
+function oneForEachKey(rows: readonly PendingRow[], unanswered: Iterable<PendingRow>): PendingRow[] {
+  const busy = new Set(Array.from(unanswered, (row) => row.orderingKey))
+  return rows.filter(({ orderingKey }) => {
+    const isFirst = orderingKey === null || !busy.has(orderingKey)
+    busy.add(orderingKey)
+    return isFirst
+  })
 }
 
 /** `leaseMs` is required, because without it another relay could take the lane at once. */
@@ -200,8 +223,9 @@ function checkedClaim(options: Parameters<RelaySteps['claimBatch']>[0]): {
   limit: number
   leaseMs: number
   lane: number
+  strictOrder: boolean
 } {
-  refuseUnknownOptions('claimBatch', options, ['limit', 'leaseMs', 'lane'])
+  refuseUnknownOptions('claimBatch', options, ['limit', 'leaseMs', 'lane', 'strictOrder'])
   const required = (name: 'limit' | 'leaseMs', bounds: { readonly min: number; readonly max: number }): number => {
     const value = options[name]
     if (value === undefined) throw new TypeError(`claimBatch needs ${name}`)
@@ -211,5 +235,6 @@ function checkedClaim(options: Parameters<RelaySteps['claimBatch']>[0]): {
     limit: required('limit', { min: 1, max: 10_000 }),
     leaseMs: required('leaseMs', { min: 500, max: 600_000 }),
     lane: integerOption('claimBatch lane', options.lane, { min: 0, max: 255, default: 0 }),
+    strictOrder: booleanOption('claimBatch strictOrder', options.strictOrder, false),
   }
 }

@@ -19,6 +19,7 @@ import type {
 } from '../../contracts/store/outbox.ts'
 import { backoffMs } from '../../shared/waiting.ts'
 import type { RelaySettings } from './options.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { SilentTopics } from './silent-topics.ts'
 
 /** One message in flight. Its payload is not kept: a resend reads the row again. */
@@ -70,10 +71,7 @@ export class Window {
   /** Whether the outbox may have rows that are not in the window. */
   mayHaveMore = true
   readonly #settings: RelaySettings
-  /** Read and not yet sent, lowest seq first, from `#next` on. */
-  #ahead: PendingRow[] = []
-  #next = 0
-  #aheadBytes = 0
+  readonly #ahead = new ReadAhead()
   readonly #flights: Map<number, Flight> = new Map()
   #flightBytes = 0
   /** Keys with an unconfirmed message; only kept in strict order. */
@@ -111,7 +109,7 @@ export class Window {
 
   /** Rows read and not sent. */
   get ahead(): number {
-    return this.#ahead.length - this.#next
+    return this.#ahead.size
   }
 
   get confirmed(): number {
@@ -125,7 +123,7 @@ export class Window {
 
   /** Bytes of payload read ahead and in flight. */
   get bytes(): number {
-    return this.#aheadBytes + this.#flightBytes
+    return this.#ahead.bytes + this.#flightBytes
   }
 
   get stoppedKeys(): number {
@@ -162,63 +160,54 @@ export class Window {
     for (const { orderingKey, seq } of keys) this.#stopped.set(orderingKey, seq)
   }
 
-  /** Keys whose first parked row was sent or quarantined: they flow again, except those in `next`. */
-  releaseKeys(keys: readonly (string | null)[], next: readonly StoppedKey[]): void {
-    for (const key of keys) if (key !== null) this.#stopped.delete(key)
+  /**
+   * Keys whose first parked row was sent: they flow again, except those in `next`. Their followers are back in the outbox,
+   * so rows of these keys that were read meanwhile must be read again, after them (I8).
+   */
+  releaseKeys(keys: ReadonlySet<string>, next: readonly StoppedKey[]): void {
+    for (const key of keys) this.#stopped.delete(key)
     for (const { orderingKey, seq } of next) this.#stopped.set(orderingKey, seq)
+    if (keys.size === 0) return
+    this.dropAhead(keys)
+    this.mayHaveMore = true
   }
 
   /** Takes the rows of one read. */
   take(rows: readonly PendingRow[]): void {
-    if (this.#next > 0) {
-      this.#ahead = this.#ahead.slice(this.#next)
-      this.#next = 0
-    }
-    for (const row of rows) {
-      this.#ahead.push(row)
-      this.#aheadBytes += row.payload.length
-      this.#held.add(row.seq)
-    }
+    this.#ahead.add(rows)
+    for (const row of rows) this.#held.add(row.seq)
   }
 
   /** Takes at most `count` rows that can be sent now; later rows of stopped keys go aside instead. */
   sendable(count: number): PendingRow[] {
-    return this.#strict ? this.#sendableStrict(count) : this.#sendableInOrder(count)
-  }
-
-  #sendableInOrder(count: number): PendingRow[] {
     const rows: PendingRow[] = []
-    while (rows.length < count && this.#next < this.#ahead.length) {
-      const row = this.#ahead[this.#next] as PendingRow
-      this.#next += 1
-      this.#aheadBytes -= row.payload.length
-      if (this.#isBehind(row)) this.#aside.behind.push(row.seq)
-      else rows.push(row)
-    }
-    return rows
-  }
-
-  /** One unconfirmed message a key: the others of the key stay where they are. */
-  #sendableStrict(count: number): PendingRow[] {
-    const rows: PendingRow[] = []
-    const kept: PendingRow[] = []
-    for (let index = this.#next; index < this.#ahead.length; index += 1) {
-      const row = this.#ahead[index] as PendingRow
-      const { orderingKey } = row
+    this.#ahead.walk((row) => {
+      if (rows.length === count) return 'stop'
       if (this.#isBehind(row)) {
         this.#aside.behind.push(row.seq)
-        this.#aheadBytes -= row.payload.length
-      } else if (rows.length === count || (orderingKey !== null && this.#busyKeys.has(orderingKey))) {
-        kept.push(row)
-      } else {
-        if (orderingKey !== null) this.#busyKeys.add(orderingKey)
-        this.#aheadBytes -= row.payload.length
-        rows.push(row)
+        return 'take'
       }
-    }
-    this.#ahead = kept
-    this.#next = 0
+      if (this.#strict && row.orderingKey !== null) {
+        if (this.#busyKeys.has(row.orderingKey)) return 'keep'
+        this.#busyKeys.add(row.orderingKey)
+      }
+      rows.push(row)
+      return 'take'
+    })
     return rows
+  }
+
+  /** The parked rows that no row in the window has to precede. */
+  firstOfTheirKeys(due: readonly ParkedRow[]): ParkedRow[] {
+    const lowest = new Map<string | null, number>()
+    this.#ahead.walk(({ orderingKey, seq }) => {
+      if (!lowest.has(orderingKey)) lowest.set(orderingKey, seq)
+      return 'keep'
+    })
+    return due.filter(({ orderingKey: key, seq }) => {
+      if (key === null) return true
+      return !this.#busyKeys.has(key) && !this.#isBehind({ orderingKey: key, seq }) && seq <= (lowest.get(key) ?? seq)
+    })
   }
 
   /** Sets a taken row aside if its key has been stopped meanwhile. @returns whether it was. */
@@ -360,14 +349,13 @@ export class Window {
     this.dropAhead()
   }
 
-  /** Forgets the rows that were read and not sent. */
-  dropAhead(): void {
-    for (let index = this.#next; index < this.#ahead.length; index += 1) {
-      this.#held.delete((this.#ahead[index] as PendingRow).seq)
-    }
-    this.#ahead = []
-    this.#next = 0
-    this.#aheadBytes = 0
+  /** Forgets the rows that were read and not sent: all, or those of `keys`. */
+  dropAhead(keys?: ReadonlySet<string | null>): void {
+    this.#ahead.walk(({ orderingKey, seq }) => {
+      if (keys?.has(orderingKey) === false) return 'keep'
+      this.#held.delete(seq)
+      return 'take'
+    })
   }
 
   #land(flight: Flight): void {
@@ -376,7 +364,7 @@ export class Window {
     if (flight.orderingKey !== null) this.#busyKeys.delete(flight.orderingKey)
   }
 
-  #isBehind(row: PendingRow): boolean {
+  #isBehind(row: Pick<PendingRow, 'orderingKey' | 'seq'>): boolean {
     if (this.#stopped.size === 0 || row.orderingKey === null) return false
     const stop = this.#stopped.get(row.orderingKey)
     return stop !== undefined && stop < row.seq

@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, test } from 'vitest'
 import type { Broker, OutgoingMessage, PublishResult } from '../../../src/contracts/broker/contract.ts'
-import type { OutboxStore } from '../../../src/contracts/store/outbox.ts'
+import type { OutboxStore, ReadResult } from '../../../src/contracts/store/outbox.ts'
 import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { createRelay } from '../../../src/domain/relay/create-relay.ts'
@@ -130,3 +130,60 @@ test('B66, R23: when removing a confirmed message fails, it is sent again with t
   expect(broker.arrived).toEqual(['0', '1'])
   expect(failures).toBe(0)
 })
+
+const REFUSED: PublishResult = { kind: 'refused', reason: 'queue is full' }
+
+test.each(['arrives', 'is lost'])(
+  'I8: a row that is read while the parked head of its key is confirmed waits for the followers, if the answer of their move %s',
+  async (answer) => {
+    const store = memory()
+    const broker = scripted()
+    broker.set('hold')
+    let isLost = answer === 'is lost'
+    const moving = meeting(store.outbox, 'settleParked', async (call) => {
+      const result = await call()
+      if (!isLost) return result
+      isLost = false
+      throw new Error('the connection ended')
+    })
+    const outbox = meeting(moving, 'read', async (call) => {
+      const result = (await call()) as ReadResult
+      if (result.rows.some(({ payload }) => payload === '3')) {
+        broker.set('confirm')
+        broker.answerAll({ kind: 'confirmed' })
+      }
+      return result
+    })
+    commit(store, 1, 2)
+    await start(outbox, { broker: broker.broker, strictOrder: true })
+    await until('it is in flight', () => broker.waiting.length === 1)
+    broker.answerAll(REFUSED)
+    await until('it is tried again', () => broker.waiting.length === 1)
+    commit(store, 3)
+    await until('all arrive', () => broker.arrived.length >= 4)
+    expect(broker.arrived).toEqual(['1', '1', '2', '3'])
+  },
+)
+
+test.each([true, false])(
+  'I8: followers that return in portions keep their order (strictOrder %s)',
+  async (strictOrder) => {
+    const store = memory()
+    const broker = scripted()
+    broker.set('hold')
+    const settleParked = store.outbox.settleParked.bind(store.outbox)
+    store.outbox.settleParked = (lease, leaseMs, seqs, options) =>
+      settleParked(lease, leaseMs, seqs, { ...options, limit: 3 })
+    commit(store, 0)
+    await start(store.outbox, { broker: broker.broker, strictOrder, batchMax: 2 })
+    await until('it is in flight', () => broker.waiting.length === 1)
+    broker.answerAll(REFUSED)
+    commit(store, 1, 2, 3, 4, 5, 6, 7, 8, 9)
+    const areParked = async () => (await store.outbox.pending()).oldestMs === null
+    await until('the followers are parked', async () => broker.waiting.length === 1 && (await areParked()))
+    broker.set('confirm')
+    broker.answerAll({ kind: 'confirmed' })
+    await until('all arrive', () => broker.arrived.length >= 11)
+    expect(broker.arrived.join('')).toBe('00123456789')
+  },
+)

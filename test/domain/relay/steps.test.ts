@@ -51,6 +51,41 @@ test('R25, SC28: a released message is given again after its backoff, before lat
   expect((await steps.claimBatch(BATCH))?.messages.map((one) => one.topic)).toEqual(['k2'])
 })
 
+test('I8: with strictOrder a message is given only after the previous one of its key is published', async () => {
+  const store = memory()
+  const steps = createRelaySteps(store.outbox)
+  const claim = () => steps.claimBatch({ ...BATCH, strictOrder: true })
+  store.outbox.insert([message('k1', 'k'), message('k2', 'k'), message('a'), message('b')])
+  const first = await claim()
+  expect(first?.messages.map((one) => one.topic)).toEqual(['k1', 'a', 'b'])
+  expect((await claim())?.messages).toEqual([])
+  await steps.markPublished(first?.messages[0]?.id ?? '', first?.leaseToken ?? '')
+  expect((await claim())?.messages.map((one) => one.topic)).toEqual(['k2'])
+})
+
+test('I8: followers that return in portions are given in their order, also to a claim that overlaps the move', async () => {
+  const store = memory()
+  const settleParked = store.outbox.settleParked.bind(store.outbox)
+  store.outbox.settleParked = (lease, leaseMs, seqs, options) =>
+    settleParked(lease, leaseMs, seqs, { ...options, limit: 3 })
+  const steps = createRelaySteps(store.outbox)
+  store.outbox.insert([message('0', 'k')])
+  const first = await steps.claimBatch(BATCH)
+  const token = first?.leaseToken ?? ''
+  await steps.releaseForRetry(first?.messages[0]?.id ?? '', token, 'queue is full')
+  store.outbox.insert(['1', '2', '3', '4', '5', '6'].map((topic) => message(topic, 'k')))
+  await steps.claimBatch(BATCH)
+  store.database.advance(5_000)
+  const given: string[] = []
+  let ids: string[] = []
+  for (let round = 0; round < 10; round += 1) {
+    const [, batch] = await Promise.all([steps.markPublished(ids, token), steps.claimBatch({ ...BATCH, limit: 2 })])
+    ids = batch?.messages.map((one) => one.id) ?? []
+    given.push(...(batch?.messages.map((one) => one.topic) ?? []))
+  }
+  expect(given.join('')).toBe('0123456')
+})
+
 test('R25: a wrong id or reason is a TypeError that names the step, and the messages stay claimed', async () => {
   const store = memory()
   const steps = createRelaySteps(store.outbox)
