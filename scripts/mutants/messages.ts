@@ -15,7 +15,7 @@ const SETTLE = `owner = :owner::uuid and fence = :fence::bigint
   returning lane
 ), deleted as (
   delete from :schema.outbox using held
-  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
 )`
 
 export const messageMutants: readonly Mutant[] = [

@@ -2,6 +2,8 @@
 --
 -- A statement with :lockTimeoutMs limits only its own waits for locks (55P03). It saves the application's limit in
 -- effectively_once.lock_timeout, and restores it above the count, which is complete before the outer select runs.
+--
+-- `offset 0` keeps a subquery from becoming a join, which walks the whole index if its table was empty when it was analysed.
 
 -- name: inbox.mark
 -- columns: xid, marks
@@ -141,6 +143,7 @@ with opened as materialized (
     as given(id, message_id, fingerprint, member_digests, source, key)
   where given.key is null or not exists (
     select from :schema.inbox_waiting earlier where earlier.consumer = :consumer::text and earlier.ordering_key = given.key
+    offset 0
   )
   order by given.id
   on conflict (id) do nothing
@@ -174,7 +177,7 @@ select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.string_agg(case
   else 'd'
 end, '' order by given.position) as letters
 from unnest(:ids::uuid[], :stopKeys::text[]) with ordinality as given(id, key, position)
-left join :schema.inbox mark on mark.id = given.id;
+left join lateral (select id, xmin, fingerprint, expires_at from :schema.inbox where id = given.id offset 0) mark on true;
 
 -- name: inbox.seal_claim
 -- transaction.seal for a claimed message. It also deletes the waiting row, and fails if the claim was taken over.

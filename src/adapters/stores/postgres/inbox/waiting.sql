@@ -2,6 +2,8 @@
 --
 -- A claim sets `owner`, counts an attempt, and moves `due_at` to the end of its lease. Owner and attempts together are the
 -- fence. A due row that still has an owner is a suspect: it may have crashed that owner's process.
+--
+-- Updates name their ids in an array. If the table was empty when it was analysed, a join would walk the whole index.
 
 -- name: inbox.wait
 -- prepared: no
@@ -64,7 +66,7 @@ with due as (
   update :schema.inbox_waiting waiting
   set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
     owner = :owner::uuid, attempts = attempts + 1
-  from due where waiting.id = due.id
+  where waiting.id = any(array(select id from due))
   returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
     content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
 )
@@ -102,7 +104,7 @@ with due_first as (
   update :schema.inbox_waiting waiting
   set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
     owner = :owner::uuid, attempts = attempts + 1
-  from due_first where waiting.id = due_first.id
+  where waiting.id = any(array(select id from due_first))
   returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
     content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
 )
@@ -142,7 +144,7 @@ set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 milli
   history = :schema.inbox_history(history, pg_catalog.jsonb_build_object(
     'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'vanished'
   ))
-from suspect where waiting.id = suspect.id
+where waiting.id = (select id from suspect)
 returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
   content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq;
 
@@ -152,7 +154,8 @@ returning waiting.id, consumer, source, message_id, fingerprint, reason, attempt
 update :schema.inbox_waiting waiting
 set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
 from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[]) as claim(id, owner, attempts)
-where waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts
+where waiting.id = any(:ids::uuid[])
+  and waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts
 returning waiting.id;
 
 -- name: inbox.postpone
@@ -176,7 +179,8 @@ update :schema.inbox_waiting waiting
 set owner = null, attempts = waiting.attempts - 1,
   due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
 from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[]) as claim(id, owner, attempts)
-where waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts;
+where waiting.id = any(:ids::uuid[])
+  and waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts;
 
 -- name: inbox.discard
 -- prepared: no

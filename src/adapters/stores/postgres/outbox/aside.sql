@@ -1,5 +1,6 @@
 -- Rows that cannot be sent now: parked until their next attempt, or quarantined. A row keeps its seq in every table.
--- ./rows.sql explains `held`, `synchronous_commit` and `inFlight`.
+-- ./rows.sql explains `held`, `synchronous_commit`, `inFlight` and the conditions. `offset 0` keeps a subquery from
+-- becoming a join, for the same reason.
 
 -- name: outbox.stopped_keys
 -- The lowest row that holds up each key. If an operator has removed the row for which a parked row was waiting, the
@@ -13,8 +14,7 @@ with held as (
 ), head as materialized (
   select distinct on (parked.ordering_key) parked.ordering_key, parked.seq, parked.next_at
   from :schema.outbox_parked parked
-  join held on held.lane = parked.lane
-  where parked.ordering_key is not null
+  where parked.lane = :lane::smallint and parked.ordering_key is not null and exists (select from held)
   order by parked.ordering_key, parked.seq
 ), blocker as materialized (
   select quarantine.ordering_key, pg_catalog.min(quarantine.seq) as seq
@@ -24,9 +24,11 @@ with held as (
   group by quarantine.ordering_key
 ), made_due as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
-  from head
-  where parked.lane = :lane::smallint and parked.seq = head.seq and head.next_at is null
-    and not exists (select 1 from blocker where blocker.ordering_key = head.ordering_key and blocker.seq < head.seq)
+  where parked.lane = :lane::smallint and parked.seq = any(array(
+    select head.seq from head
+    where head.next_at is null
+      and not exists (select 1 from blocker where blocker.ordering_key = head.ordering_key and blocker.seq < head.seq)
+  ))
 ), stopped as (
   select either.ordering_key, pg_catalog.min(either.seq) as seq
   from (select ordering_key, seq from head union all select ordering_key, seq from blocker) either
@@ -53,8 +55,8 @@ with held as (
     pg_catalog.unnest(:delaysMs::bigint[]), pg_catalog.unnest(:counts::int[])
   ) as failure(seq, reason, error, delay_ms, counts)
 ), deleted as (
-  delete from :schema.outbox using held, failure
-  where outbox.lane = held.lane and outbox.seq = failure.seq
+  delete from :schema.outbox using held
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
   returning outbox.*
 ), inserted as (
   insert into :schema.outbox_parked
@@ -72,7 +74,7 @@ with held as (
     reason = failure.reason,
     last_error = failure.error
   from held, failure
-  where parked.lane = held.lane and parked.seq = failure.seq
+  where parked.lane = :lane::smallint and parked.seq = any(:seqs::bigint[]) and parked.seq = failure.seq
 )
 select (select pg_catalog.count(*) from held)::int as held,
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
@@ -88,7 +90,7 @@ with held as (
   returning lane
 ), deleted as (
   delete from :schema.outbox using held
-  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
   returning outbox.*
 ), inserted as (
   insert into :schema.outbox_parked
@@ -124,6 +126,7 @@ left join (
       and not exists (
         select 1 from :schema.outbox_parked earlier
         where earlier.lane = parked.lane and earlier.ordering_key = parked.ordering_key and earlier.seq < parked.seq
+        offset 0
       )
       and not exists (
         select 1 from :schema.outbox_quarantine quarantine
@@ -148,7 +151,7 @@ with held as (
   returning lane
 ), deleted as (
   delete from :schema.outbox_parked parked using held
-  where parked.lane = held.lane and parked.seq = any(:seqs::bigint[])
+  where parked.lane = :lane::smallint and parked.seq = any(:seqs::bigint[])
   returning parked.*
 ), archived as (
   insert into :schema.outbox_history
@@ -158,16 +161,20 @@ with held as (
   where :history::boolean
 ), freed as (
   select distinct deleted.ordering_key from deleted where deleted.ordering_key is not null
+), of_key as materialized (
+  select freed.ordering_key, parked.seq
+  from freed, lateral (
+    select seq from :schema.outbox_parked where lane = :lane::smallint and ordering_key = freed.ordering_key offset 0
+  ) parked
+  where parked.seq not in (select deleted.seq from deleted)
 ), follower as materialized (
   select parked.seq
-  from :schema.outbox_parked parked
-  join freed on freed.ordering_key = parked.ordering_key
-  where parked.lane = :lane::smallint and parked.seq not in (select deleted.seq from deleted)
+  from of_key parked
   order by parked.seq
   limit :limit::int
 ), unparked as (
-  delete from :schema.outbox_parked parked using follower
-  where parked.lane = :lane::smallint and parked.seq = follower.seq
+  delete from :schema.outbox_parked parked
+  where parked.lane = :lane::smallint and parked.seq = any(array(select seq from follower))
   returning parked.*
 ), inserted as (
   insert into :schema.outbox (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at)
@@ -175,17 +182,10 @@ with held as (
   select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
   from unparked
 ), lowest as (
-  select distinct on (parked.ordering_key) parked.ordering_key, parked.seq
-  from :schema.outbox_parked parked
-  join freed on freed.ordering_key = parked.ordering_key
-  where parked.lane = :lane::smallint
-    and parked.seq not in (select deleted.seq from deleted)
-    and parked.seq not in (select follower.seq from follower)
-  order by parked.ordering_key, parked.seq
+  select pg_catalog.min(seq) as seq from of_key where seq not in (select follower.seq from follower) group by ordering_key
 ), made_due as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
-  from lowest
-  where parked.lane = :lane::smallint and parked.seq = lowest.seq
+  where parked.lane = :lane::smallint and parked.seq = any(array(select seq from lowest))
   returning parked.ordering_key, parked.seq
 )
 select (select pg_catalog.count(*) from held)::int as held,
@@ -211,12 +211,12 @@ with failure as (
     and lease_until > pg_catalog.clock_timestamp()
   returning lane, alone_claims
 ), deleted as (
-  delete from :schema.outbox using held, failure
-  where outbox.lane = held.lane and outbox.seq = failure.seq
+  delete from :schema.outbox using held
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
   returning outbox.*
 ), unparked as (
-  delete from :schema.outbox_parked parked using held, failure
-  where parked.lane = held.lane and parked.seq = failure.seq
+  delete from :schema.outbox_parked parked using held
+  where parked.lane = :lane::smallint and parked.seq = any(:seqs::bigint[])
   returning parked.*
 ), message as (
   select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
@@ -245,15 +245,15 @@ with failure as (
   join failure on failure.seq = unparked.seq
   where unparked.ordering_key is not null and not failure.stops_key
 ), lowest as (
-  select distinct on (parked.ordering_key) parked.ordering_key, parked.seq
-  from :schema.outbox_parked parked
-  join freed on freed.ordering_key = parked.ordering_key
-  where parked.lane = :lane::smallint and parked.seq <> all(:seqs::bigint[])
-  order by parked.ordering_key, parked.seq
+  select pg_catalog.min(parked.seq) as seq
+  from freed, lateral (
+    select seq from :schema.outbox_parked where lane = :lane::smallint and ordering_key = freed.ordering_key offset 0
+  ) parked
+  where parked.seq <> all(:seqs::bigint[])
+  group by freed.ordering_key
 ), made_due as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
-  from lowest
-  where parked.lane = :lane::smallint and parked.seq = lowest.seq
+  where parked.lane = :lane::smallint and parked.seq = any(array(select seq from lowest))
   returning parked.ordering_key, parked.seq
 )
 select (select pg_catalog.count(*) from held)::int as held,

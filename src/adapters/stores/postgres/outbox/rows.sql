@@ -6,6 +6,9 @@
 -- A statement with `held` also makes the rows durable that were read before it. Its commit must therefore flush, even
 -- if the session has `synchronous_commit` off.
 --
+-- Conditions name the whole key of an index, even if a join implies it. These tables are often empty when they are
+-- analysed. The planner then expects one row, and would walk the whole index to join it.
+--
 -- `inFlight` is a multirange, because thousands of consecutive numbers are a few ranges. `<> all(array)` is a linear
 -- search in a generic plan (130 ms at 2,000 numbers), and `not in (select unnest(array))` hashes every number.
 --
@@ -60,7 +63,7 @@ with held as (
   returning lane
 ), deleted as (
   delete from :schema.outbox using held
-  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
 )
 select (select pg_catalog.count(*) from held)::int as held,
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
@@ -80,7 +83,7 @@ with held as (
       then pg_catalog.set_config('synchronous_commit', 'local', true) end
 ), deleted as (
   delete from :schema.outbox using held
-  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
 )
 select page.*
 from held
@@ -109,7 +112,7 @@ with held as (
   returning lane
 ), deleted as (
   delete from :schema.outbox using held
-  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
   returning outbox.*
 ), archived as (
   insert into :schema.outbox_history
@@ -133,7 +136,7 @@ with held as (
       then pg_catalog.set_config('synchronous_commit', 'local', true) end
 ), deleted as (
   delete from :schema.outbox using held
-  where outbox.lane = held.lane and outbox.seq = any(:seqs::bigint[])
+  where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
   returning outbox.*
 ), archived as (
   insert into :schema.outbox_history

@@ -30,7 +30,7 @@ function shapeOf(node: PlanNode): string[] {
   return type === 'Seq Scan' ? [`SCAN ALL OF ${table}`, ...below] : below
 }
 
-test('every statement reaches its tables by the recorded indexes', async () => {
+async function filledDatabase(): Promise<pg.Client> {
   const database = await migratedDatabase()
   const client = new pg.Client({ connectionString: database.url })
   onTestFinished(async () => {
@@ -41,15 +41,68 @@ test('every statement reaches its tables by the recorded indexes', async () => {
   await fillTables(client)
   // Our tables are small here. With this setting, which is usual on SSDs, their size does not decide against an index.
   await client.query('set random_page_cost = 1.1')
+  return client
+}
 
+async function planOf(client: pg.Client, { label, text }: { label: string; text: string }): Promise<PlanNode> {
+  await client.query(label.startsWith('retention.') ? PURGE_BEGIN : 'begin')
+  const { rows } = await client
+    .query(`explain (generic_plan, format json) ${text.replaceAll(':schema', 'effectively_once')}`)
+    .catch((cause: unknown) => Promise.reject(new Error(`${label} cannot be planned`, { cause })))
+  await client.query('rollback')
+  return rows[0]['QUERY PLAN'][0].Plan
+}
+
+test('every statement reaches its tables by the recorded indexes', async () => {
+  const client = await filledDatabase()
   const lines: string[] = []
   for (const { label, text } of [...sqlFiles().values()].flat()) {
-    await client.query(label.startsWith('retention.') ? PURGE_BEGIN : 'begin')
-    const { rows } = await client
-      .query(`explain (generic_plan, format json) ${text.replaceAll(':schema', 'effectively_once')}`)
-      .catch((cause: unknown) => Promise.reject(new Error(`${label} cannot be planned`, { cause })))
-    await client.query('rollback')
-    lines.push(`${label}: ${[...new Set(shapeOf(rows[0]['QUERY PLAN'][0].Plan))].sort().join(', ') || 'no table'}\n`)
+    const plan = await planOf(client, { label, text })
+    lines.push(`${label}: ${[...new Set(shapeOf(plan))].sort().join(', ') || 'no table'}\n`)
   }
   await expect(lines.sort().join('')).toMatchFileSnapshot('./plans.txt')
+})
+
+const QUEUES = ['outbox', 'outbox_parked', 'inbox', 'inbox_waiting']
+/** The first column of an index, and one that selects few rows. */
+const NARROW = /^\(id = |^\(\((lane|consumer) = .*\((seq|ordering_key) = /
+
+/** The indexes and tables of which a plan reads more than the rows that it names. */
+function wideReads(node: PlanNode): string[] {
+  const { 'Node Type': type, 'Relation Name': table = '', 'Index Name': index, 'Index Cond': condition = '' } = node
+  const isOurs =
+    index === undefined ? type === 'Seq Scan' && QUEUES.includes(table) : /^(in|out)box_(?!lane|quar)/.test(index)
+  return [...(isOurs && !NARROW.test(condition) ? [index ?? table] : []), ...(node.Plans ?? []).flatMap(wideReads)]
+}
+
+test('statements of outbox and inbox find their rows by key, also after an ANALYZE of the emptied tables', async () => {
+  const client = await filledDatabase()
+  for (const table of QUEUES) {
+    const name = `effectively_once.${table}`
+    await client.query(`alter table ${name} set (autovacuum_enabled = off); delete from ${name}; analyze ${name}`)
+  }
+  const wide: Record<string, string> = {}
+  for (const statement of [...sqlFiles().values()].flat().filter(({ label }) => /^(in|out)box\./.test(label))) {
+    const reads = wideReads(await planOf(client, statement))
+    if (reads.length > 0) wide[statement.label] = reads.sort().join(', ')
+  }
+  // These look for the first rows of a lane or consumer, or serve an operator.
+  expect(wide).toMatchInlineSnapshot(`
+    {
+      "inbox.claim_due": "inbox_waiting_due, inbox_waiting_due",
+      "inbox.claim_front": "inbox_waiting_due, inbox_waiting_due",
+      "inbox.claim_suspect": "inbox_waiting_due",
+      "inbox.hasten": "inbox_waiting_due",
+      "inbox.list_waiting": "inbox_waiting_oldest",
+      "outbox.due": "outbox_parked_due, outbox_parked_due",
+      "outbox.lanes": "outbox_pkey",
+      "outbox.pending": "outbox_parked_pkey, outbox_parked_pkey, outbox_pkey, outbox_pkey",
+      "outbox.read": "outbox_pkey",
+      "outbox.read_large": "outbox_pkey",
+      "outbox.redrive": "outbox_parked_pkey",
+      "outbox.settle_and_read": "outbox_pkey",
+      "outbox.settle_to_history_and_read": "outbox_pkey",
+      "outbox.stopped_keys": "outbox_parked_key",
+    }
+  `)
 })
