@@ -223,8 +223,8 @@ export const messageMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/inbox/waiting.sql', {
     'waiting-claims-not-counted': [
-      'attempts + 1\n  from due where',
-      'attempts\n  from due where',
+      'attempts + 1\n  where waiting.id = any(array(select id from due))',
+      'attempts\n  where waiting.id = any(array(select id from due))',
       INBOX,
       inbox('R34: a waiting message comes back byte for byte, and each claim is counted'),
     ],
