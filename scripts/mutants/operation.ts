@@ -55,6 +55,14 @@ export const operationMutants: readonly Mutant[] = [
       pool('deferred constraints are checked at the COMMIT of the application, and stay deferred'),
     ],
   }),
+  ...inFile('src/adapters/stores/postgres/guarded/lent-client.ts', {
+    'undone-commit-becomes-a-success': [
+      "return this.#undone(await this.#rollbackOrNothing('COMMIT'))",
+      "return await this.#rollbackOrNothing('COMMIT')",
+      POOL,
+      pool('a failed transaction refuses statements until it is ended, and its COMMIT says ROLLBACK'),
+    ],
+  }),
   ...inFile('src/adapters/stores/postgres/guarded/late.ts', {
     'late-write-of-a-failed-work-commits': [
       'if (transaction.isCommitted) return',

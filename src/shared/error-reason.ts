@@ -9,9 +9,10 @@ import { processWide } from './process-wide.ts'
 
 /**
  * `conflict`: a deadlock or a serialization failure. `timedOut`: a work or handler has used up its time limit.
+ * `leftOpen`: the cause of such an error, if the work had ended but a transaction of its own had not.
  * `yourTransaction`: a write was refused in a transaction that the application began. `kept`: an expired key waits for a redrive.
  */
-type Reason = 'conflict' | 'timedOut' | 'yourTransaction' | 'kept'
+type Reason = 'conflict' | 'timedOut' | 'leftOpen' | 'yourTransaction' | 'kept'
 
 const reasons = /* @__PURE__ */ processWide('reasons', () => new WeakMap<object, Reason>())
 

@@ -19,6 +19,8 @@ export interface GuardedTransaction<Tx, Verdict, Record> {
   readonly conflict: unknown
   /** The error of a statement of the work that met a full disk, even if the work caught it. */
   readonly outage?: unknown
+  /** Whether a statement of the work has failed because the connection was lost, whatever error the work made of that. */
+  readonly hasMetLoss?: boolean
   /** Sends the question unless it has been sent, and returns the verdict. Rejects if the store cannot answer. */
   ask(): Promise<Verdict>
   /** Database time, read in this transaction. */

@@ -24,7 +24,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import { TransactionContext, type WorkContext } from './context.ts'
-import { startWork } from './running.ts'
+import { startWork, type WorkInTransaction } from './running.ts'
 
 // ARCHITECTURE.md has the table of ends, with each kind's reaction.
 /** How a transaction ended. */
@@ -75,7 +75,7 @@ export interface FlowOptions {
   readonly eager: boolean
   readonly timeoutMs: number
   /**
-   * - `callback`: its caller gets its errors, so an error of its own stands even if the connection is lost as well.
+   * - `callback`: its caller gets its errors, so an error of its own stands, unless one of its statements met a lost connection.
    * - `route`: its failure becomes a response, which may only be sent if the verdict allows the work.
    * - `consumer`: its failures are counted against the message.
    */
@@ -123,6 +123,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   readonly #context: TransactionContext<Tx>
   #phase: 'open' | 'cutOff' | 'committing' | 'ended' = 'open'
   #timer: NodeJS.Timeout | undefined
+  #running: WorkInTransaction | undefined
 
   constructor(
     host: FlowHost,
@@ -159,7 +160,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     if (this.#phase !== 'open') return
     const deadlineMs = performance.now() + this.#options.timeoutMs
     this.#timer = setTimeout(() => this.#timeOut(undefined), this.#options.timeoutMs)
-    startWork(
+    this.#running = startWork(
       () => this.#guard.work(this.#context, verdict, this.#transaction),
       (value) => this.#commit(value),
       // On a busy machine the server's limit can come before our timer.
@@ -235,7 +236,10 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   #timeOut(cause: unknown): void {
     const { workKind, timeoutMs } = this.#options
     const limit = `${timeoutMs} ms (${workKind === 'consumer' ? 'handlerTimeoutMs' : 'timeoutMs'})`
-    const error = new OnceError('TOO_BUSY', `The work ran longer than ${limit} and was rolled back`, { cause })
+    const error =
+      this.#running?.isLeftOpen?.() === true
+        ? leftOpen(limit)
+        : new OnceError('TOO_BUSY', `The work ran longer than ${limit} and was rolled back`, { cause })
     withReason('timedOut', error)
     if (!this.#cutOff(error)) return
     // A duplicate that hangs is still a duplicate. A question that the cut left unanswered explains nothing.
@@ -274,7 +278,8 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     const { workKind } = this.#options
     const end = (await this.#refusal(workKind === 'route')) ?? this.#conflict(error) ?? this.#outage()
     if (end !== undefined) return end
-    if (workKind === 'callback' && this.#host.store.failureOf(error) === 'other') return { kind: 'failed', error }
+    const isOwn = this.#transaction.hasMetLoss !== true && this.#host.store.failureOf(error) === 'other'
+    if (workKind === 'callback' && isOwn) return { kind: 'failed', error }
     // Only the rollback shows whether the lost connection was ours, and not one to a cache or an API.
     return (await this.#connectionLoss(error)) ?? { kind: 'failed', error }
   }
@@ -338,6 +343,12 @@ export function connectionLost(cause: unknown): OnceError {
   const message = 'The connection to the database was lost before the commit'
   const words = wordsOf(cause)
   return new OnceError('STORE_UNAVAILABLE', words === undefined ? message : `${message}: ${words}`, { cause })
+}
+
+function leftOpen(limit: string): OnceError {
+  const message = `The work had ended, but its transaction or cursor on the guarded pool was still open after ${limit}`
+  const cause = withReason('leftOpen', new Error('a transaction or cursor was left open'))
+  return new OnceError('TOO_BUSY', message, { cause, hint: 'End it before the work returns.' })
 }
 
 function endedByWork(): End<never, never> {

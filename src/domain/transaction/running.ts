@@ -32,6 +32,8 @@ interface Running {
   beforeEnd?: (() => Promise<void>) | undefined
   /** Set by a pool. Resolves when the code of the work has stopped sending statements. */
   untilIdle?: (() => Promise<void>) | undefined
+  /** Set by a pool. Whether `beforeEnd` waits for a transaction or a cursor that the work has left open. */
+  isLeftOpen?: (() => boolean) | undefined
   /** Set by a route whose handler has answered. */
   reportLateWrite?: (() => void) | undefined
   /** Set by a route whose handler has refused the request, and has neither failed nor timed out. */
@@ -52,6 +54,7 @@ class Work implements Running {
   added = 0
   beforeEnd: (() => Promise<void>) | undefined
   untilIdle: (() => Promise<void>) | undefined
+  isLeftOpen: (() => boolean) | undefined
   reportLateWrite: (() => void) | undefined
 
   constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction) {
@@ -174,7 +177,7 @@ export function startWork<T>(
   failed: (error: Error) => void,
   transaction: Transaction,
   id?: string,
-): void {
+): WorkInTransaction {
   const own = new Work(id, openAround(), transaction)
   const fail = (error: unknown) => {
     own.open = false
@@ -192,6 +195,7 @@ export function startWork<T>(
   } catch (error) {
     fail(error)
   }
+  return own
 }
 
 /** A query of Prisma, Knex or Drizzle that the work returns starts when it is resolved, so that happens in its context. */

@@ -5,6 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
+import { workInTransaction } from '../../domain/transaction/running.ts'
 import { WARN_AFTER_MS, Watch, watched } from '../../domain/transaction/watch.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
@@ -32,11 +33,13 @@ export class Overdue<Tx, Req> {
 
   awaitsHandler(exchange: Exchange<Tx, Req>): void {
     const { warnAfterMs, trouble } = this.#policy
+    const work = workInTransaction()
     exchange.watch?.end()
     exchange.watch = new Watch(warnAfterMs, () => {
       // An effect reports its own provider.
       if (exchange.isInEffect?.() === true) exchange.watch?.restart()
       else if (exchange.produced?.() === undefined) trouble.overdue(exchange, warnAfterMs)
+      else if (work?.isLeftOpen?.() === true) trouble.leftOpen(exchange)
       else this.awaitsDatabase(exchange, GRACE_MS)
     })
   }

@@ -29,6 +29,11 @@ const ANSWER =
   'Check that every path of the handler sends or returns a response, and that no query or call in it hangs. ' +
   'If the route is slow on purpose, raise'
 
+const LEFT_OPEN = 'has answered, but a transaction or cursor on the guarded pool is still open'
+const END_IT =
+  'The guard holds the response until it ends, so end it before the handler answers, not when the response has finished. ' +
+  'Middleware that begins a transaction for each request can skip guarded routes.'
+
 export class RouteTrouble<Req> {
   readonly outage: Outage
   readonly #reporter: Reporter
@@ -78,16 +83,22 @@ export class RouteTrouble<Req> {
     this.#reporter.trouble('route-error', `${this.#nameOf(matched)}: ${cause}. Catch and log the error there.`, cause)
   }
 
-  timedOut(cause: unknown, timeoutMs: number, routed: RoutedRequest<Req>): void {
+  timedOut(cause: OnceError, timeoutMs: number, routed: RoutedRequest<Req>): void {
     const route = this.#nameOf(routed)
-    const message = `The handler of ${route} did not answer within ${timeoutMs} ms (timeoutMs), so the caller got 503.`
-    const hint = `${ANSWER} timeoutMs.`
+    const [state, hint] = hasReason(cause.cause, 'leftOpen')
+      ? [`${LEFT_OPEN} after`, END_IT]
+      : ['did not answer within', `${ANSWER} timeoutMs.`]
+    const message = `The handler of ${route} ${state} ${timeoutMs} ms (timeoutMs), so the caller got 503.`
     this.#callOnError(new OnceError('TOO_BUSY', message, { cause, hint }), routed)
     this.#unlessHeard.trouble('route-timed-out', `${message} ${hint}`, route)
   }
 
   overdue(matched: Matched, afterMs: number): void {
     this.#noResponse(matched, `has not answered after ${afterMs} ms. ${ANSWER} warnAfterMs.`)
+  }
+
+  leftOpen(matched: Matched): void {
+    this.#noResponse(matched, `${LEFT_OPEN}. ${END_IT}`)
   }
 
   stalled(matched: Matched): void {

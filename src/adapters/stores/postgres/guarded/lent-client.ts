@@ -185,17 +185,27 @@ class Lent extends EventEmitter {
 
   async #commit(): Promise<unknown> {
     const open = this.#open
-    if (open === undefined) return await this.#rollbackOrNothing('COMMIT')
+    if (this.#hasFailed) return this.#undone(await this.#rollbackOrNothing('COMMIT'))
+    if (open === undefined) return emptyResult('COMMIT')
     this.#open = undefined
     try {
       await this.#shared.commit(open)
     } catch (error) {
       this.#settings.forget()
-      if (sqlState(error) === ABORTED_STATE) return emptyResult('ROLLBACK')
+      if (sqlState(error) === ABORTED_STATE) return this.#undone(emptyResult('ROLLBACK'))
       throw error
     }
     await this.#settings.putBack(this.#shared)
     return emptyResult('COMMIT')
+  }
+
+  /** The server answers the COMMIT of a failed transaction with ROLLBACK and no error. Most libraries take that for a success. */
+  #undone(answer: object): object {
+    this.#shared.doom(
+      'A COMMIT ended as a rollback, because a statement of its transaction had failed and the error was caught',
+      'To go on after that error, let it end the transaction with ROLLBACK, or run the statement inside a savepoint.',
+    )
+    return answer
   }
 
   async #rollback(): Promise<unknown> {
@@ -208,7 +218,7 @@ class Lent extends EventEmitter {
   }
 
   /** There is nothing to end, or it was undone when it failed. */
-  async #rollbackOrNothing(command: string): Promise<unknown> {
+  async #rollbackOrNothing(command: string): Promise<object> {
     const hasFailed = this.#hasFailed
     this.#hasFailed = false
     this.#refusal = undefined
@@ -217,18 +227,20 @@ class Lent extends EventEmitter {
 
   async #statement(args: readonly unknown[]): Promise<unknown> {
     await this.#settings.remember(this.#shared, args)
-    const result = await this.#within(() => {
-      this.#noteSavepoint(textOf(args))
+    const result = await this.#within((): Promise<unknown> => {
+      const goesBack = this.#noteSavepoint(textOf(args))
       this.#shared.note(args)
-      return this.#shared.query(...args)
+      if (!goesBack) return this.#shared.query(...args)
+      return this.#shared.rollBackBy(...args).then((answer) => answer ?? emptyResult('ROLLBACK'))
     })
     if (this.#open === undefined) await this.#settings.putBack(this.#shared)
     return result
   }
 
-  #noteSavepoint(text: string): void {
+  /** Returns true for a rollback to a savepoint. */
+  #noteSavepoint(text: string): boolean {
     const [, act, given] = SAVEPOINT.exec(text) ?? []
-    if (act === undefined || given === undefined) return
+    if (act === undefined || given === undefined) return false
     const name = given.toLowerCase()
     const before = this.#savepoints.get(name)
     if (/^savepoint/i.test(act)) {
@@ -238,7 +250,9 @@ class Lent extends EventEmitter {
       this.#savepoints.delete(name)
     } else {
       this.#shared.checkKeptWrites(before ?? -1)
+      return true
     }
+    return false
   }
 
   /**

@@ -9,6 +9,7 @@ import type { WorkInTransaction } from '../../../../domain/transaction/running.t
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/handle.ts'
+import { isConnectionLoss } from '../transaction/failure.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
 import { settingsSql } from './adapted.ts'
 import { admitLate, noteLate } from './late.ts'
@@ -50,6 +51,7 @@ export class SharedTransaction {
     this.#transaction = transaction
     work.beforeEnd = () => this.turns.end()
     work.untilIdle = () => this.turns.idle()
+    work.isLeftOpen = () => this.turns.isLeftOpen
   }
 
   /** The work has ended. Further queries of its code are late (./late.ts). */
@@ -163,11 +165,23 @@ export class SharedTransaction {
   async rollback(open: NestedTransaction): Promise<void> {
     this.checkKeptWrites(open.keptWrites)
     this.#close(open)
+    await this.rollBackBy(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
+  }
+
+  /**
+   * Sends a rollback to a savepoint. If the work was cut off or its connection is lost, the server has rolled everything
+   * back, and an error would only hide the one that the application is handling.
+   */
+  async rollBackBy(...args: readonly unknown[]): Promise<PgResult | undefined> {
+    const { hasMetLoss } = this.#transaction
     try {
-      await this.#send(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
+      return await this.query(...args)
     } catch (error) {
-      // Refused: the work has ended, for instance by its time limit, and was rolled back with this in it.
-      if (!isOnceError(error)) throw error
+      this.#transaction.hasMetLoss = hasMetLoss
+      if (isOnceError(error) || isConnectionLoss(error)) return undefined
+      // The driver's `query_timeout` drops a statement that still waits, so the writes may be there.
+      if (sqlState(error) === undefined) this.doom('A rollback got no answer', "Raise the pool's query_timeout.")
+      throw error
     }
   }
 
@@ -214,12 +228,12 @@ export class SharedTransaction {
     await this.#send(`${release}savepoint ${savepoint}${isReadOnly ? '; set transaction read only' : ''}`)
   }
 
-  /** On a lost connection this fails too; the caller throws the first error. */
+  /** If this fails too, the caller throws the first error. */
   async #undo(): Promise<void> {
     this.checkKeptWrites(this.#before)
     this.#before = this.keptWrites
     this.#last = 'clean'
-    await this.#send(`rollback to savepoint ${SAVEPOINT}`).catch(() => {})
+    await this.rollBackBy(`rollback to savepoint ${SAVEPOINT}`).catch(() => {})
   }
 
   async #send(text: string): Promise<void> {

@@ -110,6 +110,11 @@ export class Turns {
     }
   }
 
+  /** The work has returned, and `end` waits for a transaction or a cursor that sends nothing. */
+  get isLeftOpen(): boolean {
+    return this.#onEnd !== undefined && (this.#isTaken ? this.#hasCursor : this.open.length > 0)
+  }
+
   get #isBusy(): boolean {
     return this.#isTaken && !this.#hasCursor
   }

@@ -30,6 +30,12 @@ export function failureOf(error: unknown, settings: PostgresSettings): WorkFailu
   return 'other'
 }
 
+/** Takes the driver's own error, before a library has wrapped it or changed its message. */
+export function isConnectionLoss(error: unknown): boolean {
+  const state = sqlState(error)
+  return state === undefined ? isDriverConnectionError(error) : state !== TIME_LIMIT && classify(error) === 'connection'
+}
+
 /** node-postgres reports a lost connection as a plain Error or a socket error. */
 function isDriverConnectionError(error: unknown): boolean {
   if (!(error instanceof Error)) return false

@@ -99,6 +99,10 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     return this.#gated.handle.fullDisk
   }
 
+  get hasMetLoss(): boolean {
+    return this.#gated.handle.hasMetLoss
+  }
+
   ask(): Promise<Verdict> {
     return Promise.resolve(this.#ask())
   }

@@ -12,6 +12,7 @@ import { textOf } from '../connection/call.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { isSubmittable } from '../connection/wire/wire.ts'
+import { isConnectionLoss } from './failure.ts'
 import { transactionControl } from './transaction-control.ts'
 import { Written } from './written.ts'
 
@@ -32,6 +33,8 @@ export interface HandledTransaction {
   readonly isCommitted: boolean
   /** A time limit, a lost connection, the gate or a conflict has ended it, even if the work returned. */
   readonly isCutOff: boolean
+  /** A statement has failed because the connection was lost. */
+  hasMetLoss: boolean
   /** Makes a later commit roll back and fail with `reason`. */
   doom(reason: OnceError): void
 }
@@ -69,6 +72,7 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   statements = 0
   usedBeside: HandledTransaction['usedBeside']
   isCommitted = false
+  hasMetLoss = false
   doomedBy: OnceError | undefined
   /** The error of a statement that met a full disk. */
   fullDisk: unknown
@@ -141,6 +145,7 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
       this.fullDisk = undefined
     } else if (classify(error) === 'retry') this.#conflict = error
     else if (sqlState(error) === DISK_FULL) this.fullDisk = error
+    else if (isConnectionLoss(error)) this.hasMetLoss = true
   }
 
   readonly #query = (...args: unknown[]): unknown => {

@@ -139,7 +139,7 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
   })
 
   test('a failed transaction refuses statements until it is ended, and its COMMIT says ROLLBACK', async () => {
-    await run(async () => {
+    const work = run(async () => {
       const client = await pool.connect()
       await client.query('begin')
       await insert('undone', client)
@@ -148,9 +148,10 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
       await expect(client.query('select 1')).rejects.toMatchObject({ code: '25P02' })
       expect(await client.query('commit')).toMatchObject({ command: 'ROLLBACK' })
       await insert('after', client)
+      expect((await client.query('select name from written')).rows).toHaveLength(2)
       client.release()
     })
-    expect(await written()).toEqual(['after', 'an entry in a log'])
+    await expect(work).rejects.toThrow('A COMMIT ended as a rollback')
   })
 
   test('savepoints of the application work inside its transaction', async () => {

@@ -33,7 +33,7 @@ interface Frame {
 /** One program: the same for the same seed. */
 class Program {
   readonly answers: string[] = []
-  /** A rollback undid the commit of another client. */
+  /** A rollback undid the commit of another client, or a COMMIT ended as a rollback. */
   hasLost = false
   readonly #name: string
   readonly #pool: pg.Pool
@@ -84,7 +84,8 @@ class Program {
     if (end < 0.15) await this.#ask(client, 'select 1 / 0')
     await this.#ask(client, end < 0.6 ? 'commit' : 'rollback')
     this.#open.pop()
-    if (end < 0.15 || end >= 0.6) this.hasLost ||= frame.holds
+    if (end < 0.15) this.hasLost = true
+    else if (end >= 0.6) this.hasLost ||= frame.holds
     else this.#promise()
     client.release()
   }

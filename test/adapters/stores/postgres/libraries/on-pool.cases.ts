@@ -6,7 +6,7 @@ import { outside, uniqueViolation } from '../../../../../src/adapters/stores/pos
 import { rejected } from '../../../../../src/index.ts'
 import { consume } from '../../../../support/scenes/consume.ts'
 import type { Library } from './library.ts'
-import { failed, newOperation, once, run, written } from './stage.ts'
+import { failed, newOperation, observer, once, run, written } from './stage.ts'
 
 export function onPoolCases(library: Library): void {
   const undone = (name: string, on?: Library['db']) =>
@@ -119,6 +119,39 @@ export function onPoolCases(library: Library): void {
       }
     })
     expect([outcome.state, await written()]).toEqual(['succeeded', ['0 left']])
+  })
+
+  test('a commit that ends as a rollback fails the work', async () => {
+    const undoing = async (tx: Library['db']) => {
+      await library.insert('a', tx)
+      await library.rows('select 1 / 0', tx).catch(() => {})
+    }
+    // Kysely throws by itself.
+    await expect(run(() => library.transaction(undoing).catch(() => {}))).rejects.toThrow(
+      'A COMMIT ended as a rollback',
+    )
+  })
+
+  const loseConnection = async (tx: Library['db']) => {
+    const [row] = await library.rows('select pg_backend_pid() as pid', tx)
+    await observer.query('select pg_terminate_backend($1, 60000)', Object.values(row as object))
+  }
+
+  test.each(['a statement', 'the commit'])('a work runs again if %s meets a lost connection', async (place) => {
+    let runs = 0
+    await run(() =>
+      library.transaction(async (tx) => {
+        await library.insert(`run ${++runs}`, tx)
+        if (runs === 1) await loseConnection(tx)
+        if (place === 'a statement') await library.rows('select 1 as one', tx)
+      }),
+    )
+    expect(await written()).toEqual(['run 2'])
+  })
+
+  test('the rollback on a lost connection does not hide the error of the application', async () => {
+    const work = run(() => library.transaction((tx) => loseConnection(tx).then(() => Promise.reject(failed))))
+    await expect(work).rejects.toBe(failed)
   })
 
   test('a serializable transaction needs the option isolation, and the error names it', async () => {
