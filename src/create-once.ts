@@ -28,6 +28,7 @@ import { createScheduler } from './domain/schedule/index.ts'
 import { FollowUp } from './domain/standstill/follow-up.ts'
 import { reportOlderVersions } from './domain/standstill/older-versions.ts'
 import { Unstarted } from './domain/standstill/unstarted.ts'
+import { inBackground, withoutWork } from './domain/transaction/running.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { Once } from './once.ts'
@@ -131,7 +132,8 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
         ),
         followUp.outbox,
       ),
-    listen: async (...given) => await unstarted.after((await listening.get()).listen(engine, wakes, ...given)),
+    listen: (...given) =>
+      inBackground(async () => await unstarted.after((await listening.get()).listen(engine, wakes, ...given))),
     consumer: (consumerOptions) =>
       unstarted.follow(
         createConsumer(consumerOptions, {
@@ -139,6 +141,7 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
           secrets: engine.secrets,
           reporter: engine.reporter,
           outbox: engine.outboxLimits,
+          origin: engine.flow.origin,
           afterCommit: engine.flow.afterCommit,
           horizons: engine.horizons,
           nowMs: store.nowMs,
@@ -174,7 +177,10 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
   }
   const limits = outboxLimits(outbox)
-  const reporter = new Reporter({ onEvent, quiet }, () => given.shortage?.())
+  // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
+  const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
+  const reporter = new Reporter({ onEvent: listener, quiet }, () => given.shortage?.())
+  const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }
   const store = ring === undefined ? given : encryptedStore(given, ring, secrets === undefined ? reporter : undefined)
@@ -191,7 +197,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     jobPayloadBytesMax,
     weakKeys: settings.weakKeys,
     outboxLimits: limits,
-    flow: { store: store.operations, outbox: limits, afterCommit },
+    flow: { store: store.operations, outbox: limits, afterCommit, origin },
     inFlight: new InFlight(),
     runs: new Runs(),
     horizons: new Horizons(options.horizon, reporter),

@@ -124,6 +124,7 @@ export type { LateRepeatOptions } from './domain/retention/late-options.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
 export type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
 export type { WorkContext } from './domain/transaction/context.ts'
+export { outside } from './domain/transaction/outside.ts'
 export { canonicalJson } from './fingerprint/canonical-value.ts'
 export {
   type Fingerprint,

@@ -4,6 +4,7 @@ import { drillServiceMutants } from './drill-services.ts'
 import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
 import { httpMutants } from './http.ts'
+import { joinedMutants } from './joined.ts'
 import { lateMutants } from './late.ts'
 import { leasedMutants } from './leased.ts'
 import { listenerMutants } from './listeners.ts'
@@ -20,6 +21,7 @@ export const mutants: readonly Mutant[] = [
   ...operationMutants,
   ...tenureMutants,
   ...leasedMutants,
+  ...joinedMutants,
   ...messageMutants,
   ...consumerMutants,
   ...listenerMutants,

@@ -101,8 +101,8 @@ export const operationMutants: readonly Mutant[] = [
       'Knex a query that the work returns without await runs in its transaction',
     ],
     'work-ends-before-its-statements': [
-      'if (own.beforeEnd === undefined) end()',
-      'if (own.beforeEnd !== null) end()',
+      'own.beforeEnd !== undefined && !hasPoolEnded',
+      'own.beforeEnd === null && !hasPoolEnded',
       POOL,
       pool('a statement or a transaction that the work does not wait for belongs to it'),
     ],

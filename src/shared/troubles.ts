@@ -5,6 +5,8 @@
  * @module
  */
 
+import { detached } from './detached.ts'
+
 const SUMMARY_MINUTES = [1, 10, 60] as const
 /** Troubles of one code that are followed separately. Further ones share one count. */
 const TROUBLES_MAX = 10
@@ -74,7 +76,7 @@ class Trouble {
     this.#recovery = undefined
     if (this.#isReported && this.#summary !== undefined) this.#unreported++
     else if (afterMs === 0) this.#report()
-    else this.#delay ??= setTimeout(() => this.#report(), afterMs).unref()
+    else this.#delay ??= detached(() => setTimeout(() => this.#report(), afterMs).unref())
   }
 
   recovered(message: string | undefined): boolean {
@@ -111,7 +113,7 @@ class Trouble {
 
   #planSummary(): NodeJS.Timeout {
     const minutes = SUMMARY_MINUTES[this.#summaries++] ?? SUMMARY_MINUTES[2]
-    return setTimeout(() => this.#sumUp(minutes), minutes * 60_000).unref()
+    return detached(() => setTimeout(() => this.#sumUp(minutes), minutes * 60_000).unref())
   }
 
   #sumUp(minutes: number): void {

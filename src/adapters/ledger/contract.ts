@@ -89,11 +89,11 @@ export interface AsOf {
 
 export interface Ledger {
   /**
-   * Posts an entry once, in its own transaction. It is safe to repeat the call after an error. See {@link
-   * LedgerInTransaction.post}.
+   * Posts an entry once, in its own transaction or in the guarded transaction of the same pool around the caller. It is safe to
+   * repeat the call after an error. See {@link LedgerInTransaction.post}.
    */
   post(entry: NewEntry): Promise<Posted>
-  /** Reverses an entry once, in its own transaction. See {@link LedgerInTransaction.reverse}. */
+  /** Reverses an entry once, in the same transaction as `post`. See {@link LedgerInTransaction.reverse}. */
   reverse(id: string, reversal: NewReversal): Promise<Reversed>
   /**
    * The balance of an account in one currency, in minor units.

@@ -49,8 +49,13 @@ order by currency;
 
 -- name: ledger.open
 -- prepared: no
--- Counts the open transactions that can still commit an entry recorded up to `at`.
-select :schema.ledger_open(:at::timestamptz)::text as open;
+-- Counts the other open transactions that can still commit an entry recorded up to `at`.
+select (:schema.ledger_open(:at::timestamptz) - (
+  select pg_catalog.count(*) from pg_catalog.pg_locks as own
+  where own.pid = pg_catalog.pg_backend_pid() and own.locktype = 'advisory' and own.objsubid = 2
+    and own.classid::bigint = :schema.ledger_lock_class()
+    and own.objid::bigint <= :schema.ledger_second(:at::timestamptz)
+))::text as open;
 
 -- name: ledger.entry
 -- prepared: no

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { joinedOf } from '../../domain/transaction/running.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../shared/identifier.ts'
@@ -19,6 +20,7 @@ import type { PgResult, PgStatement } from '../stores/postgres/connection/handle
 import { owned } from '../stores/postgres/connection/own-types.ts'
 import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/read-committed.ts'
 import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
+import { connectionOf, workOn } from './around.ts'
 import {
   checkedCurrency,
   checkedMovements,
@@ -35,6 +37,7 @@ import type {
   LedgerInTransaction,
   LedgerOptions,
   Posted,
+  Reversed,
 } from './contract.ts'
 import { instantText } from './instant.ts'
 import { type Statements, statements } from './ledger.sql.ts'
@@ -73,32 +76,52 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
   const query = (statement: PgStatement) => inReadCommitted((one) => pool.query(owned(one)), statement)
   const afterConflict = ledgerOn({ query }, sql, () => Promise.resolve())
 
+  /** Works that have posted through this ledger. */
+  const posting = new WeakSet<object>()
+  /** Such a work would wait for itself on another connection. For the others, their snapshot may be too old. */
+  const forPast = (): LedgerConnection => {
+    const work = workOn(pool)
+    return work !== undefined && posting.has(work) ? connectionOf(work) : pool
+  }
   const settled = async ({ asOf, signal }: AsOf): Promise<string | undefined> => {
     if (asOf === undefined) return undefined
     const at = instantText('asOf', asOf)
-    await settle(pool, sql, at, settleMs, signal)
+    await settle(forPast(), sql, at, settleMs, signal)
     return at
   }
 
+  const write = <T extends Reversed>(run: (ledger: LedgerInTransaction) => Promise<T>): Promise<T> => {
+    const work = workOn(pool)
+    if (work === undefined) return again(run, own, afterConflict)
+    posting.add(work)
+    const change = { subject: 'A ledger entry', isMade: ({ kind }: T) => kind === 'posted' }
+    return joinedOf(work).run((turn) => run(ledgerOn(connectionOf(work), sql, () => turn)), change)
+  }
+  const read = <T>(run: (ledger: LedgerInTransaction) => Promise<T>): Promise<T> => {
+    const work = workOn(pool)
+    if (work === undefined) return run(own)
+    return joinedOf(work).run((turn) => turn.then(() => run(ledgerOn(connectionOf(work), sql, () => turn))))
+  }
+
   return {
-    post: (entry) => again((ledger) => ledger.post(entry), own, afterConflict),
-    reverse: (id, reversal) => again((ledger) => ledger.reverse(id, reversal), own, afterConflict),
-    entry: (id) => own.entry(id),
+    post: (entry) => write((ledger) => ledger.post(entry)),
+    reverse: (id, reversal) => write((ledger) => ledger.reverse(id, reversal)),
+    entry: (id) => read((ledger) => ledger.entry(id)),
     async balance(account, currency, asked = {}) {
       refuseUnknownOptions('balance', asked, ['asOf', 'signal'])
       signalOption('signal', asked.signal)
       const at = await settled(asked)
-      if (at === undefined) return own.balance(account, currency)
+      if (at === undefined) return await read((ledger) => ledger.balance(account, currency))
       const values = { account: checkedName('account', account), currency: checkedCurrency('currency', currency), at }
-      return amountOf(await ask(pool, sql.schema, 'reading a balance', sql.balanceAsOf(values)))
+      return amountOf(await ask(forPast(), sql.schema, 'reading a balance', sql.balanceAsOf(values)))
     },
     async balances(account, asked = {}) {
       refuseUnknownOptions('balances', asked, ['asOf', 'signal'])
       signalOption('signal', asked.signal)
       const at = await settled(asked)
-      if (at === undefined) return own.balances(account)
+      if (at === undefined) return await read((ledger) => ledger.balances(account))
       const values = { account: checkedName('account', account), at }
-      return amountsOf(await ask(pool, sql.schema, 'reading balances', sql.balancesAsOf(values)))
+      return amountsOf(await ask(forPast(), sql.schema, 'reading balances', sql.balancesAsOf(values)))
     },
     in: (tx) => {
       if (typeof tx?.query !== 'function') throw new TypeError('ledger.in takes the client of a transaction')
@@ -110,7 +133,7 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
 }
 
 /** The ledger on one connection. `ready` is awaited before anything is written. */
-function ledgerOn(tx: LedgerConnection, sql: LedgerStatements, ready: () => Promise<void>): LedgerInTransaction {
+function ledgerOn(tx: LedgerConnection, sql: LedgerStatements, ready: () => Promise<unknown>): LedgerInTransaction {
   return {
     async post(entry) {
       const movements = checkedMovements(entry)

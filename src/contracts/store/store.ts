@@ -20,6 +20,8 @@ import type { RouteStore } from './route.ts'
 /** `Tx` is the user's own handle type, which every callback gets as `tx`. */
 export interface Store<Tx> {
   readonly name: string
+  /** The same object for stores that can work in each other's transactions, on the same tables. Default: the store itself. */
+  readonly identity?: object | undefined
   readonly operations: OperationStore<Tx>
   readonly outbox: OutboxStore
   readonly inbox: InboxStore<Tx>

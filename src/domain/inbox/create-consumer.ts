@@ -5,6 +5,7 @@
  */
 
 import { FirstUse } from '../../shared/first-use.ts'
+import { inBackground } from '../transaction/running.ts'
 import type { Consumer, ConsumerHealth, ConsumerHost, ConsumerOptions } from './options.ts'
 import { checkedSettings } from './settings.ts'
 
@@ -27,8 +28,8 @@ export function createConsumer<Tx>(options: ConsumerOptions<Tx>, host: ConsumerH
   const settings = checkedSettings(options, host)
   const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
   return {
-    start: async (...given) => await (await consumer.get()).start(...given),
-    drain: async (...given) => await (await consumer.get()).drain(...given),
+    start: (...given) => inBackground(async () => await (await consumer.get()).start(...given)),
+    drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),
     stop: async (...given) => await (await consumer.get()).stop(...given),
     health: () => consumer.value?.health() ?? IDLE,
   }

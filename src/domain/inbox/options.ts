@@ -14,6 +14,7 @@ import type { Backoff } from '../../shared/waiting.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { Horizons } from '../retention/horizon.ts'
+import type { Origin } from '../transaction/joined.ts'
 import type { ConsumerEvent, ConsumerState } from './events.ts'
 import type { Identify } from './message/identity.ts'
 import type { ReceivedMessage } from './message/message.ts'
@@ -193,6 +194,8 @@ export interface ConsumerOptions<Tx> {
 export interface ConsumerHost<Tx> {
   readonly store: InboxStore<Tx>
   readonly outbox: OutboxLimits
+  /** Without it, no call joins the transaction of a handler. */
+  readonly origin?: Origin | undefined
   /** Default: a mismatch names no members. */
   readonly secrets?: FingerprintSecrets | undefined
   /** Default: no warnings. */

@@ -5,29 +5,31 @@
  * @module
  */
 
-import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-replace.ts'
 import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
 import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
-import { OTHER_KIND } from '../../fingerprint/difference.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { FirstUse } from '../../shared/first-use.ts'
 import { AS_GIVEN, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
-import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
 import type { Engine } from '../operation/engine.ts'
-import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import { handleOf } from '../operation/inner.ts'
-import { type Outcome, type RejectionOf, refuseOther, reused } from '../operation/operation.ts'
+import type { Outcome, RejectionOf } from '../operation/operation.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../operation/outcome.ts'
 import type { Rejected } from '../operation/rejected.ts'
-import { newJob, type Wanted } from '../operation/wanted.ts'
-import { screenKey } from '../operation/weak-key.ts'
+import type { Wanted } from '../operation/wanted.ts'
 import { ALL_SENDERS } from '../retention/horizon.ts'
-import { refuseOwnJob, workInTransaction } from '../transaction/running.ts'
+import {
+  joinedOf,
+  refuseOwnJob,
+  reportLateCall,
+  type WorkInTransaction,
+  workInTransaction,
+} from '../transaction/running.ts'
 import { rememberRing } from './known-rings.ts'
 import { owner, runWanted } from './run.ts'
 import {
@@ -39,6 +41,7 @@ import {
   type StartOptions,
   WAIT_OPTIONS,
 } from './settings.ts'
+import type { Start, Started, StartSettings } from './start.ts'
 import type { Op } from './step/op.ts'
 
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
@@ -85,27 +88,24 @@ export interface Job<Payload> {
   readonly madeAt?: Date | undefined
 }
 
-/**
- * - `started`: this call stored the job.
- * - `exists`: a job with this key and payload exists, finished or not.
- * - `replaced`: a waiting job got this payload.
- */
-export type Started = 'started' | 'exists' | 'replaced'
+export type { Started }
 
 /** A kind of job, as `once.define` returns it. */
 export interface Kind<Tx, Payload, Result> {
   readonly name: string
   readonly version: number
   /**
-   * Stores the job for the workers. After this returns, the job runs until it is finished or parked, even if processes
-   * crash.
+   * Stores the job for the workers. A stored job runs until it is finished or parked, even if processes crash.
+   *
+   * Inside a guarded transaction of the same store, the job commits or rolls back with that transaction. Anywhere else, and in
+   * `outside()`, it is committed when this returns.
    *
    * @throws {OnceError} IDEMPOTENCY_KEY_REUSED for another payload or kind, unless `whenExists` allows it;
    *   OPERATION_IN_PROGRESS if an uncommitted transaction uses the key; STORE_UNAVAILABLE.
    */
   start(job: Job<Payload>, options?: StartOptions): Promise<Started>
   /**
-   * The same inside your transaction: the job exists if and only if the transaction commits.
+   * The same inside a transaction that you pass: the job exists if and only if the transaction commits.
    *
    * @throws {OnceError} NOT_A_TRANSACTION; OPERATION_IN_PROGRESS if another uncommitted transaction uses the key; and
    *   the errors of `start`.
@@ -133,8 +133,9 @@ export interface DefinedKind<Tx> {
 export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
-const START = { minMs: 20, maxMs: 1_000 }
-const STARTS_MAX = 5
+
+const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
+const isChange = (started: Started): boolean => started !== 'exists'
 
 const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
 
@@ -177,39 +178,40 @@ export function defineKind<Tx, Payload, Result>(
     const { encryptedPayload } = await owner.get()
     return { ...wanted, payload: encryptedPayload(wanted.payload, name, wanted.attempt.scope, encryption) }
   }
-  const startUnlessExpired = (wanted: Wanted, start: StartSettings, tx?: Tx): Promise<Started> => {
-    const { version } = settings
-    const storeWith = (how: StartSettings) =>
-      tx === undefined ? store(engine, wanted, version, how) : storeIn(engine, tx, wanted, version, how)
-    // `latest` runs a key again on purpose.
-    const expired = start.latest ? undefined : expiredOf(engine, wanted.attempt, settings)
-    if (expired === undefined) return storeWith(start)
-    const delayed = (delayMs?: number) => storeWith(delayMs === undefined ? start : { delayMs, latest: false })
-    return expiredKeys.get().then((keys) => keys.startExpired(expired, name, delayed, tx))
+  const prepared = async (job: Job<Payload>, startOptions: StartOptions): Promise<Start<Tx>> => {
+    const wanted = await encrypted(wantedOf(job))
+    refuseOwnJob(wanted.attempt.id, name)
+    return { engine, name, wanted, settings, how: startSettings(startOptions), isOurKey }
+  }
+  const subject = `The job "${name}"`
+  const afterCommit = () => wake.ring()
+  const startAlone = async (job: Job<Payload>, startOptions: StartOptions, ended?: WorkInTransaction) => {
+    const start = await prepared(job, startOptions)
+    const started = await (starts.value ?? (await starts.get())).startAlone(start)
+    if (isChange(started)) {
+      afterCommit()
+      if (ended !== undefined) reportLateCall(ended, subject)
+    }
+    return started
   }
   const kind: Kind<Tx, Payload, Result> = {
     name,
     version: settings.version,
-    async start(job, startOptions = {}) {
-      const wanted = await encrypted(wantedOf(job))
-      refuseOwnJob(wanted.attempt.id, name)
-      if (!isOurKey) await screenKey(engine, wanted.attempt, job.key)
-      const started = await startUnlessExpired(wanted, startSettings(startOptions))
-      engine.followUp.jobs.added()
-      if (started !== 'exists') wake.ring()
-      return started
+    start(job, startOptions = {}) {
+      const work = workInTransaction()
+      if (work === undefined || work.origin?.store !== engine.flow.origin?.store) return startAlone(job, startOptions)
+      if (!work.open) return startAlone(job, startOptions, work)
+      const call = async (turn: Promise<unknown>) => {
+        const start = await prepared(job, startOptions)
+        await turn
+        return await (starts.value ?? (await starts.get())).startJoined(start, work.tx as Tx)
+      }
+      return joinedOf(work).run(call, { subject, isMade: isChange, afterCommit })
     },
     async startIn(given, job, startOptions = {}) {
       const tx = handleOf(engine, given)
-      const wanted = await encrypted(wantedOf(job))
-      refuseOwnJob(wanted.attempt.id, name)
-      const start = startSettings(startOptions)
-      await engine.store.operations.assertTransaction(tx)
-      if (!isOurKey) await screenKey(engine, wanted.attempt, job.key, tx)
-      const work = workInTransaction()
-      if (work !== undefined) work.hasStartedJob = true
-      engine.followUp.jobs.added()
-      return await startUnlessExpired(wanted, start, tx)
+      const start = await prepared(job, startOptions)
+      return await (starts.value ?? (await starts.get())).startIn(start, tx)
     },
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions) }
@@ -231,79 +233,6 @@ export function jobOf(payload: string | null): { readonly key: string; readonly 
   return { key: stored.key, payload: 'payload' in stored ? stored.payload : undefined }
 }
 
-async function store<Tx>(
-  engine: Engine<Tx>,
-  wanted: Wanted,
-  version: number,
-  { delayMs, replaceInMs, latest }: StartSettings,
-): Promise<Started> {
-  const job = newJob(engine, wanted, version)
-  for (let tries = 1; tries <= STARTS_MAX; tries++) {
-    if (latest) {
-      const wish = await latestOf(engine.store.jobs, 'latest')(job, delayMs)
-      if (wish !== 'busy') return startedOf(wish)
-      await pause(backoffMs(tries, START))
-      continue
-    }
-    const answer = await engine.store.jobs.enqueue(job, delayMs)
-    if (answer === 'stored') return 'started'
-    const replaces = answer === 'exists' && replaceInMs !== undefined
-    const replaced = replaces ? await engine.store.jobs.replace(job, replaceInMs) : 'started'
-    if (replaced === 'replaced') return 'replaced'
-    if (answer !== 'busy' && replaced === 'started') {
-      const record = await engine.store.operations.lookup(job.id)
-      if (record !== undefined) {
-        if (record.token === job.token) return 'started'
-        refuseOther(record, wanted.attempt.fingerprint, engine.secrets)
-        const found = await engine.store.jobs.find(job.id)
-        if (found !== undefined && found.kind !== wanted.kind) throw reused(OTHER_KIND)
-        return 'exists'
-      }
-    }
-    await pause(backoffMs(tries, START))
-  }
-  throw inProgress()
-}
-
-async function storeIn<Tx>(
-  engine: Engine<Tx>,
-  tx: Tx,
-  wanted: Wanted,
-  version: number,
-  { delayMs, replaceInMs, latest }: StartSettings,
-): Promise<Started> {
-  const stored = newJob(engine, wanted, version)
-  if (latest) return startedOf(await latestOf(engine.store.jobs, 'latestIn')(tx, stored, delayMs))
-  const answer = await engine.store.jobs.enqueueIn(tx, stored, delayMs)
-  if (answer === 'stored') return 'started'
-  if (answer === 'busy') throw inProgress()
-  if (replaceInMs !== undefined) {
-    const replaced = await engine.store.jobs.replaceIn(tx, stored, replaceInMs)
-    if (replaced === 'replaced') return 'replaced'
-    if (replaced === 'busy') throw inProgress()
-  }
-  const record = await engine.store.operations.lookupIn(tx, wanted.attempt.id)
-  if (record === undefined) throw inProgress()
-  refuseOther(record, wanted.attempt.fingerprint, engine.secrets)
-  return 'exists'
-}
-
-/** The store's act for `whenExists: 'latest'`, which stores of users may lack. */
-function latestOf<Tx, Act extends 'latest' | 'latestIn'>(
-  jobs: JobReplacing<Tx>,
-  act: Act,
-): NonNullable<JobReplacing<Tx>[Act]> {
-  const found = jobs[act]
-  if (found === undefined) throw new TypeError("this store does not support whenExists: 'latest'")
-  return found.bind(jobs) as NonNullable<JobReplacing<Tx>[Act]>
-}
-
-function startedOf(answer: LatestAnswer): Started {
-  if (answer === 'busy') throw inProgress()
-  if (answer === 'other') throw reused(OTHER_KIND)
-  return answer
-}
-
 function handlersOf<Tx, Payload, Result>(
   { handler, earlier }: KindOptions<Tx, Payload, Result>,
   version: number,
@@ -319,19 +248,8 @@ function handlersOf<Tx, Payload, Result>(
   return handlers
 }
 
-interface StartSettings {
-  readonly delayMs: number
-  /** When a job that this one replaces is due, milliseconds; null keeps its due time; undefined = nothing is replaced. */
-  readonly replaceInMs?: number | null | undefined
-  readonly latest: boolean
-}
-
 function startSettings(options: StartOptions): StartSettings {
   const { delayMs, whenExists } = START_OPTIONS.read('start', options)
   const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
   return { delayMs, replaceInMs: replaceInMs[whenExists], latest: whenExists === 'latest' }
-}
-
-function inProgress(): OnceError {
-  return new OnceError('OPERATION_IN_PROGRESS', 'An uncommitted transaction uses this key')
 }

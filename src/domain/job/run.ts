@@ -63,7 +63,7 @@ export async function runWanted<Tx, T, R>(
   settings: RunSettings,
   isOurKey = false,
 ): Promise<Outcome<T, R>> {
-  refuseNesting()
+  refuseNesting(`${wanted.kind ?? 'once'}.run`)
   const screening = isOurKey ? undefined : screenKey(engine, wanted.attempt, wanted.key)
   if (screening !== undefined) await screening
   const { record, replayed } = await settleWanted(engine, wanted, handler, settings)

@@ -9,6 +9,7 @@
  */
 
 import type { JobStore, Lease, RenewAnswer } from '../../contracts/store/job.ts'
+import { detached } from '../../shared/detached.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
@@ -164,7 +165,7 @@ export class LeaseKeeper {
   #schedule(tickMs: number): void {
     clearTimeout(this.#timer)
     this.#tickMs = tickMs
-    this.#timer = setTimeout(() => this.#tick(), tickMs)
+    this.#timer = detached(() => setTimeout(() => this.#tick(), tickMs))
     // Renewals alone must not keep the process alive.
     this.#timer.unref()
   }

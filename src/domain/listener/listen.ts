@@ -14,6 +14,7 @@ import type { DrainOptions } from '../job/worker/options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { relaySettings } from '../relay/options.ts'
 import { type Relay, RunningRelay } from '../relay/relay.ts'
+import { inBackground } from '../transaction/running.ts'
 import type { FanOutHost } from './fan-out.ts'
 import { createListener, type ListenerHost, type ListenerParts } from './listener.ts'
 import { NO_BROKER } from './no-broker.ts'
@@ -38,7 +39,7 @@ export async function listen<Tx>(
   const running = new RunningListeners(engine, wakes, listeners, options)
   await running.start(options.broker === undefined ? undefined : options.broker !== null)
   return {
-    drain: (bound) => running.drain(bound),
+    drain: (bound) => inBackground(() => running.drain(bound)),
     stop: (...given) => running.stop(...given),
     health: () => running.health(),
   }

@@ -156,7 +156,8 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     { horizons },
   )
   const afterCommit = () => store.outbox.bell.ring()
-  const consumerHost = { store: store.inbox, outbox: outboxLimits, afterCommit, secrets: host.engine.secrets }
+  const { secrets, flow } = host.engine
+  const consumerHost = { store: store.inbox, outbox: outboxLimits, afterCommit, secrets, origin: flow.origin }
   const part = listenerPart(name, host.onError !== undefined)
   const reporters = reportersOf(reporter, options.onEvent)
   return new ConsumerShell({ ...settings, expectsBacklog: true, onOtherFailure }, consumerHost, part, reporters)

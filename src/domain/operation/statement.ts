@@ -31,7 +31,7 @@ export async function runStatement<Tx, Row>(
   const settings = STATEMENT_OPTIONS.read('once.statement', options)
   const making = firstAttempt(engine, operation)
   const first = making instanceof Promise ? await making : making
-  refuseNesting()
+  refuseNesting('once.statement')
   if (typeof statement?.text !== 'string') throw new TypeError('once.statement takes { text, values }')
   await screenKey(engine, first, operation.key)
   engine.horizons.stateCall('once.statement', settings)

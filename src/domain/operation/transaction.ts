@@ -65,7 +65,7 @@ export async function runTransaction<Tx, T, R>(
   if (typeof work !== 'function') throw new TypeError('once.transaction takes a work function')
   defaults ??= readOptions({})
   const settings = options === undefined ? defaults : readOptions(options)
-  refuseNesting()
+  refuseNesting('once.transaction')
   engine.horizons.stateCall('once.transaction', settings)
   const screening = isOurKey ? undefined : screenKey(engine, first, operation.key)
   if (screening !== undefined) await screening

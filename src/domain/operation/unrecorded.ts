@@ -34,6 +34,8 @@ export async function runUnrecorded<Tx>(
     open: () => openOperation(engine.store.operations, attempt, options),
     work,
     record: (commits) => (commits === true ? undefined : DISCARD),
+    // It also discards a 5xx, so the route decides by the status.
+    isRefusal: () => false,
     report: (end) => end,
   }
   const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'route' })

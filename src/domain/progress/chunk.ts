@@ -14,6 +14,7 @@ import type { ScopeInput } from '../operation/identity.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { encodeOutcome } from '../operation/outcome.ts'
 import type { WorkContext } from '../transaction/context.ts'
+import { refuseNesting } from '../transaction/running.ts'
 import { advance, progressOf } from './progress.ts'
 
 /** Names a stream. */
@@ -67,6 +68,8 @@ export async function runChunk<Tx, Position>(
   const known = ['scope', 'name', 'whenInProgress', 'waitMs', 'timeoutMs', 'attemptsMax', 'isolation', 'signal']
   refuseUnknownOptions('once.chunk', options, known)
   if (typeof work !== 'function') throw new TypeError('once.chunk takes a work function')
+  // Before the position is read, which needs a second connection.
+  refuseNesting('once.chunk')
   const { scope, name, ...transaction } = options
   const identity = progressOf('chunk', scope, name)
   // Relays and operators read the package's own streams, also without keys.

@@ -13,6 +13,7 @@ import { identify, type ScopeInput } from '../operation/identity.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { runTransaction } from '../operation/transaction.ts'
 import type { WorkContext } from '../transaction/context.ts'
+import { workInTransaction } from '../transaction/running.ts'
 
 /** The result of a step's work. */
 export interface Advance {
@@ -50,7 +51,11 @@ export async function advance<Tx>(
   const step = async (context: Required<WorkContext<Tx>>): Promise<null> => {
     const { position } = await work(context)
     ended = position === undefined ? 'idle' : 'advanced'
-    if (position === undefined) throw new Undone()
+    if (position === undefined) {
+      const running = workInTransaction()
+      if (running !== undefined) running.isRefusal = true
+      throw new Undone()
+    }
     const answer = await engine.store.progress.advanceIn(context.tx, identity, number, position)
     if (answer === 'fenced') {
       ended = 'overtaken'

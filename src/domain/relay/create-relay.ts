@@ -7,6 +7,7 @@
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import { Reporter } from '../../shared/reporter.ts'
+import { inBackground } from '../transaction/running.ts'
 import { type RelayOptions, relaySettings } from './options.ts'
 import type { Relay, Routing } from './relay.ts'
 
@@ -25,8 +26,8 @@ export function createRelay(
     async () => new (await import('./relay.ts')).RunningRelay(settings, reporter, await routing?.()),
   )
   return {
-    start: async (...given) => await (await relay.get()).start(...given),
-    drain: async (...given) => await (await relay.get()).drain(...given),
+    start: (...given) => inBackground(async () => await (await relay.get()).start(...given)),
+    drain: (...given) => inBackground(async () => await (await relay.get()).drain(...given)),
     stop: async (...given) => await (await relay.get()).stop(...given),
     health: async () => await (await relay.get()).health(),
   }

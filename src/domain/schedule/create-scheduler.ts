@@ -8,6 +8,7 @@ import { FirstUse } from '../../shared/first-use.ts'
 import { shown } from '../../shared/options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { progressOf } from '../progress/progress.ts'
+import { inBackground } from '../transaction/running.ts'
 import type { SchedulerOptions } from './options.ts'
 import { SCHEDULER_OPTIONS } from './options.ts'
 import type { Scheduler, SchedulerSettings } from './scheduler.ts'
@@ -30,7 +31,7 @@ export function createScheduler<Tx, Payload>(
   )
   return {
     name,
-    start: async (...given) => await (await scheduler.get()).start(...given),
+    start: (...given) => inBackground(async () => await (await scheduler.get()).start(...given)),
     stop: async (...given) => await (await scheduler.get()).stop(...given),
   }
 }

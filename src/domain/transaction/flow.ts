@@ -24,6 +24,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import { TransactionContext, type WorkContext } from './context.ts'
+import type { Origin } from './joined.ts'
 import { startWork, type WorkInTransaction } from './running.ts'
 
 // ARCHITECTURE.md has the table of ends, with each kind's reaction.
@@ -64,6 +65,8 @@ export interface Guard<
   work(context: Required<WorkContext<Tx>>, verdict: Verdict | undefined, transaction: T): unknown
   /** The record for the work's result, or DISCARD to roll back. */
   record(value: unknown): Record | typeof DISCARD
+  /** Whether a rollback is final, so that the work does not run again. Default: if the end is `discarded`. */
+  isRefusal?(end: End<Verdict, Record>): boolean
   /** Turns the end into the result of `runGuarded`. Called once, and must not throw. */
   report(end: End<Verdict, Record>): Result | Promise<Result>
 }
@@ -86,6 +89,8 @@ export interface FlowOptions {
 export interface FlowHost {
   readonly store: { failureOf(error: unknown): WorkFailure }
   readonly outbox: OutboxLimits
+  /** Without it, no call joins the work. */
+  readonly origin?: Origin | undefined
   /** Called after a commit that added messages. */
   readonly afterCommit?: ((rows: readonly OutboxRow[]) => void) | undefined
 }
@@ -167,6 +172,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       (error) => (performance.now() >= deadlineMs ? this.#timeOut(error) : this.#fail(error)),
       this.#context,
       this.#guard.id,
+      this.#host.origin,
     )
   }
 
@@ -225,7 +231,15 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     clearTimeout(this.#timer)
     this.#guard.stop?.ignore(this.#stop)
     this.#outbox.end()
+    if (this.#running !== undefined) this.#endJoined(this.#running, end)
     this.#report(end)
+  }
+
+  #endJoined(work: WorkInTransaction, end: End<V, R>): void {
+    if (end.kind === 'committed' || end.kind === 'unresolved') return work.joined?.committed()
+    work.isUndone = true
+    work.isRefusal ||= this.#guard.isRefusal?.(end) ?? end.kind === 'discarded'
+    if (work.isRefusal && work.origin !== undefined) work.joined?.dropped(work.origin.reporter)
   }
 
   #fail(error: unknown): void {

@@ -5,10 +5,12 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { detached } from '../../shared/detached.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
+import { Joined, type Origin } from './joined.ts'
 
 /** A function of the user. Its timers and promises keep this context after it has ended, so `open` marks the end. */
 interface Running {
@@ -22,6 +24,13 @@ interface Running {
   /** The transaction in which it works; undefined when it has none. */
   readonly tx?: unknown
   readonly outbox?: Outbox
+  readonly origin?: Origin | undefined
+  /** Made by the first call that joins the transaction. */
+  joined?: Joined | undefined
+  /** Set if the work is rolled back for good, as after a 4xx. */
+  isRefusal?: boolean
+  /** Set when the work has thrown or was rolled back. */
+  isUndone?: boolean
   /** Calls of `currentOutbox().add`. */
   added?: number
   /** Set by `startIn`. A webhook route then answers 202. */
@@ -51,17 +60,21 @@ class Work implements Running {
   readonly around: Running | undefined
   readonly tx: unknown
   readonly outbox: Outbox
+  readonly origin: Origin | undefined
+  joined: Joined | undefined
+  isUndone = false
   added = 0
   beforeEnd: (() => Promise<void>) | undefined
   untilIdle: (() => Promise<void>) | undefined
   isLeftOpen: (() => boolean) | undefined
   reportLateWrite: (() => void) | undefined
 
-  constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction) {
+  constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction, origin?: Origin) {
     this.id = id
     this.around = around
     this.tx = tx
     this.outbox = outbox
+    this.origin = origin
   }
 }
 
@@ -78,12 +91,18 @@ const running = /* @__PURE__ */ processWide('running', () => new AsyncLocalStora
 /**
  * Refuses an operation started inside the work of another one: it would wait for a second connection while the first
  * is held, and commit on its own. (B107)
+ *
+ * @param call - The public function, for the error.
  */
-export function refuseNesting(): void {
+export function refuseNesting(call = 'An operation'): void {
+  if (isInWork())
+    throw new OnceError('NESTED_OPERATION', `${call} was started inside the callback of another operation`)
+}
+
+/** Whether the caller runs in the work of a transaction that has not ended, also in `outside`. */
+export function isInWork(): boolean {
   const work = running.getStore()
-  if (work?.open === true && work.stepOf === undefined) {
-    throw new OnceError('NESTED_OPERATION', 'An operation was started inside the callback of another one')
-  }
+  return work?.open === true && work.stepOf === undefined
 }
 
 /**
@@ -111,7 +130,7 @@ export function refuseOwnJob(id: string, kind: string): void {
  * and the inner one would be missed for ever.
  */
 export function refuseNestedStep(attempt: object): void {
-  refuseNesting()
+  refuseNesting('A step')
   for (let around = running.getStore(); around !== undefined; around = around.around) {
     if (around.open && around.stepOf === attempt) {
       throw new OnceError('NESTED_OPERATION', 'A step was started inside another step')
@@ -137,6 +156,20 @@ export function workInTransaction(): WorkInTransaction | undefined {
   return work?.tx === undefined ? undefined : work
 }
 
+export function joinedOf(work: WorkInTransaction): Joined {
+  work.joined ??= new Joined(work)
+  return work.joined
+}
+
+/** A call after the end of its work commits by itself. If the work is retried, the call is made again. */
+export function reportLateCall(work: WorkInTransaction, subject: string): void {
+  if (work.isUndone !== true || work.isRefusal === true) return
+  work.origin?.reporter.report(
+    'stored-after-rollback',
+    `${subject} was stored after its work had failed, so a retry can store a second one. Await the call, or make it in outside()`,
+  )
+}
+
 /** Runs `call` as a part of the work around it that does not belong to its transaction. */
 export function outsideTransaction<T>(call: () => T): T {
   const around = running.getStore()
@@ -158,6 +191,14 @@ export function withoutWork<T>(call: () => T): T {
   return running.getStore() === undefined ? call() : running.run(undefined, call)
 }
 
+/**
+ * Starts a loop, which outlives its caller. Inside a work the whole async context is that of one request, so the loop gets none
+ * of it. Elsewhere it keeps the context, which the application may have made for it.
+ */
+export function inBackground<T>(call: () => T): T {
+  return running.getStore() === undefined ? call() : detached(call)
+}
+
 /** Skips ended functions. Otherwise works that each start the next would form an endless chain. */
 function openAround(): Running | undefined {
   let around = running.getStore()
@@ -177,20 +218,26 @@ export function startWork<T>(
   failed: (error: Error) => void,
   transaction: Transaction,
   id?: string,
+  origin?: Origin,
 ): WorkInTransaction {
-  const own = new Work(id, openAround(), transaction)
+  const own = new Work(id, openAround(), transaction, origin)
   const fail = (error: unknown) => {
     own.open = false
+    own.isUndone = true
     failed(error as Error)
   }
   try {
     running.run(own, started<T>, work).then((value) => {
-      const end = () => {
-        own.open = false
-        succeed(value)
+      // Code that the pool waits for may make another joined call.
+      const end = (hasPoolEnded: boolean): void => {
+        if (own.joined?.isBusy === true) void own.joined.idle().then(() => end(hasPoolEnded))
+        else if (own.beforeEnd !== undefined && !hasPoolEnded) own.beforeEnd().then(() => end(true), fail)
+        else {
+          own.open = false
+          succeed(value)
+        }
       }
-      if (own.beforeEnd === undefined) end()
-      else own.beforeEnd().then(end, fail)
+      end(false)
     }, fail)
   } catch (error) {
     fail(error)

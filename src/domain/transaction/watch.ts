@@ -8,7 +8,7 @@
  * @module
  */
 
-import { withoutWork } from './running.ts'
+import { detached } from '../../shared/detached.ts'
 
 /** The default of every option `warnAfterMs`, and the time that a database or broker has for an answer. */
 export const WARN_AFTER_MS = 3_000
@@ -56,8 +56,7 @@ export class Watch {
 
   static #startTimer(): void {
     timer?.clear()
-    // The timer outlives this caller, so it must not inherit its transaction or step.
-    const interval = withoutWork(() => setInterval(() => Watch.#tick(), TICK_MS).unref())
+    const interval = detached(() => setInterval(() => Watch.#tick(), TICK_MS).unref())
     timer = { madeBy: setInterval, clear: clearInterval.bind(undefined, interval) }
   }
 

@@ -13,6 +13,7 @@ import { type CallerRules, encodeCaller, finishingKind } from '../../domain/oper
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
 import type { Wanted } from '../../domain/operation/wanted.ts'
+import { detached } from '../../shared/detached.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { parseExactly } from '../../shared/exact-json.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
@@ -69,7 +70,7 @@ export class RouteFinish<Tx, Req> {
     const name = this.#policy.finish?.job.name
     if (name === undefined || this.#isLooking) return
     this.#isLooking = true
-    setTimeout(() => void this.#reportUntaken(name), LOOK_AFTER_MS).unref()
+    detached(() => setTimeout(() => void this.#reportUntaken(name), LOOK_AFTER_MS).unref())
   }
 
   async #reportUntaken(name: string): Promise<void> {

@@ -78,6 +78,7 @@ export async function awaitLateWrites<Tx>(engine: Engine<Tx>, route: string, sta
   if (work === undefined) return
   // Clients retry a 5xx and a 408, and timeout middleware sends one of them while the handler still runs.
   work.allowsLateQueries = status < 500 && status !== 408
+  work.isRefusal = work.allowsLateQueries
   work.reportLateWrite = () =>
     engine.reporter.report(
       'write-after-error',

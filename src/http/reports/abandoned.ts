@@ -8,8 +8,8 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { mayCheckUnasked } from '../../domain/standstill/unasked.ts'
-import { withoutWork } from '../../domain/transaction/running.ts'
 import { LIST } from '../../shared/command.ts'
+import { detached } from '../../shared/detached.ts'
 
 const AFTER_START_MS = 1_000
 /** The caller of a younger request is probably about to retry. */
@@ -46,7 +46,7 @@ export class Abandoned {
   #plan(afterMs: number): void {
     if (this.#planned === undefined || this.#planned.has(afterMs)) return
     this.#planned.add(afterMs)
-    withoutWork(() => setTimeout(() => this.#check(afterMs), afterMs).unref())
+    detached(() => setTimeout(() => this.#check(afterMs), afterMs).unref())
   }
 
   #check(afterMs: number): void {

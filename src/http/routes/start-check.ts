@@ -6,7 +6,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { mayCheckUnasked } from '../../domain/standstill/unasked.ts'
-import { withoutWork } from '../../domain/transaction/running.ts'
+import { detached } from '../../shared/detached.ts'
 import { outageOf } from '../reports/outage.ts'
 
 /** Applications often define their routes first and call `migrate` a moment later. Milliseconds. */
@@ -15,7 +15,7 @@ const CHECK_AFTER_MS = 500
 /** Checks the tables soon, unless the application does so itself. The timer keeps no process alive. */
 export function checkTablesSoon(engine: Engine<unknown>): void {
   if (!mayCheckUnasked()) return
-  withoutWork(() => setTimeout(() => checkTables(engine), CHECK_AFTER_MS).unref())
+  detached(() => setTimeout(() => checkTables(engine), CHECK_AFTER_MS).unref())
 }
 
 function checkTables({ tables, store, reporter }: Engine<unknown>): void {

@@ -30,9 +30,12 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
 
   async replaceIn(tx: MemoryTx, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
     // A job that this same transaction enqueued exists only after the commit.
-    const isOwn = this.#table.operations.hasKey(tx, job.id)
-    const found = isOwn ? undefined : this.#waiting(job)
+    const own = this.#table.operations.jobsOf(tx)
+    const earlier = own.get(job.id)
+    if (earlier !== undefined && earlier.kind !== job.kind) return 'started'
+    const found = earlier === undefined ? this.#waiting(job) : undefined
     if (typeof found === 'string') return found
+    own.set(job.id, job)
     this.#atCommit(tx, job.id, () => {
       const waiting = found ?? this.#table.records.unfinished(job.id)
       if (waiting !== undefined) this.#replace(waiting, job, delayMs)
@@ -47,9 +50,12 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   async latestIn(tx: MemoryTx, job: NewJob, delayMs: number): Promise<LatestAnswer> {
-    await this.#table.operations.assertTransaction(tx)
-    const answer = this.#wanted(job)
+    const own = this.#table.operations.jobsOf(tx)
+    const earlier = own.get(job.id)
+    if (earlier !== undefined && earlier.kind !== job.kind) return 'other'
+    const answer = earlier === undefined ? this.#wanted(job) : 'replaced'
     if (answer === 'busy' || answer === 'other') return answer
+    own.set(job.id, job)
     // Decide again at the commit, because the jobs may change until then.
     this.#table.operations.atEnd(tx, (committed) => {
       if (committed) this.#want(job, delayMs)

@@ -62,7 +62,11 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   }
 
   async enqueueIn(tx: MemoryTx, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
-    return this.#table.operations.enlist(tx, job, () => this.#table.add(job, delayMs))
+    const { operations } = this.#table
+    if (operations.jobsOf(tx).has(job.id)) return 'exists'
+    const answer = operations.enlist(tx, job, () => this.#table.add(job, delayMs))
+    if (answer === 'stored') operations.jobsOf(tx).set(job.id, job)
+    return answer
   }
 
   async find(id: string): Promise<JobRecord | undefined> {

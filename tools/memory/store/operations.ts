@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { NewJob } from '../../../src/contracts/store/job.ts'
 import { asLegacyOperation, OTHER_TRANSACTION } from '../../../src/contracts/store/legacy.ts'
 import type {
   Attempt,
@@ -140,8 +141,16 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
     this.#innerOf(tx).transaction.atEnd(act)
   }
 
-  async lookupIn(_tx: MemoryTx, id: string): Promise<FoundRecord | undefined> {
-    return this.find(id)
+  /** The waiting jobs that the caller's transaction has stored or replaced, by the id of their key. */
+  jobsOf(tx: MemoryTx): Map<string, NewJob> {
+    return this.#innerOf(tx).jobs
+  }
+
+  async lookupIn(tx: MemoryTx, id: string): Promise<FoundRecord | undefined> {
+    const own = this.#inner.get(tx)?.jobs.get(id)
+    if (own === undefined) return this.find(id)
+    const { scope, token, fingerprint } = own
+    return { id, scope, token, fingerprint, state: 'processing', leaseLeftMs: null }
   }
 
   async succeedIn(
@@ -194,7 +203,13 @@ export class MemoryOperations implements OperationStore<MemoryTx> {
   /** Lets `tx` be used with `once.in(tx)`: its additions are applied at the commit, and keys are held until the end. */
   join(tx: MemoryTx, transaction: MemoryTransaction): void {
     this.#transactions += 1
-    const inner: InnerTransaction = { transaction, id: String(this.#transactions), atCommit: [], claims: [] }
+    const inner: InnerTransaction = {
+      transaction,
+      id: String(this.#transactions),
+      atCommit: [],
+      claims: [],
+      jobs: new Map(),
+    }
     this.#inner.set(tx, inner)
     transaction.atEnd((committed) => {
       if (committed) for (const act of inner.atCommit) act()
@@ -216,4 +231,5 @@ interface InnerTransaction {
   readonly id: string
   readonly atCommit: (() => void)[]
   readonly claims: Attempt[]
+  readonly jobs: Map<string, NewJob>
 }

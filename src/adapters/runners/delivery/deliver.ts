@@ -15,6 +15,7 @@ import type { Operation, Outcome } from '../../../domain/operation/operation.ts'
 import { isNotKept } from '../../../domain/operation/outcome.ts'
 import { wasAtWork } from '../../../domain/operation/transaction.ts'
 import type { WorkContext } from '../../../domain/transaction/context.ts'
+import { inBackground, isInWork } from '../../../domain/transaction/running.ts'
 import { Watch } from '../../../domain/transaction/watch.ts'
 import type { Once } from '../../../once.ts'
 import { hasReason } from '../../../shared/error-reason.ts'
@@ -69,7 +70,15 @@ const UNKNOWN_MAX_MS = 300_000
 const ATOMIC_TIMEOUT = { min: 100, default: 30_000, max: 3_600_000 }
 const RUN_TIMEOUT = { min: 100, default: 3_600_000, max: 86_400_000 }
 
-export async function deliver<Tx, Job>(
+/**
+ * A runner that was started in a request calls in that request's context for ever. While the request's work is open the context
+ * stays, because the caller may be that work itself, which is refused.
+ */
+export function deliver<Tx, Job>(...given: Parameters<typeof deliverHere<Tx, Job>>): Promise<Delivered> {
+  return isInWork() ? deliverHere(...given) : inBackground(() => deliverHere(...given))
+}
+
+async function deliverHere<Tx, Job>(
   once: Once<Tx>,
   guarded: Guarded<Job>,
   handler: AnyHandler<Tx, Job>,

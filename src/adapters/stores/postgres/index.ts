@@ -7,6 +7,7 @@
 import type { Store } from '../../../contracts/store/store.ts'
 import { quoted } from '../../../shared/identifier.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
+import { processWide } from '../../../shared/process-wide.ts'
 import { Connections } from './connection/connections.ts'
 import type { ClientOf, PgClient, PgPool } from './connection/handle.ts'
 import type { PostgresSettings } from './connection/settings.ts'
@@ -25,8 +26,9 @@ import { PostgresRepairs } from './repair/store.ts'
 import { migrate } from './schema/migrate.ts'
 import { checkSchema } from './schema/schema.ts'
 
+export { outside } from '../../../domain/transaction/outside.ts'
 export type { ClientOf, PgClient, PgPool, PgResult, PgStatement } from './connection/handle.ts'
-export { guardedPool, outside } from './guarded/guarded-pool.ts'
+export { guardedPool } from './guarded/guarded-pool.ts'
 export { joinPool } from './libraries/join-pool.ts'
 export {
   type MadeOrExisting,
@@ -76,6 +78,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
   const moves = new PostgresMoves(pool, settings, checked.environment)
   const store: Store<ClientOf<P> & PgClient> = {
     name: 'postgres',
+    identity: identityOf(pool, schema),
     operations: new PostgresOperations(connections, settings),
     outbox: new PostgresOutbox(pool, settings, moves),
     inbox: new PostgresInbox(connections, settings, moves),
@@ -103,6 +106,15 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
   }
   // Each client of a PgPool is a PgClient; the driver's own type alone is easier to read in an editor.
   return store
+}
+
+const identities = /* @__PURE__ */ processWide('store identities', () => new WeakMap<PgPool, Map<string, object>>())
+
+function identityOf(pool: PgPool, schema: string): object {
+  const bySchema = identities.get(pool) ?? new Map<string, object>()
+  const identity = bySchema.get(schema) ?? {}
+  identities.set(pool, bySchema.set(schema, identity))
+  return identity
 }
 
 /** A pool may be given to many stores: one for each tenant's schema, or for each request. */

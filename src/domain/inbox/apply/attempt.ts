@@ -17,6 +17,7 @@ import type { WorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
 import type { Envelope } from '../message/envelope.ts'
 import type { BatchContext, ConsumerHost } from '../options.ts'
+import { Unprocessable } from '../unprocessable.ts'
 import { keepEventIds, violates } from './already-done.ts'
 import type { Replies, Results } from './replies.ts'
 
@@ -207,6 +208,11 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
   }
 
   record(): undefined {}
+
+  /** A batch is split, and its other messages run again. */
+  isRefusal(end: End<Verdicts, undefined>): boolean {
+    return end.kind === 'failed' && this.#envelopes.length === 1 && end.error instanceof Unprocessable
+  }
 
   report(end: End<Verdicts, undefined>): AttemptResult | Repeat {
     switch (end.kind) {

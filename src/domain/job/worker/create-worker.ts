@@ -7,6 +7,7 @@
 import { FirstUse } from '../../../shared/first-use.ts'
 import type { Wake } from '../../../shared/wake.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { inBackground } from '../../transaction/running.ts'
 import { type DefinedKind, definedKind } from '../kind.ts'
 import type { WorkerOptions } from './options.ts'
 import { WORKER_OPTIONS } from './options.ts'
@@ -27,8 +28,8 @@ export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: 
   }
   const worker = new FirstUse(async () => new (await import('./worker.ts')).JobWorker(engine, wakes, kinds, settings))
   return {
-    start: async (...given) => await (await worker.get()).start(...given),
-    drain: async (...given) => await (await worker.get()).drain(...given),
+    start: (...given) => inBackground(async () => await (await worker.get()).start(...given)),
+    drain: (...given) => inBackground(async () => await (await worker.get()).drain(...given)),
     stop: async (...given) => await (await worker.get()).stop(...given),
     health: () => worker.value?.health() ?? IDLE,
   }

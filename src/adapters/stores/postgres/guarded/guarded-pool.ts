@@ -8,7 +8,6 @@
  * @module
  */
 
-import { outsideTransaction } from '../../../../domain/transaction/running.ts'
 import { RELEASE } from '../../../../shared/process-wide.ts'
 import { answered } from '../connection/call.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
@@ -71,26 +70,6 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: 
 /** As the third argument of a callback of `connect`. */
 function releaseOf(client: PgClient): unknown {
   return (error?: Error | boolean) => client.release(error)
-}
-
-/**
- * Runs `work` outside of the transaction: its queries through a guarded pool commit by themselves. Use it for `LISTEN`,
- * and for writes that must stay if the request fails, such as a log entry.
- *
- * @example
- * const pool = guardedPool(new pg.Pool({ connectionString }))
- * await outside(() => pool.query('insert into failed_logins (email) values ($1)', [email]))
- */
-export function outside<T>(work: () => PromiseLike<T>): Promise<T>
-export function outside<T>(work: () => T): T
-export function outside(work: () => unknown): unknown {
-  return outsideTransaction(() => {
-    const result = work()
-    // A query of Prisma, Knex or Drizzle starts when it is awaited, and the caller awaits it inside the transaction.
-    return typeof (result as Partial<PromiseLike<unknown>> | undefined)?.then === 'function'
-      ? Promise.resolve(result)
-      : result
-  })
 }
 
 /** Undefined if `pool` is not a guarded pool. */

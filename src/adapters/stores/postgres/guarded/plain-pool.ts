@@ -43,6 +43,11 @@ export function plainPool<P extends PgPool>(pool: P): P & PlainPool {
   return plain
 }
 
+/** Undefined if neither a store nor `guardedPool` has got this pool. */
+export function knownPlainPool(pool: object): PlainPool | undefined {
+  return plainPools.get(pool)
+}
+
 /** An exhausted pool calls back in the context of the code that releases a client, which may be another request. */
 export function inOwnContext(arg: unknown): unknown {
   return typeof arg === 'function' ? AsyncResource.bind(arg as () => void) : arg

@@ -24,7 +24,8 @@ const SAVEPOINT = 'effectively_once'
  */
 const CHECK_DEFERRED = `savepoint ${SAVEPOINT}; set constraints all immediate; rollback to savepoint ${SAVEPOINT}`
 
-const READ_ONLY_STATE = '25006'
+/** The server's refusal of a write, and that of our own functions. */
+const READ_ONLY_STATES: readonly unknown[] = ['25006', 'EO005']
 
 export class SharedTransaction {
   readonly tx: PgClient
@@ -100,7 +101,7 @@ export class SharedTransaction {
   checkKeptWrites(before: number): void {
     if (this.keptWrites === before) return
     this.doom(
-      'A transaction was rolled back, and with it writes that another client or tx had made in the meantime, or a message of currentOutbox()',
+      'A transaction was rolled back, and with it writes that another client or tx had made in the meantime, a job of start() or a message of currentOutbox()',
       'Pass the transaction on to the functions that it calls, or run them with outside().',
     )
   }
@@ -217,7 +218,7 @@ export class SharedTransaction {
       return { result }
     } catch (error) {
       await this.#undo()
-      if (sqlState(error) === READ_ONLY_STATE) return undefined
+      if (READ_ONLY_STATES.includes(sqlState(error))) return undefined
       throw error
     }
   }

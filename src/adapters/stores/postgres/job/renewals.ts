@@ -10,6 +10,7 @@
  */
 
 import type { Lease, RenewAnswer } from '../../../../contracts/store/job.ts'
+import { detached } from '../../../../shared/detached.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { AnswerBound } from '../connection/answer-bound.ts'
 import { classify } from '../connection/classify.ts'
@@ -159,7 +160,7 @@ export class JobRenewals {
 
   #keep(): void {
     this.#lastMs = performance.now()
-    this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref()
+    this.#timer ??= detached(() => setInterval(() => this.#look(), LOOK_MS).unref())
   }
 
   #look(): void {

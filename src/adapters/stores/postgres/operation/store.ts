@@ -34,6 +34,7 @@ import { owned } from '../connection/own-types.ts'
 import { repeated } from '../connection/run.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
+import { joinedClient } from '../guarded/joined-client.ts'
 import { libraryClient } from '../libraries/transaction.ts'
 import { outboxInsert } from '../outbox/insert.ts'
 import { PostgresRetention } from '../retention/batch.ts'
@@ -188,6 +189,10 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
 
   handleOf(tx: unknown): C | undefined {
     return libraryClient(tx, this.#settings.schema.replaceAll('"', '')) as C | undefined
+  }
+
+  joinedHandle(tx: C): C {
+    return joinedClient(tx)
   }
 
   assertTransaction(tx: C): Promise<void> {

@@ -12,6 +12,7 @@
 import { randomUUID } from 'node:crypto'
 import type { BellListener, BellState, OutboxBell } from '../../../../contracts/store/outbox.ts'
 import { LocalBell } from '../../../../domain/outbox/bell.ts'
+import { detached } from '../../../../shared/detached.ts'
 import { quoted } from '../../../../shared/identifier.ts'
 import { backoffMs } from '../../../../shared/waiting.ts'
 import { nameOf } from '../connection/classify.ts'
@@ -66,15 +67,18 @@ export class PostgresBell implements OutboxBell {
     }
     if (this.#timer !== undefined) return
     const waitMs = this.#lastSentAt + NOTIFY_EVERY_MS - performance.now()
-    if (waitMs <= 0) {
-      void this.#send()
-      return
-    }
-    this.#timer = setTimeout(() => {
-      this.#timer = undefined
-      void this.#send()
-    }, waitMs)
-    this.#timer.unref()
+    // Under load each notification leads to the next, for the commits of all requests.
+    detached(() => {
+      if (waitMs <= 0) {
+        void this.#send()
+        return
+      }
+      this.#timer = setTimeout(() => {
+        this.#timer = undefined
+        void this.#send()
+      }, waitMs)
+      this.#timer.unref()
+    })
   }
 
   listen(onRing: () => void, onState: (state: BellState) => void = () => {}): BellListener {

@@ -1,0 +1,37 @@
+/** Mutants of the calls that join a guarded transaction, and of loops that leave it. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const JOINED = 'test/domain/transaction/joined.test.ts'
+
+export const joinedMutants: readonly Mutant[] = [
+  ...inFile('src/domain/job/kind.ts', {
+    'start-commits-by-itself': [
+      'if (!work.open) return startAlone',
+      'if (work !== null) return startAlone',
+      JOINED,
+      'the job of a failed attempt of once.transaction does not exist',
+    ],
+  }),
+  ...inFile('src/domain/transaction/running.ts', {
+    'work-ends-before-its-start': [
+      'own.joined?.isBusy === true',
+      'own.joined === null',
+      JOINED,
+      'a start that is not awaited commits or rolls back with the work',
+    ],
+    'loop-keeps-the-request': [
+      'call() : detached(call)',
+      'call() : withoutWork(call)',
+      'test/domain/transaction/background.test.ts',
+      'a worker that a failed request has started has no context of it',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/guarded/joined-client.ts', {
+    'start-takes-no-turn': [
+      'isShared ? poolFor(plain, plain) : tx',
+      'isShared ? tx : tx',
+      JOINED,
+      'failing queries at the same time undo no job',
+    ],
+  }),
+]

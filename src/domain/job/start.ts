@@ -1,0 +1,167 @@
+/**
+ * Start: stores a job by itself, in a transaction that the caller passes, or in the guarded transaction around the caller.
+ *
+ * @module
+ */
+
+import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-replace.ts'
+import { OTHER_KIND } from '../../fingerprint/difference.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { backoffMs, pause } from '../../shared/waiting.ts'
+import type { Engine } from '../operation/engine.ts'
+import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
+import { refuseOther, reused } from '../operation/operation.ts'
+import { newJob, type Wanted } from '../operation/wanted.ts'
+import { screenKey } from '../operation/weak-key.ts'
+import { workInTransaction } from '../transaction/running.ts'
+import type { LeaseSettings } from './settings.ts'
+
+/**
+ * - `started`: this call stored the job.
+ * - `exists`: a job with this key and payload exists, finished or not.
+ * - `replaced`: a waiting job got this payload.
+ */
+export type Started = 'started' | 'exists' | 'replaced'
+
+/** One call of `start` or `startIn`, with its arguments checked. */
+export interface Start<Tx> {
+  readonly engine: Engine<Tx>
+  readonly name: string
+  readonly wanted: Wanted
+  readonly settings: LeaseSettings
+  readonly how: StartSettings
+  readonly isOurKey: boolean
+}
+
+export interface StartSettings {
+  readonly delayMs: number
+  /** When a job that this one replaces is due, milliseconds; null keeps its due time; undefined = nothing is replaced. */
+  readonly replaceInMs?: number | null | undefined
+  readonly latest: boolean
+}
+
+const START = { minMs: 20, maxMs: 1_000 }
+const STARTS_MAX = 5
+/** More, because a work that starts the same job holds its key until it commits. */
+const JOINED_STARTS_MAX = 10
+
+export function startAlone<Tx>(start: Start<Tx>): Promise<Started> {
+  return admitted(start, (how) => store(start, how))
+}
+
+export async function startIn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
+  await start.engine.store.operations.assertTransaction(tx)
+  const work = workInTransaction()
+  if (work !== undefined) work.hasStartedJob = true
+  return await admitted(start, async (how) => startedOf(await storeIn(start, how, tx)), tx)
+}
+
+/** Sends every statement through the work's connection, because the works may hold all connections. */
+export function startJoined<Tx>(start: Start<Tx>, ofWork: Tx): Promise<Started> {
+  const tx = start.engine.store.operations.joinedHandle?.(ofWork) ?? ofWork
+  const storeWith = async (how: StartSettings): Promise<Started> => {
+    const changesExisting = how.latest || how.replaceInMs !== undefined
+    for (let tries = 1; ; tries++) {
+      // Storing locks the key until the commit, even if the job exists. Other requests that start it would have to wait.
+      if (!changesExisting && (await existsIn(start, tx))) return 'exists'
+      const answer = await storeIn(start, how, tx)
+      if (answer !== 'busy' || tries === JOINED_STARTS_MAX) return startedOf(answer)
+      await pause(backoffMs(tries, START))
+    }
+  }
+  return admitted(start, storeWith, tx)
+}
+
+/** Applies `weakKeys` and `whenExpired`. */
+async function admitted<Tx>(
+  { engine, name, wanted, settings, how, isOurKey }: Start<Tx>,
+  storeWith: (how: StartSettings) => Promise<Started>,
+  tx?: Tx,
+): Promise<Started> {
+  const screening = isOurKey ? undefined : screenKey(engine, wanted.attempt, wanted.key, tx)
+  if (screening !== undefined) await screening
+  // `latest` runs a key again on purpose.
+  const expired = how.latest ? undefined : expiredOf(engine, wanted.attempt, settings)
+  const delayed = (delayMs?: number) => storeWith(delayMs === undefined ? how : { delayMs, latest: false })
+  const started = await (expired === undefined
+    ? storeWith(how)
+    : (await expiredKeys.get()).startExpired(expired, name, delayed, tx))
+  engine.followUp.jobs.added()
+  return started
+}
+
+async function store<Tx>(
+  { engine, wanted, settings }: Start<Tx>,
+  { delayMs, replaceInMs, latest }: StartSettings,
+): Promise<Started> {
+  const job = newJob(engine, wanted, settings.version)
+  for (let tries = 1; tries <= STARTS_MAX; tries++) {
+    if (latest) {
+      const wish = await latestOf(engine.store.jobs, 'latest')(job, delayMs)
+      if (wish !== 'busy') return startedOf(wish)
+      await pause(backoffMs(tries, START))
+      continue
+    }
+    const answer = await engine.store.jobs.enqueue(job, delayMs)
+    if (answer === 'stored') return 'started'
+    const replaces = answer === 'exists' && replaceInMs !== undefined
+    const replaced = replaces ? await engine.store.jobs.replace(job, replaceInMs) : 'started'
+    if (replaced === 'replaced') return 'replaced'
+    if (answer !== 'busy' && replaced === 'started') {
+      const record = await engine.store.operations.lookup(job.id)
+      if (record !== undefined) {
+        if (record.token === job.token) return 'started'
+        refuseOther(record, wanted.attempt.fingerprint, engine.secrets)
+        const found = await engine.store.jobs.find(job.id)
+        if (found !== undefined && found.kind !== wanted.kind) throw reused(OTHER_KIND)
+        return 'exists'
+      }
+    }
+    await pause(backoffMs(tries, START))
+  }
+  throw inProgress()
+}
+
+async function storeIn<Tx>(
+  start: Start<Tx>,
+  { delayMs, replaceInMs, latest }: StartSettings,
+  tx: Tx,
+): Promise<Started | LatestAnswer> {
+  const { engine, wanted, settings } = start
+  const stored = newJob(engine, wanted, settings.version)
+  if (latest) return await latestOf(engine.store.jobs, 'latestIn')(tx, stored, delayMs)
+  const answer = await engine.store.jobs.enqueueIn(tx, stored, delayMs)
+  if (answer !== 'exists') return answer === 'stored' ? 'started' : 'busy'
+  if (replaceInMs !== undefined) {
+    const replaced = await engine.store.jobs.replaceIn(tx, stored, replaceInMs)
+    if (replaced === 'replaced' || replaced === 'busy') return replaced
+  }
+  return (await existsIn(start, tx)) ? 'exists' : 'busy'
+}
+
+/** @throws {OnceError} IDEMPOTENCY_KEY_REUSED */
+async function existsIn<Tx>({ engine, wanted: { attempt } }: Start<Tx>, tx: Tx): Promise<boolean> {
+  const record = await engine.store.operations.lookupIn(tx, attempt.id)
+  if (record !== undefined) refuseOther(record, attempt.fingerprint, engine.secrets)
+  return record !== undefined
+}
+
+/** The store's act for `whenExists: 'latest'`, which stores of users may lack. */
+function latestOf<Tx, Act extends 'latest' | 'latestIn'>(
+  jobs: JobReplacing<Tx>,
+  act: Act,
+): NonNullable<JobReplacing<Tx>[Act]> {
+  const found = jobs[act]
+  if (found === undefined) throw new TypeError("this store does not support whenExists: 'latest'")
+  return found.bind(jobs) as NonNullable<JobReplacing<Tx>[Act]>
+}
+
+function startedOf(answer: Started | LatestAnswer): Started {
+  if (answer === 'busy') throw inProgress()
+  if (answer === 'other') throw reused(OTHER_KIND)
+  return answer
+}
+
+function inProgress(): OnceError {
+  return new OnceError('OPERATION_IN_PROGRESS', 'An uncommitted transaction uses this key')
+}

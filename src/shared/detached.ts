@@ -1,0 +1,19 @@
+/**
+ * Detached: a loop or timer that serves many requests must not keep the async context of the one that started it. That holds for
+ * every AsyncLocalStorage, also for the application's tenant, logger or trace.
+ *
+ * @module
+ */
+
+import { AsyncResource } from 'node:async_hooks'
+import { processWide } from './process-wide.ts'
+
+const TYPE = 'effectively-once'
+
+/** Node.js has no public way to an empty context. The nearest is the context in which the package was imported. */
+const atImport = /* @__PURE__ */ processWide('context at import', () => new AsyncResource(TYPE))
+
+export function detached<T>(call: () => T): T {
+  // A new resource for each call, because Node.js 20 writes the store of `run` and `enterWith` into the current one.
+  return atImport.runInAsyncScope(() => new AsyncResource(TYPE)).runInAsyncScope(call)
+}

@@ -1,0 +1,51 @@
+/** A ledger on the store's plain pool, inside a guarded transaction. */
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
+import { afterAll, expect, test } from 'vitest'
+import { createLedger } from '../../../src/adapters/ledger/index.ts'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce, outside, rejected } from '../../../src/index.ts'
+import { migratedDatabase } from '../../support/database.ts'
+
+const database = await migratedDatabase()
+const pool = new pg.Pool({ connectionString: database.url })
+const warnings: string[] = []
+const once = createOnce({ store: postgres(pool), onEvent: ({ message }) => warnings.push(message) })
+const ledger = createLedger(pool, { settleMs: 0 })
+afterAll(async () => {
+  await pool.end()
+  await database.drop()
+})
+
+const operation = () => ({ scope: 'shop', key: randomUUID(), payload: null })
+const credit = (account: string, amount: bigint) =>
+  ledger.post({
+    id: randomUUID(),
+    movements: [
+      { account, amount, currency: 'EUR' },
+      { account: 'bank', amount: -amount, currency: 'EUR' },
+    ],
+  })
+
+test('a refusal takes an entry with it and warns, unless it was posted in outside()', async () => {
+  await once.transaction(operation(), async () => {
+    await credit('ann', 1n)
+    await outside(() => credit('ann', 10n))
+    return rejected('no')
+  })
+  expect(await ledger.balance('ann', 'EUR')).toBe(10n)
+  expect(warnings).toEqual([expect.stringMatching(/^A ledger entry was rolled back.*outside\(\)/)])
+})
+
+test('a post that is not awaited commits with the work', async () => {
+  await once.transaction(operation(), () => void credit('bob', 1n))
+  expect(await ledger.balance('bob', 'EUR')).toBe(1n)
+})
+
+test('a work reads its own entries, also as of an instant, and does not wait for itself', async () => {
+  await once.transaction(operation(), async () => {
+    const { recordedAt } = await credit('eve', 1n)
+    expect(await ledger.balance('eve', 'EUR')).toBe(1n)
+    expect(await ledger.balance('eve', 'EUR', { asOf: recordedAt })).toBe(1n)
+  })
+})

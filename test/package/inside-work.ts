@@ -1,0 +1,275 @@
+/**
+ * The class of every public function inside guarded work. ./inside-work.test.ts fails for a function that is missing here, and
+ * docs/reference/jobs.md has the table for users.
+ */
+import { randomUUID } from 'node:crypto'
+import type pg from 'pg'
+import { idempotency, operationStatus, webhook } from '../../src/adapters/frameworks/fetch/index.ts'
+import { createLedger, ifNewer } from '../../src/adapters/ledger/index.ts'
+import { processor } from '../../src/adapters/runners/bullmq/index.ts'
+import { task } from '../../src/adapters/runners/graphile-worker/index.ts'
+import { workHandler } from '../../src/adapters/runners/pg-boss/index.ts'
+import { madeOrExisting, postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { github } from '../../src/adapters/webhooks/index.ts'
+import {
+  createOnce,
+  createRelaySteps,
+  currentOutbox,
+  type Job,
+  notApplied,
+  type Once,
+  type Op,
+  outside,
+} from '../../src/index.ts'
+import { memoryBroker } from '../../tools/memory/broker/index.ts'
+import { githubPost, SECRET } from '../support/http/signers.ts'
+
+type Call = (tx: pg.PoolClient) => unknown
+
+export type Class =
+  /** Its statements or messages are part of the transaction. */
+  | { readonly is: 'joins'; readonly call: Call }
+  /** It sends nothing in the transaction, and succeeds. */
+  | { readonly is: 'independent'; readonly call: Call; readonly because: string }
+  /** It fails with NESTED_OPERATION, and the message has `name`. */
+  | { readonly is: 'refused'; readonly call: Call; readonly name: string }
+
+const joins = (call: Call): Class => ({ is: 'joins', call })
+const independent =
+  (because: string) =>
+  (call: Call): Class => ({ is: 'independent', call, because })
+const refused = (name: string, call: Call): Class => ({ is: 'refused', call, name })
+
+const local = independent('it does not use the database')
+const reads = independent('it reads committed data, and writes nothing')
+const loop = independent('a loop belongs to the process, and outlives the request')
+const act = independent('an act of an operator has its own audit entry, and a repeat changes nothing')
+const tables = independent('tables belong to the deployment')
+
+/** These exports compute a value or build an object. None has a database to write to when it is called. */
+export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
+  '.': `EffectRefused OnceError canonicalJson classifyAnswer classifyFailure createOnce createRelaySteps fingerprint found
+    isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
+  './postgres': 'guardedPool joinPool postgres uniqueViolation',
+  './pglite': 'pglite',
+  './ledger': 'createLedger transfer',
+  './rabbitmq': 'quorumQueue rabbitmq rabbitmqQueue topicExchange',
+  './client': `ClientError createOperation indexedDbStorage localStorageStorage memoryStorage pendingOperations
+    resumeOperations retryAfterMs retryBudget`,
+  './client/file': 'fileStorage',
+  './webhooks': 'adyen custom github shopify slack standardWebhooks stripe svix twilio',
+  './express': 'onceOf',
+  './fastify': 'onceOf',
+  './fastify/plugin': 'idempotencyPlugin',
+  './koa': 'onceOf',
+  './hono': 'onceOf',
+  './nestjs': 'IdempotencyModule Idempotent OnceContext onceOf',
+}
+
+/** The guards of all frameworks are the same three classes of src/http, so those of `./fetch` stand for them. */
+export const SAME_AS: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    ['node', 'express', 'fastify', 'koa', 'hono', 'nestjs'].flatMap((door) =>
+      ['idempotency', 'operationStatus', 'webhook'].map((name) => [`./${door} ${name}`, `./fetch ${name}`]),
+    ),
+  ),
+  './nestjs idempotencyForDecorated': './fetch idempotency',
+  './fetch gatewayWebhook': './fetch webhook',
+  './postgres outside': '. outside',
+}
+
+export const fresh = (): Job<null> => ({ scope: 'shop', key: randomUUID(), payload: null })
+
+export interface PublicApi {
+  readonly once: Once<pg.PoolClient>
+  readonly classes: Readonly<Record<string, Class>>
+  readonly objects: Readonly<Record<string, object>>
+  readonly end: () => Promise<void>
+}
+
+/** Creates one of each public object on `pool`, and the classes of their functions. */
+export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
+  const store = postgres(pool)
+  const once = createOnce({ store, quiet: true })
+  const { admin } = once
+  const broker = memoryBroker()
+  broker.queue('all', { topics: ['#'] })
+  const kind = once.define('walk', { handler() {} })
+  const ledger = createLedger(pool)
+  const steps = createRelaySteps(store.outbox)
+  const make = {
+    worker: () => once.worker({ kinds: [kind] }),
+    relay: () => once.relay({ broker }),
+    consumer: () => once.consumer({ name: 'walk', source: broker.source('all'), handle() {} }),
+    scheduler: () => once.schedule('walk', { kind, payload: null, everyMs: 3_600_000 }),
+    listeners: () => once.listen({ walk: { topics: ['a'], handle() {} } }, { broker }),
+  }
+  type Part = { start?(): unknown; drain?(): unknown; health?(): unknown; stop(): Promise<void> }
+  const using = (name: keyof typeof make, member: keyof Part) =>
+    loop(async () => {
+      const part: Part = await make[name]()
+      await part.start?.()
+      if (member !== 'start') await part[member]?.()
+      await part.stop()
+    })
+  const loops = (name: keyof typeof make, ...members: (keyof Part)[]) =>
+    Object.fromEntries(members.map((member) => [`${name}.${member}`, using(name, member)]))
+
+  const by = { actor: 'ann', reason: 'walk' }
+  const missing = { scope: 'shop', key: 'missing' }
+  const message = { topic: 'a', payload: 1 }
+  const ofAdmin = {
+    unfinished: reads(() => admin.unfinished()),
+    history: reads(() => admin.history(missing)),
+    unaccounted: reads(() => admin.unaccounted()),
+    quarantined: reads(() => admin.quarantined()),
+    resolve: act(() => admin.resolve({ ...missing, effect: 'charge' }, notApplied(), by)),
+    redrive: act(() => admin.redrive(missing, by)),
+    accountFor: act(() => admin.accountFor({ providerKey: 'missing' }, by)),
+    redriveMessages: act(() => admin.redriveMessages({ outbox: [randomUUID()] }, by)),
+    discardMessages: act(() => admin.discardMessages({ outbox: [randomUUID()] }, by)),
+    purge: act(() => admin.purge()),
+  }
+  const entry = () => ({
+    id: randomUUID(),
+    movements: [1n, -1n].map((amount) => ({ account: `account ${amount}`, amount, currency: 'EUR' })),
+  })
+  const posted = async () => (await ledger.post(entry())).id
+  const reversible = [await posted(), await posted()] as const
+  const claim = async (tx: pg.PoolClient) => {
+    const answer = await once.in(tx).claim(fresh())
+    if (answer.kind !== 'claimed') throw new Error(answer.kind)
+    return answer.claim
+  }
+  let ended = undefined as unknown as Awaited<ReturnType<typeof claim>>
+  await once.transaction(fresh(), async ({ tx }) => void (ended = await claim(tx)))
+  // The handler stays open until `close`, so that its steps can be called.
+  let close = () => {}
+  let running: Promise<unknown> | undefined
+  const op = await new Promise<Op<pg.PoolClient>>((resolve) => {
+    running = once.run(fresh(), (given) => {
+      resolve(given)
+      return new Promise<void>((end) => {
+        close = end
+      })
+    })
+  })
+  const runner = { scope: 'shop', key: () => randomUUID(), horizonMs: 0 }
+  /** A guard answers 500, and passes the error to `onError`. */
+  const throwing = (serve: (onError: (error: unknown) => void) => Promise<unknown>) =>
+    new Promise((resolve, reject) => void serve(reject).then(resolve, reject))
+  const post = (init: RequestInit) => new Request('http://shop.test/a', { method: 'POST', ...init })
+
+  const classes: Record<string, Class> = {
+    'kind.start': joins(() => kind.start(fresh())),
+    'kind.startIn': joins((tx) => kind.startIn(tx, fresh())),
+    'kind.run': refused('walk.run', () => kind.run(fresh())),
+    'once.transaction': refused('once.transaction', () => once.transaction(fresh(), () => 1)),
+    'once.statement': refused('once.statement', () => once.statement(fresh(), { text: 'select 1' })),
+    'once.run': refused('once.run', () => once.run(fresh(), () => 1)),
+    'once.chunk': refused('once.chunk', () => once.chunk({ scope: 'shop', name: 'walk' }, () => 1)),
+    'once.checkpoint': reads(() => once.checkpoint({ scope: 'shop', name: 'walk' })),
+    'once.define': local(() => once.define('other', { handler() {} })),
+    'once.in': local((tx) => once.in(tx)),
+    'once.worker': local(make.worker),
+    'once.relay': local(make.relay),
+    'once.consumer': local(make.consumer),
+    'once.schedule': local(make.scheduler),
+    'once.listen': using('listeners', 'start'),
+    'once.wake': loop(() => once.wake()),
+    'once.stop': loop(() => createOnce({ store }).stop()),
+    'once.migrate': tables(() => once.migrate()),
+    'once.check': tables(() => once.check()),
+    'op.transaction': refused('A step', () => op.transaction('a', () => 1)),
+    'op.memo': refused('A step', () => op.memo('b', () => 1)),
+    'op.resource': refused('A step', () => op.resource('order/7')),
+    'op.effect': refused('A step', () => op.effect('c', { request: 1, delivery: 'at-most-once', call: async () => 1 })),
+    'op.downstreamKey': local(() => op.downstreamKey('d')),
+    'in.claim': joins(claim),
+    'in.succeed': joins(async (tx) => await once.in(tx).succeed(await claim(tx), 1)),
+    'in.outbox.add': joins((tx) => once.in(tx).outbox.add(message)),
+    'in.verifyCommit': reads((tx) => once.in(tx).verifyCommit(ended)),
+    ...loops('worker', 'start', 'drain', 'health', 'stop'),
+    ...loops('relay', 'start', 'drain', 'health', 'stop'),
+    ...loops('consumer', 'start', 'drain', 'health', 'stop'),
+    ...loops('scheduler', 'start', 'stop'),
+    ...loops('listeners', 'drain', 'health', 'stop'),
+    'steps.claimBatch': loop(() => steps.claimBatch({ limit: 1, leaseMs: 1_000 })),
+    'steps.markPublished': loop(() => steps.markPublished(randomUUID(), 'none')),
+    'steps.releaseForRetry': loop(() => steps.releaseForRetry(randomUUID(), 'none', 'refused')),
+    ...Object.fromEntries(Object.entries(ofAdmin).map(([name, one]) => [`once.${name}`, one])),
+    ...Object.fromEntries(Object.entries(ofAdmin).map(([name, one]) => [`once.admin.${name}`, one])),
+    'once.admin.standstills': reads(() => admin.standstills()),
+    'once.admin.show': reads(() => admin.show(missing)),
+    'once.admin.horizons': reads(() => admin.horizons()),
+    'once.admin.routeCounts': local(() => admin.routeCounts()),
+    'once.admin.finish': act(() => admin.finish(missing, { job: 'walk' }, by)),
+    'once.admin.undo': act(() => admin.undo({ redrive: missing }, by)),
+    'once.admin.erase': act(() => admin.erase({ scope: 'missing' }, by)),
+    'once.admin.adopt': act(() => admin.adopt(by)),
+    'once.admin.resetCopy': act(() => admin.resetCopy({ ...by, environment: 'copy', dryRun: true })),
+    'ledger.post': joins(posted),
+    'ledger.reverse': joins(() => ledger.reverse(reversible[0], { id: randomUUID() })),
+    'ledger.entry': joins(() => ledger.entry('missing')),
+    'ledger.balance': joins(() => ledger.balance('ann', 'EUR')),
+    'ledger.balances': joins(() => ledger.balances('ann')),
+    'ledger.in': local((tx) => ledger.in(tx)),
+    'ledgerIn.post': joins((tx) => ledger.in(tx).post(entry())),
+    'ledgerIn.reverse': joins((tx) => ledger.in(tx).reverse(reversible[1], { id: randomUUID() })),
+    'ledgerIn.entry': joins((tx) => ledger.in(tx).entry('missing')),
+    'ledgerIn.balance': joins((tx) => ledger.in(tx).balance('ann', 'EUR')),
+    'ledgerIn.balances': joins((tx) => ledger.in(tx).balances('ann')),
+    'ledgerIn.hold': joins((tx) => ledger.in(tx).hold('ann')),
+    '. outside': independent('that is its purpose')(() => outside(() => pool.query('select 1'))),
+    '. currentOutbox': joins(() => currentOutbox().add(message)),
+    './postgres madeOrExisting': joins((tx) =>
+      madeOrExisting(tx, { constraint: 'none', make: async () => 1, existing: async () => 1 }),
+    ),
+    './ledger ifNewer': joins((tx) => ifNewer(tx, { table: 'stock', key: { sku: 'a' }, version: { seq: 1 }, set: {} })),
+    './fetch idempotency': refused('guard', () =>
+      throwing((onError) =>
+        idempotency(
+          once,
+          { scope: () => 'shop', operation: 'POST /a', onError },
+          () => new Response(),
+        )(post({ headers: { 'idempotency-key': randomUUID() } })),
+      ),
+    ),
+    './fetch webhook': refused('guard', () =>
+      throwing((onError) =>
+        webhook(once, { from: github({ secrets: SECRET }), onError }, () => {})(post(githubPost('a', 'push', '{}'))),
+      ),
+    ),
+    './fetch operationStatus': reads(() =>
+      operationStatus(once, { scope: () => 'shop' })(new Request('http://shop.test/operations/missing')),
+    ),
+    './bullmq processor': refused('once.transaction', () =>
+      processor(once, runner, () => {})({ data: null, async moveToDelayed() {} }),
+    ),
+    './pg-boss workHandler': refused('once.transaction', () => {
+      const boss = { async complete() {}, async cancel() {}, getDb: () => ({ async executeSql() {} }) }
+      return workHandler(once, boss, runner, () => {})([{ id: 'a', name: 'a', data: null, expireInSeconds: 60 }])
+    }),
+    './graphile-worker task': refused('once.transaction', () => {
+      const row = { id: 1, task_identifier: 'a', payload: null, priority: 0, attempts: 1, max_attempts: 2 }
+      const job = { ...row, key: null, flags: null, locked_at: null }
+      return task(once, { ...runner, onPoison() {} }, () => {})(null, {
+        job,
+        getQueueName: () => null,
+        async addJob() {},
+      })
+    }),
+  }
+
+  const listeners = await make.listeners()
+  await listeners.stop()
+  const [worker, relay, consumer, scheduler] = [make.worker(), make.relay(), make.consumer(), make.scheduler()]
+  const unused = { query: pool.query.bind(pool) } as unknown as pg.PoolClient
+  const inner = { in: once.in(unused), ledgerIn: ledger.in(unused) }
+  const objects = { once, kind, op, worker, relay, consumer, scheduler, listeners, steps, ledger, ...inner }
+  const end = async () => {
+    close()
+    await running
+  }
+  return { once, classes, objects, end }
+}
