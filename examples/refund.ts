@@ -1,4 +1,4 @@
-/** A booking charges the card, finds its seat taken, and a separate job refunds the charge. */
+/** A booking charges the card, finds its seat taken, and refunds the charge. */
 import { createOnce, rejected } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
@@ -22,37 +22,31 @@ async function call(request: object, { idempotencyKey, signal }: Attempt) {
 }
 const viaProvider = { call, delivery: 'keyed', provider: 'stripeV1' } as const
 
-const refund = once.define('charge.refund', {
-  handler: (op, { id }: { id: string }) =>
-    op.effect('refund', { request: { reference: `refund-${id}`, amount: 4200 }, ...viaProvider }),
-})
-
 const booking = once.define('seat.book', {
   handler: async (op, { seat }: { seat: string }) => {
     const request = { reference: op.key, amount: 4200 }
     const charge = await op.effect('charge', { request, ...viaProvider })
     // #region branch
-    const booked = await op.transaction('seat', async ({ tx }) => {
-      const insert = 'insert into seats values ($1, $2) on conflict do nothing returning id'
-      if ((await tx.query(insert, [seat, charge.id])).rows.length > 0) return true
-      await refund.startIn(tx, { scope: 'refunds', key: charge.id, payload: { id: charge.id } })
-      return false
-    })
-    if (!booked) return rejected({ code: 'SOLD_OUT' })
+    try {
+      await op.transaction('seat', async ({ tx }) => {
+        await tx.query('insert into seats values ($1, $2)', [seat, charge.id])
+      })
+    } catch (error) {
+      if ((error as { code?: string }).code !== '23505') throw error // 23505: the seat is taken
+      const refund = { reference: `refund-${charge.id}`, amount: 4200 }
+      await op.effect('refund', { request: refund, ...viaProvider })
+      return rejected({ code: 'SOLD_OUT' })
+    }
     // #endregion
     return { seat }
   },
 })
-const worker = once.worker({ kinds: [booking, refund] })
-await worker.start()
 
 for (const key of ['ada', 'bob']) {
   const job = { scope: 'bookings', key, payload: { seat: 'A1' } }
-  console.log(key, (await booking.run(job, { whenInProgress: 'wait' })).state)
+  console.log(key, (await booking.run(job)).state)
 }
-await worker.drain()
 console.log('refunds:', provider.count('refund-fx_1'), provider.count('refund-fx_2'))
-await worker.stop()
 await pool.end()
 await provider.stop()
 

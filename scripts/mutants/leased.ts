@@ -43,6 +43,8 @@ function leaseComparison(
   })
 }
 
+const FAILURES = 'test/domain/job/step/failures.test.ts'
+
 export const leasedMutants: readonly Mutant[] = [
   ...leaseComparison('leases', 'complete_1', 'complete'),
   ...leaseComparison('leases', 'release', 'release'),
@@ -310,12 +312,18 @@ export const leasedMutants: readonly Mutant[] = [
       'I11: an operation does not succeed while a charge that its handler has not waited for may have happened',
     ],
   }),
-  ...inFile('src/domain/job/step/op.ts', {
+  ...inFile('src/domain/job/step/op-run.ts', {
     'step-of-a-stopped-owner-ends-the-process': [
       'if (this.#held.stopped !== undefined) void handled(answer)',
       '',
       'test/domain/job/left-running.test.ts',
       'R31: a memo that its handler does not wait for yet ends no process when the operation is given back',
+    ],
+    'caught-failure-not-stored': [
+      'await this.#failures.store()',
+      '{}',
+      FAILURES,
+      'does not run again after its refund',
     ],
     'another-request-under-a-stored-intent': [
       'stored.effect.requestHash !== settings.requestHash',
@@ -324,9 +332,24 @@ export const leasedMutants: readonly Mutant[] = [
       'changed code does not run over the stored history of another one',
     ],
   }),
+  ...inFile('src/domain/job/step/failures.ts', {
+    'retryable-error-stored': ['error.retryable', 'false', FAILURES, 'a retryable error is not stored'],
+    'failure-forgotten-off-the-path': [
+      '|| unreached !== undefined',
+      '',
+      FAILURES,
+      'its step is refused while the refund after it has not been reached',
+    ],
+  }),
   ...inFile('src/domain/job/step/history.ts', {
+    'forgotten-failure-permits-for-ever': [
+      'fence > forgottenAt',
+      'forgottenAt < 0n',
+      FAILURES,
+      'a forgotten failure does not let its step run',
+    ],
     'order-of-steps-not-compared': [
-      'if (this.#ordered && there !== undefined && there.name !== name) {',
+      'if (this.isOrdered && there !== undefined && there.name !== name) {',
       'if (false) {',
       'test/domain/job/history.test.ts',
       'another name in its place is STEP_CHANGED',

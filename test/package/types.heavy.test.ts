@@ -60,6 +60,21 @@ describe('types', () => {
       once.chunk({ scope: 'a', name: 'a' }, ({ downstreamKey }) => downstreamKey('a')),
       once.consumer({ name: 'a', source, handle: ({ downstreamKey }) => downstreamKey('a') }),
     ]`),
+    rejectedInStep: using(
+      `once.run(${order}, (op) => op.transaction('a', async () => (Math.random() < 0.5 ? rejected('no') : { id: 1 })))`,
+    ),
+    rejectedInMemo: using(`once.run(${order}, (op) => op.memo('a', () => rejected('no')))`),
+    dateInStep: using(`once.run(${order}, async (op) => void (await op.memo('a', () => new Date())))`),
+    plainInStep:
+      using(`<T, U extends { id: string }>(work: () => Promise<T>, row: U, any: any) => once.run(${order}, async (op) => {
+      const same: T = await op.transaction('a', () => work())
+      const kept: U = await op.memo('b', () => row)
+      await op.memo('c', () => ({ rejection: 'plain' }))
+      await op.memo('d', () => any)
+      await op.memo('e', () => any as unknown)
+      await op.memo('f', () => any as Record<PropertyKey, string>)
+      await op.memo('g', () => Promise.reject(new Error([same, kept].join())))
+    })`),
     wrapped: using(`<T>(work: () => Promise<T>) => once.transaction(${order}, () => work())`),
   })
   const errors = Object.fromEntries(Object.entries(compiled).map(([name, { errors }]) => [name, errors]))
@@ -109,12 +124,19 @@ describe('types', () => {
     expect(compiled[name]).toEqual({ errors: [], result: type })
   })
 
-  test.each(['dateInTransaction', 'dateInRun', 'dateInKind'])(
+  test.each(['dateInTransaction', 'dateInRun', 'dateInKind', 'dateInStep'])(
     '%s does not compile: JSON cannot keep a Date',
     (name) => {
       expect(errors[name]?.join('\n')).toContain('stored as JSON, which cannot keep a Date (return date.toISOString())')
     },
   )
+
+  test('a step that returns rejected() does not compile, and one that returns plain data does', () => {
+    for (const name of ['rejectedInStep', 'rejectedInMemo']) {
+      expect(errors[name]?.join('\n')).toContain('and rejected() from the handler')
+    }
+    expect(errors['plainInStep']).toEqual([])
+  })
 
   test('a result that may be storable compiles: a nullable date, and the type parameter of a function around ours', () => {
     expect(errors['dateOrNull']).toEqual([])

@@ -275,6 +275,16 @@ export const NO_RESULT = 0
 export const ENCRYPTED = 1_000
 
 /**
+ * `resultVersion` of the memo that holds the failure of a step. It exceeds ENCRYPTED on purpose: release 0.2.0 then gives the
+ * operation back before its handler starts. That release would pass any other error to the handler's `catch`.
+ */
+export const FAILURE_VERSION = 2_001
+
+export function isEncryptedResult(resultVersion: number): boolean {
+  return resultVersion >= ENCRYPTED && resultVersion !== FAILURE_VERSION
+}
+
+/**
  * - `resolved`: the result was stored. The operation continues, unless it is parked.
  * - `decided`: there already was a result, and it stays.
  * - `unaccounted`: the call took effect, but the operation has another result. Nothing was changed; see `unaccounted`.

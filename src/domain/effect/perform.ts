@@ -38,7 +38,12 @@ type Turn = Answered | Known
 /** Runs or resumes an effect, and gives its result in the stored form. @throws {EffectRefused} {Suspended} */
 export async function performEffect<Request, Result>(
   port: EffectPort,
-  step: { readonly name: string; readonly position: number; readonly stored: StepRecord | undefined },
+  step: {
+    readonly name: string
+    readonly position: number
+    readonly stored: StepRecord | undefined
+    readonly followsFailure?: boolean
+  },
   settings: EffectSettings<Request, Result>,
 ): Promise<unknown> {
   const { name, stored } = step
@@ -46,9 +51,9 @@ export async function performEffect<Request, Result>(
   if (stored !== undefined && isAnswered(stored)) return storedAnswer(stored)
   const keyOf = (generation: number) => providerKey(downstreamKey(port.operationId, name, generation), settings.profile)
   // If earlier code with a stricter delivery stored an intent, the effect continues from that intent. An own key needs an
-  // intent too, because the next attempt may compute another one.
-  if (settings.delivery === 'at-least-once' && stored === undefined && settings.key === undefined)
-    return await repeatEffect(port, step, settings, keyOf)
+  // intent too, because the next attempt may compute another one. After a failed step, the intent shows the path taken.
+  const needsIntent = stored !== undefined || settings.key !== undefined || step.followsFailure === true
+  if (settings.delivery === 'at-least-once' && !needsIntent) return await repeatEffect(port, step, settings, keyOf)
   return await new Effect(port, step, settings, keyOf).run(stored)
 }
 

@@ -8,7 +8,14 @@
  * @module
  */
 
-import { ENCRYPTED, type JobStore, type NewStep, NO_RESULT, type StepRecord } from '../../contracts/store/job.ts'
+import {
+  ENCRYPTED,
+  isEncryptedResult,
+  type JobStore,
+  type NewStep,
+  NO_RESULT,
+  type StepRecord,
+} from '../../contracts/store/job.ts'
 import { openStep } from '../../contracts/store/open.ts'
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import type { Store } from '../../contracts/store/store.ts'
@@ -123,13 +130,13 @@ function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
 function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord {
   const { name, state, effect, result, resultVersion } = step
   const hasResult = (state === 'done' || state === 'refused') && resultVersion !== NO_RESULT
-  if (hasResult && resultVersion < ENCRYPTED && ring.refusePlain) {
+  if (hasResult && !isEncryptedResult(resultVersion) && ring.refusePlain) {
     throw new OnceError('STEP_CHANGED', `the result of step "${name}" is not encrypted, and refusePlain is set`, {
       hint: 'Find out which process wrote it. If you trust the data, remove refusePlain until the operation has ended.',
     })
   }
   const plain =
-    result === null || resultVersion < ENCRYPTED
+    result === null || !isEncryptedResult(resultVersion)
       ? {}
       : {
           result: decryptText(result, stepPlace('result', id, name), ring),
@@ -152,7 +159,7 @@ export function encryptedResult({ result, resultVersion }: Result, id: string, n
  */
 export function refuseEncrypted(steps: readonly StepRecord[]): void {
   for (const { result, resultVersion, effect } of steps) {
-    if (resultVersion >= ENCRYPTED) throw keyMissing(result ?? '')
+    if (isEncryptedResult(resultVersion)) throw keyMissing(result ?? '')
     if (isEncrypted(effect?.requestHash)) throw keyMissing(effect.requestHash)
   }
 }

@@ -9,6 +9,8 @@ const BRAND = Symbol.for('effectively-once.Rejected')
 /** A final refusal, made by `rejected(...)`. Return it from `work`. */
 export class Rejected<R> {
   readonly rejection: R
+  /** Exists only in the type, to separate it from plain data that has a `rejection`. */
+  declare readonly '~rejected'?: never
 
   constructor(rejection: R) {
     this.rejection = rejection
@@ -20,6 +22,15 @@ export class Rejected<R> {
     return typeof value === 'object' && value !== null && BRAND in value
   }
 }
+
+/** The members of the union `T` that are made by `rejected()`. */
+export type RejectedIn<T> = T extends unknown
+  ? string extends keyof T
+    ? never
+    : '~rejected' extends keyof T
+      ? T
+      : never
+  : never
 
 /**
  * Refuses the work for a reason that a retry cannot change. The writes and messages of `work` are rolled back; the

@@ -8,8 +8,19 @@
  * @module
  */
 
+import type { RejectedIn } from './rejected.ts'
+
 /** `W` or a promise of it. For a result that can never be stored: a sentence that says why, which no value fits. */
 export type Storable<W> = [Fits<Awaited<W>>] extends [never] ? NotStorable<Awaited<W>> : W | Promise<W>
+
+/** The same for a step, which cannot end the operation with `rejected()`. */
+export type StepResult<W> = [FitsStep<Awaited<W>>] extends [never] ? NotStepResult<Awaited<W>> : W | Promise<W>
+
+type FitsStep<T> = [Unfit<T> | RejectedIn<T>] extends [never] ? true : never
+
+type NotStepResult<T> = [RejectedIn<T>] extends [never]
+  ? NotStorable<T>
+  : 'Return a plain value from a step, and rejected() from the handler'
 
 /** The same for a value that is not returned by a function. */
 export type StorableValue<T> = [Fits<T>] extends [never] ? NotStorable<T> : T

@@ -12,7 +12,7 @@ import { rememberRing } from '../../domain/job/known-rings.ts'
 import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import { STEP_NAME_MAX } from '../../domain/job/step/history.ts'
-import { isBegun, isInEffect, type Op, resourceOf } from '../../domain/job/step/op.ts'
+import { isBegun, isInEffect, noteUncaught, type Op, resourceOf } from '../../domain/job/step/op.ts'
 import { LeftToCaller } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
@@ -87,6 +87,7 @@ export class LeasedFlow<Tx, Req> {
         return refused()
       })
       const uncaught = exchange.uncaught?.()
+      noteUncaught(op, uncaught)
       // Every retry would get the same 500. Another status is the choice of the application's error handler.
       if (uncaught instanceof EffectRefused && headOf(produced).status === 500) {
         refusal = uncaught

@@ -25,7 +25,7 @@ export function operationText(operation: ShownOperation): string {
       rows: steps.map(({ type, name, state, attempts, lastAttemptAgeMs, providerKey }) => [
         type,
         name,
-        state === 'intended' ? 'no result yet' : state,
+        state === 'intended' ? 'no result yet' : state === 'refused' && type !== 'effect' ? 'failed' : state,
         attempts,
         lastAttemptAgeMs === undefined ? undefined : `${age(lastAttemptAgeMs)} ago`,
         providerKey,

@@ -17,6 +17,7 @@ import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../../encryption/text.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { stepPlace } from '../../job/encrypted.ts'
+import { pathOf } from '../../job/step/failure-rows.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
 import { RESOURCE_STEP, resourceInOutcome } from '../../operation/resource.ts'
@@ -36,7 +37,10 @@ export interface ShowOptions {
 
 /** A step of an operation. Only effects have a provider key, attempts and a request. */
 export interface ShownStep extends Pick<StepRecord, 'name' | 'type'> {
-  /** `intended`: the call has begun and has no result. `not-applied`: it is proven to have had no effect. */
+  /**
+   * `intended`: the call has begun and has no result. `not-applied`: it is proven to have had no effect. A `refused`
+   * transaction or memo has failed, and the handler has caught its error, which is the `result`.
+   */
   readonly state: StepRecord['state'] | 'not-applied'
   readonly providerKey?: string | undefined
   readonly attempts?: number | undefined
@@ -88,7 +92,9 @@ export async function show(
     state: record.state,
     ...(resource === undefined ? {} : { resource }),
     unfinished: job === undefined ? null : progressOf(job),
-    steps: steps.map((step) => shownStep(data ? opened(step, id, ring) : step, data)),
+    steps: pathOf(data ? steps.map((step) => opened(step, id, ring)) : steps).steps.map((step) =>
+      shownStep(step, data),
+    ),
     history: (await store.jobs.history(id)).map(({ atMs, event, detail }) => ({ atMs, event, detail })),
     audit: (await (await store.inspector?.())?.audit(id)) ?? null,
   }

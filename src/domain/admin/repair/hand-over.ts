@@ -11,6 +11,7 @@ import { describe, integerOption, refuseUnknownOptions } from '../../../shared/o
 import { callerOf, dataOf, encryptedPart, hasBegun } from '../../job/finish/stored.ts'
 import { KIND_NAME } from '../../job/kind.ts'
 import { knownRings } from '../../job/known-rings.ts'
+import { pathOf } from '../../job/step/failure-rows.ts'
 import {
   type CallerRules,
   encodeCaller,
@@ -114,7 +115,7 @@ export async function finish<Tx>(
   const content = { kind: finishingKind(given.job), payload: encodeCaller(id, { key, payload }, rules, ring) }
   const answer = await jobs.handOver({ id, token: job.token, ...content }, act)
   if (answer !== 'queued') return { answer }
-  const named = steps.map(({ name, type, state }) => ({ name, type, state }))
+  const named = pathOf(steps).steps.map(({ name, type, state }) => ({ name, type, state }))
   return { answer, version: job.version, steps: named, status: rules.response?.status ?? null, replaced }
 }
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ENCRYPTED, type JobRecord, type StepRecord } from '../../../contracts/store/job.ts'
+import { isEncryptedResult, type JobRecord, type StepRecord } from '../../../contracts/store/job.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { OnceError } from '../../../shared/errors.ts'
@@ -40,7 +40,8 @@ export function encryptedPart(
   if (encrypted !== undefined) return { text: encrypted, place: callerPlace(id) }
   for (const { name, effect, result, resultVersion } of steps) {
     if (isEncrypted(effect?.requestHash)) return { text: effect.requestHash, place: stepPlace('hash', id, name) }
-    if (result !== null && resultVersion >= ENCRYPTED) return { text: result, place: stepPlace('result', id, name) }
+    if (result !== null && isEncryptedResult(resultVersion))
+      return { text: result, place: stepPlace('result', id, name) }
   }
   return undefined
 }

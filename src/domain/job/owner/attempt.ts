@@ -29,7 +29,8 @@ import { Watch } from '../../transaction/watch.ts'
 import { type OwnerEngine, ownerEngine, refuseEncrypted } from '../encrypted.ts'
 import type { LeaseSettings } from '../settings.ts'
 import { StepHistory } from '../step/history.ts'
-import { type Op, OpRun } from '../step/op.ts'
+import type { Op } from '../step/op.ts'
+import { OpRun } from '../step/op-run.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
 import { saveLate } from './late-save.ts'
 import { PutBack, Stopping } from './stopping.ts'
@@ -156,6 +157,7 @@ class JobAttempt<Tx> {
         if (workerReporter !== undefined) reportRefused(reporter, named(this.#subject), refused)
         return new Ending('rejected', refused)
       }
+      await run.threw(error)
       return { cause: error }
     }
   }

@@ -13,6 +13,7 @@ import type { StepRecord, StepType } from '../../../contracts/store/job.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { Delivery } from '../../effect/options.ts'
+import { pathOf } from './failure-rows.ts'
 
 /** Most steps of one operation. */
 export const STEPS_MAX = 1_000
@@ -29,27 +30,43 @@ export interface StartedStep {
   readonly stored: StepRecord | undefined
 }
 
-const NO_NAMES: ReadonlyMap<string, StepRecord> = new Map()
-const NO_POSITIONS: ReadonlyMap<number, StepRecord> = new Map()
+/** For a first attempt, which has no stored steps. */
+const NONE: ReadonlyMap<never, never> = new Map<never, never>()
 
 export class StepHistory {
-  readonly #byName: ReadonlyMap<string, StepRecord>
-  readonly #byPosition: ReadonlyMap<number, StepRecord>
+  readonly #byName: ReadonlyMap<string, StepRecord> = NONE
+  readonly #byPosition: ReadonlyMap<number, StepRecord> = NONE
+  readonly #forgotten: ReadonlyMap<string, bigint> = NONE
+  readonly #unreached: Set<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
-  readonly #ordered: boolean
+  /** Whether places are compared too; false if steps run concurrently. */
+  readonly isOrdered: boolean
   /** Another handler may have stored the steps, under other names. */
   readonly isShared: boolean
+  readonly failureRows: number = 0
   /** A call or transaction is stored or was started, so a part of the operation may be done. */
   hasBegun: boolean
 
-  /** @param ordered - Whether places are compared too; false if steps run concurrently. */
-  constructor(stored: readonly StepRecord[], ordered: boolean, isShared = false) {
+  constructor(rows: readonly StepRecord[], isOrdered: boolean, isShared = false) {
+    this.isOrdered = isOrdered
     this.isShared = isShared
-    this.hasBegun = stored.some(({ type }) => type !== 'memo')
-    this.#ordered = ordered
-    // A first attempt has none.
-    this.#byName = stored.length === 0 ? NO_NAMES : new Map(stored.map((step) => [step.name, step]))
-    this.#byPosition = stored.length === 0 ? NO_POSITIONS : new Map(stored.map((step) => [step.position, step]))
+    this.hasBegun = rows.some(({ type }) => type !== 'memo')
+    if (rows.length === 0) return
+    const { steps, forgotten, failureRows } = pathOf(rows)
+    this.#byName = new Map(steps.map((step) => [step.name, step]))
+    this.#byPosition = new Map(steps.map((step) => [step.position, step]))
+    this.#unreached = new Set(steps)
+    this.#forgotten = forgotten
+    this.failureRows = failureRows
+  }
+
+  get startedCount(): number {
+    return this.#started.size
+  }
+
+  /** The first stored step that the handler has not taken in this attempt. */
+  get unreached(): string | undefined {
+    return this.#unreached?.values().next().value?.name
   }
 
   get lastStarted(): string | undefined {
@@ -77,31 +94,40 @@ export class StepHistory {
       throw changed(`step "${name}" is stored as ${stored.type}, but the code runs it as ${type}`)
     }
     const there = this.#byPosition.get(position)
-    if (this.#ordered && there !== undefined && there.name !== name) {
+    if (this.isOrdered && there !== undefined && there.name !== name) {
       throw changed(`step ${position} is stored as "${there.name}", but the code runs "${name}" there`)
     }
-    if (this.#ordered && stored !== undefined && stored.position !== position) {
+    if (this.isOrdered && stored !== undefined && stored.position !== position) {
       throw changed(`step "${name}" is stored at position ${stored.position}, but the code runs it at ${position}`)
     }
+    if (stored !== undefined) this.#unreached?.delete(stored)
     return { name, position, stored }
   }
 
+  /** Whether the step has to wait for `admit`. */
+  mustAdmit({ stored }: StartedStep): boolean {
+    return this.isShared || (this.isOrdered && stored === undefined && this.unreached !== undefined)
+  }
+
   /**
-   * Lets a new step begin only after the handler has taken all stored ones: it could be one of them under another name.
+   * Lets a new step begin only after the handler has taken all stored ones. It could be one of them under another name, or
+   * have failed before them: they may be the handler's reaction to that failure.
    * A call in doubt is repeated only by the delivery that it was made with.
    *
    * @throws {OnceError} STEP_CHANGED.
    */
-  async admit({ name, stored }: StartedStep, delivery?: Delivery): Promise<void> {
+  async admit({ name, position, stored }: StartedStep, delivery?: Delivery): Promise<void> {
     const call = stored !== undefined && isInDoubt(stored.state, stored.effect?.looks) ? stored.effect : undefined
     if (call !== undefined && call.delivery !== delivery && (delivery === 'keyed' || delivery === 'at-least-once')) {
       throw changed(`step "${name}" was called with delivery ${call.delivery}, but the code has ${delivery}`)
     }
     if (stored !== undefined) return
     // Parallel branches pass their stored steps within this turn of the event loop.
-    await new Promise((resolve) => setImmediate(resolve))
-    const skipped = [...this.#byName.keys()].find((one) => !this.#started.has(one))
-    if (skipped !== undefined) throw changed(`step "${skipped}" is stored, but the code skips it and runs "${name}"`)
+    await nextTurn()
+    // The steps that were stored before a failure was forgotten only cleaned up after it.
+    const forgottenAt = this.#forgotten.get(name) ?? -1n
+    const skipped = [...(this.#unreached ?? [])].find(({ fence }) => fence > forgottenAt)
+    if (skipped !== undefined) throw this.#skips(name, position, skipped)
   }
 
   /** The handler has returned. @throws {OnceError} STEP_CHANGED when it has left out a stored step. */
@@ -110,6 +136,19 @@ export class StepHistory {
       if (!this.#started.has(name)) throw changed(`step "${name}" is stored, but the code ended without it`)
     }
   }
+
+  #skips(name: string, position: number, skipped: StepRecord): OnceError {
+    if (this.isShared || skipped.position <= position) {
+      return changed(`step "${skipped.name}" is stored, but the code skips it and runs "${name}"`)
+    }
+    const what = `step "${name}" does not run: it has no result, and the later step "${skipped.name}" is stored`
+    const hint = `If "${name}" failed before, catch this error like that failure. If they run in parallel, set unordered: true.`
+    return new OnceError('STEP_CHANGED', what, { hint })
+  }
+}
+
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve))
 }
 
 function changed(what: string): OnceError {

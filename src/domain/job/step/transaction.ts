@@ -13,6 +13,7 @@ import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { Rejected } from '../../operation/rejected.ts'
 import type { WorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
 import type { OwnerEngine } from '../encrypted.ts'
@@ -44,7 +45,7 @@ export async function runStepTransaction<Tx, W>(
     work: (context) => work(context),
     record(value) {
       held.check()
-      result = encodeOutcome(value, engine.outcomeBytesMax)
+      result = encodeOutcome(refuseRejected(value), engine.outcomeBytesMax)
       const step: NewStep = {
         name,
         position,
@@ -66,7 +67,10 @@ export async function runStepTransaction<Tx, W>(
     if (end.kind === 'fenced') held.lose('the store refused a step of this process')
     if (held.lost !== undefined) throw held.lost
     const error = 'error' in end ? end.error : undefined
-    if (!isWorthRetrying(end)) throw error
+    if (!isWorthRetrying(end)) {
+      if (!unresolved) throw error
+      return await committedBefore(jobs.steps(held.lease.id), name)
+    }
     unresolved ||= end.kind === 'unresolved'
     if (tries >= attemptsMax) {
       if (unresolved) throw commitUnresolved(name)
@@ -86,6 +90,20 @@ async function stored(reading: Promise<readonly StepRecord[]>, name: string): Pr
   const step = (await reading).find((candidate) => candidate.name === name)
   if (step === undefined) throw new OnceError('STORE_UNAVAILABLE', `Step "${name}" is stored but cannot be read`)
   return step
+}
+
+/** A try after a lost answer to COMMIT may have failed at the rows that this very commit wrote. */
+async function committedBefore(reading: Promise<readonly StepRecord[]>, name: string): Promise<StepRecord> {
+  return await stored(reading, name).catch(() => {
+    throw commitUnresolved(name)
+  })
+}
+
+/** Returns `value`, unless it is `rejected()`. @throws {OnceError} OUTCOME_NOT_REPRESENTABLE. */
+export function refuseRejected(value: unknown): unknown {
+  if (!(value instanceof Rejected)) return value
+  const hint = 'Return a plain value from the step, and rejected() from the handler.'
+  throw new OnceError('OUTCOME_NOT_REPRESENTABLE', 'A step returned rejected()', { hint })
 }
 
 function commitUnresolved(name: string): OnceError {

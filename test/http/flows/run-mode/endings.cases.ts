@@ -27,6 +27,29 @@ export const endingScenarios: readonly RunScenario[] = [
       ),
   },
   {
+    name: 'I12: a retry gets the failure of a step that the handler caught, and repeats one that it threw after `finally`',
+    run: (adapter, world) =>
+      staged(
+        adapter,
+        world,
+        async (call, stage) => {
+          const failsFirst = (name: string) =>
+            call.once.op.transaction(name, async ({ tx }) => {
+              await world.write(tx, stage.name)
+              if (stage.started === 1) throw new Error(name)
+            })
+          const caught = await failsFirst('caught').catch((error: Error) => error.message)
+          await failsFirst('thrown').finally(() => stage.charge(call))
+          return { status: 201, body: String(caught) }
+        },
+        async (stage) => {
+          assert.equal((await stage.post()).status, 500)
+          const { status, text } = await stage.post()
+          assert.deepEqual([status, text, stage.calls.length, await stage.written()], [201, 'caught', 1, 1])
+        },
+      ),
+  },
+  {
     name: 'R13: a final refusal is stored, also the one that a provider gave',
     run: (adapter, world) =>
       staged(

@@ -1,0 +1,54 @@
+/**
+ * Failure rows: how the failure of a transaction or a memo is kept among the steps of an operation.
+ *
+ * A store only adds steps, so each change is one more row: `seat#1:transaction` holds a failure of the step `seat`, and
+ * `seat#2:forgotten` withdraws it. Handlers cannot use such names. To a store both are memos, so every store can keep,
+ * encrypt and erase them.
+ *
+ * @module
+ */
+
+import { FAILURE_VERSION, type NewStep, type StepRecord, type StepType } from '../../../contracts/store/job.ts'
+
+const ROW_NAME = /^(.+)#(\d+):(transaction|memo|forgotten)$/
+
+/** The rows of an operation, read as its path. */
+export interface StoredPath {
+  /** In the order of their positions. A failed transaction or memo is `refused`, and its result is the error. */
+  readonly steps: readonly StepRecord[]
+  /** For each step whose failure is forgotten, the fence of the owner that forgot it. */
+  readonly forgotten: ReadonlyMap<string, bigint>
+  readonly failureRows: number
+}
+
+/** @param number - Counts the failure rows of the operation, from 1. */
+export function failureRow(
+  { name, position }: Pick<NewStep, 'name' | 'position'>,
+  number: number,
+  what: StepType | 'forgotten',
+  result: string | null,
+): NewStep {
+  const row = { position, type: 'memo', state: 'done', result, resultVersion: FAILURE_VERSION } as const
+  return { name: `${name}#${number}:${what}`, ...row }
+}
+
+export function pathOf(rows: readonly StepRecord[]): StoredPath {
+  const steps = new Map<string, StepRecord>()
+  const changes: { readonly number: number; readonly what: string; readonly row: StepRecord }[] = []
+  for (const row of rows) {
+    const [, name, number, what = ''] = ROW_NAME.exec(row.name) ?? []
+    if (name === undefined) steps.set(row.name, row)
+    else changes.push({ number: Number(number), what, row: { ...row, name } })
+  }
+  const forgotten = new Map<string, bigint>()
+  const newest = new Map(changes.sort((a, b) => a.number - b.number).map((change) => [change.row.name, change]))
+  for (const [name, { what, row }] of newest) {
+    if (what === 'forgotten') forgotten.set(name, row.fence)
+    else if (!steps.has(name)) steps.set(name, { ...row, type: what as StepType, state: 'refused' })
+  }
+  return { steps: [...steps.values()].sort((a, b) => a.position - b.position), forgotten, failureRows: changes.length }
+}
+
+export function isFailure(step: StepRecord | undefined): step is StepRecord & { readonly state: 'refused' } {
+  return step?.state === 'refused' && step.type !== 'effect'
+}

@@ -1,0 +1,123 @@
+/**
+ * Failures: the transactions and memos that have failed in one attempt.
+ *
+ * A handler that catches such a failure and takes another step, such as a refund, has chosen a path. The failure is stored
+ * before that step begins, so a continuation gets it again and the failed step cannot succeed beside the refund. (I12)
+ *
+ * @module
+ */
+
+import type { StepRecord, StepType } from '../../../contracts/store/job.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { type EffectPort, writeStep } from '../../effect/record.ts'
+import { failureRow } from './failure-rows.ts'
+import type { StartedStep, StepHistory } from './history.ts'
+import { decodeThrown, encodeThrown } from './thrown.ts'
+
+interface Failure {
+  readonly step: StartedStep
+  readonly error: unknown
+  /** How many steps the handler had started before the failure. */
+  readonly startedBefore: number
+  /** Undefined if the error is never stored. */
+  readonly row: { readonly type: StepType; readonly text: string } | undefined
+  /** Resolves when the failure is stored. */
+  stored: Promise<unknown> | undefined
+}
+
+export class StepFailures {
+  readonly #port: EffectPort
+  readonly #history: StepHistory
+  readonly #all: Failure[] = []
+  #rows: number
+
+  constructor(port: EffectPort, history: StepHistory) {
+    this.#port = port
+    this.#history = history
+    this.#rows = history.failureRows
+  }
+
+  get isEmpty(): boolean {
+    return this.#all.length === 0
+  }
+
+  /** The step has run, and has committed nothing. An outage or a stop passes, so its error is not stored. */
+  failed(step: StartedStep, type: StepType, error: unknown): void {
+    const passes = (isOnceError(error) && error.retryable) || this.#port.held.stopped !== undefined
+    // Encoded now, because the handler may change the error.
+    this.#add(step, error, passes ? undefined : { type, text: encodeThrown(error) })
+  }
+
+  /** The history has refused to run the step. */
+  refused(step: StartedStep, error: unknown): void {
+    this.#add(step, error, undefined)
+  }
+
+  /** The error that an earlier attempt stored. @throws {OnceError} RESULT_UNAVAILABLE. */
+  repeated(step: StartedStep, { result }: StepRecord): unknown {
+    const error = decodeThrown(result)
+    this.#add(step, error, undefined, Promise.resolve())
+    return error
+  }
+
+  /** Resolves when every failure so far is stored. The next step must not begin earlier. */
+  async store(): Promise<void> {
+    const unstored = this.#all.find(({ row, stored }) => row === undefined && stored === undefined)
+    // With an order, the next step itself keeps the failed one from running again. Without one, nothing would.
+    if (unstored !== undefined && !this.#history.isOrdered) throw unstored.error
+    for (const failure of this.#all) {
+      const { step, row } = failure
+      if (row !== undefined) await (failure.stored ??= this.#write(step, row.type, row.text))
+    }
+  }
+
+  /**
+   * The handler has ended by throwing `error`. If that is the failure of a step, the later steps only cleaned up, as in a
+   * `finally` block, and the next attempt may run the step again.
+   *
+   * @throws {OnceError} STEP_CHANGED if a stored failure has led the handler to another path this time. TOO_BUSY
+   *   in the place of a refusal that the next attempt will not meet.
+   */
+  async forget(error: unknown): Promise<void> {
+    const failure = this.#all.findLast((one) => one.error === error)
+    if (failure === undefined) return
+    const { step, stored, startedBefore } = failure
+    const { unreached, startedCount, isOrdered } = this.#history
+    if (unreached !== undefined && step.stored !== undefined) throw leftPath(step.name, unreached)
+    const isBlocked = stored !== undefined || (isOrdered && startedCount > startedBefore)
+    if (!isBlocked || unreached !== undefined) return
+    if (startedCount > startedBefore) reportForgotten(this.#port, step.name)
+    // If the write fails, the next attempt ends in the same way and repeats it.
+    await this.#write(step, 'forgotten', null).catch(() => {})
+    // STEP_CHANGED is not retryable, so a runner would drop a job whose next attempt works.
+    if (isOnceError(error, 'STEP_CHANGED')) throw runsNextTime(step.name)
+  }
+
+  #add(step: StartedStep, error: unknown, row: Failure['row'], stored?: Promise<unknown>): void {
+    this.#all.push({ step, error, row, stored, startedBefore: this.#history.startedCount })
+  }
+
+  #write(step: StartedStep, what: StepType | 'forgotten', text: string | null): Promise<unknown> {
+    this.#rows += 1
+    return writeStep(this.#port, failureRow(step, this.#rows, what, text))
+  }
+}
+
+function runsNextTime(name: string): OnceError {
+  const what = `Step "${name}" failed in an earlier attempt, and runs again in the next one`
+  return new OnceError('TOO_BUSY', what, { hint: 'Retry with the same key.' })
+}
+
+function leftPath(failed: string, unreached: string): OnceError {
+  const what = `step "${unreached}" is stored, but the code throws the stored failure of "${failed}" without reaching it`
+  const hint = 'A stored failure has lost its class: test its `code` or `name` instead of using instanceof.'
+  return new OnceError('STEP_CHANGED', what, { hint })
+}
+
+/** A `catch` block that refunds and throws the error again looks the same as a `finally` block. */
+function reportForgotten({ reporter, operationId }: EffectPort, name: string): void {
+  const cause = `Step "${name}" of operation ${operationId} failed and will run again, because its handler threw that error after further steps`
+  const next =
+    'If those steps compensate for the failure, as a refund does, return rejected() after them instead of throwing'
+  reporter.report('failure-forgotten', `${cause}. ${next}`, name)
+}

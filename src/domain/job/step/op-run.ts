@@ -1,0 +1,272 @@
+/**
+ * Op run: the steps of one attempt. It starts each step, and keeps the handler on the path that the operation has taken.
+ *
+ * @module
+ */
+
+import type { StepRecord } from '../../../contracts/store/job.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { handled } from '../../../shared/forgotten.ts'
+import { EffectRefused } from '../../effect/failure.ts'
+import type { Delivery, EffectOptions } from '../../effect/options.ts'
+import { performEffect } from '../../effect/perform.ts'
+import { type EffectPort, readAgain, writeStep } from '../../effect/record.ts'
+import { effectSettings } from '../../effect/settings.ts'
+import type { HeldLease } from '../../lease/lease.ts'
+import { decodeOutcome, encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { checkedResource, RESOURCE_STEP } from '../../operation/resource.ts'
+import type { WorkContext } from '../../transaction/context.ts'
+import { handlerKey } from '../../transaction/downstream-key.ts'
+import { refuseNestedStep, runStep } from '../../transaction/running.ts'
+import type { Watch } from '../../transaction/watch.ts'
+import type { OwnerEngine } from '../encrypted.ts'
+import type { StepTransactionOptions } from '../settings.ts'
+import { isFailure } from './failure-rows.ts'
+import { StepFailures } from './failures.ts'
+import { nextTurn, type StartedStep, type StepHistory } from './history.ts'
+import { type AttemptState, type Op, OpOf } from './op.ts'
+import { refuseRejected, runStepTransaction } from './transaction.ts'
+
+/** An attempt's op, and how it has gone. */
+export class OpRun<Tx> implements AttemptState {
+  readonly op: Op<Tx>
+  /** The stored name, after the handler has called `op.resource`. */
+  resource: string | undefined
+  uncaught: unknown
+  readonly #engine: OwnerEngine<Tx>
+  readonly #held: HeldLease
+  readonly #history: StepHistory
+  readonly #port: EffectPort
+  readonly #failures: StepFailures
+  /** Restarted by each step that ends. */
+  readonly #watch: Watch
+  #openEffects = 0
+  #suspended: Error | undefined
+  #ended = false
+  /** Steps that have been started and have not ended. */
+  #open = 0
+  #onIdle: (() => void) | undefined
+
+  constructor(
+    engine: OwnerEngine<Tx>,
+    held: HeldLease,
+    history: StepHistory,
+    watch: Watch,
+    facts: { readonly key: string; readonly version: number; readonly retentionMs: number },
+  ) {
+    this.#engine = engine
+    this.#held = held
+    this.#history = history
+    this.#watch = watch
+    const { id } = held.lease
+    const { store, reporter, outcomeBytesMax } = engine
+    this.#port = {
+      operationId: id,
+      held,
+      store: store.jobs,
+      reporter,
+      resultBytesMax: outcomeBytesMax,
+      retentionMs: facts.retentionMs,
+    }
+    this.#failures = new StepFailures(this.#port, history)
+    this.op = new OpOf<Tx>(this, held, facts, {
+      transaction: (name, work, options) => this.#counted(this.#transaction(name, work, options)),
+      effect: (name, options) => this.#counted(held.pending.add(this.#effect(name, options))),
+      memo: (name, compute) => this.#counted(this.#memo(name, compute)),
+      resource: (name) => this.#counted(this.#resource(name)),
+      downstreamKey: (name) => handlerKey(id, name),
+    })
+  }
+
+  /** Why a step of this attempt is neither done nor refused, even if the handler caught the error. */
+  get suspended(): Error | undefined {
+    return this.#suspended
+  }
+
+  /** Refuses acts that come after the handler has ended. */
+  end(): void {
+    this.#ended = true
+    this.#watch.end()
+  }
+
+  /** The handler has ended by throwing `error`. @throws {OnceError} STEP_CHANGED. */
+  async threw(error: unknown): Promise<void> {
+    await this.#failures.forget(this.uncaught ?? error)
+  }
+
+  get isInEffect(): boolean {
+    return this.#openEffects > 0
+  }
+
+  get isBegun(): boolean {
+    return this.#history.hasBegun
+  }
+
+  /** Whether no step is left that the handler has started and not waited for. */
+  get isIdle(): boolean {
+    return this.#open === 0
+  }
+
+  idle(): Promise<void> {
+    return this.isIdle
+      ? Promise.resolve()
+      : new Promise((resolve) => {
+          this.#onIdle = resolve
+        })
+  }
+
+  /**
+   * The handler gets its own promise, so a failed step that it does not await is still an unhandled rejection. A stop
+   * is excepted: it is not the step's failure, and the operation reports it.
+   */
+  #counted<T>(step: Promise<T>): Promise<T> {
+    this.#open += 1
+    const answer: Promise<T> = step.then(
+      (value) => {
+        this.#closed()
+        return value
+      },
+      (error: unknown) => {
+        this.#closed()
+        if (this.#held.stopped !== undefined) void handled(answer)
+        throw error
+      },
+    )
+    return answer
+  }
+
+  #closed(): void {
+    this.#open -= 1
+    if (!this.#ended) this.#watch.restart()
+    if (this.#open === 0) this.#onIdle?.()
+  }
+
+  async #transaction<T>(
+    name: string,
+    work: (context: Required<WorkContext<Tx>>) => unknown,
+    options?: StepTransactionOptions,
+  ): Promise<T> {
+    if (typeof work !== 'function') throw inOwnWords(new TypeError('op.transaction takes a name and a work function'))
+    const started = this.#start(name, 'transaction')
+    if (this.#mustAdmit(started)) await this.#admit(started)
+    if (started.stored !== undefined) return decoded(started.stored) as T
+    try {
+      return decoded(await runStepTransaction(this.#engine, this.#held, started, work, options)) as T
+    } catch (error) {
+      // The step may have committed, so the handler must not continue as if it had failed.
+      if (isOnceError(error, 'COMMIT_UNRESOLVED')) this.#suspended ??= error
+      else this.#failures.failed(started, 'transaction', error)
+      throw error
+    }
+  }
+
+  async #effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result> {
+    const settings = effectSettings(name, options)
+    const started = this.#start(name, 'effect')
+    if (this.#mustAdmit(started)) await this.#admit(started, settings.delivery)
+    const { stored } = started
+    const { reconcile } = settings
+    this.#openEffects += 1
+    try {
+      if (stored?.effect !== undefined && stored.effect.requestHash !== settings.requestHash) {
+        throw new OnceError('STEP_CHANGED', `Effect "${name}" was started with another request`)
+      }
+      const step = this.#failures.isEmpty ? started : { ...started, followsFailure: true }
+      return (await performEffect<Request, Result>(this.#port, step, {
+        ...settings,
+        call: (request, context) => runStep(this, () => settings.call(request, context)),
+        reconcile: reconcile && ((request, context) => runStep(this, () => reconcile(request, context))),
+      })) as Result
+    } catch (error) {
+      // A handler may continue only after a refusal. After any other error the effect may have happened.
+      if (!(error instanceof EffectRefused)) this.#suspended ??= error as Error
+      throw error
+    } finally {
+      this.#openEffects -= 1
+    }
+  }
+
+  async #memo<T>(name: string, compute: () => unknown): Promise<T> {
+    if (typeof compute !== 'function') throw inOwnWords(new TypeError('op.memo takes a name and a function'))
+    const started = this.#start(name, 'memo')
+    if (this.#mustAdmit(started)) await this.#admit(started)
+    if (started.stored !== undefined) return decoded(started.stored) as T
+    let result: string | null
+    try {
+      result = encodeOutcome(refuseRejected(await runStep(this, compute)), this.#engine.outcomeBytesMax)
+    } catch (error) {
+      this.#failures.failed(started, 'memo', error)
+      throw error
+    }
+    const step = {
+      name,
+      position: started.position,
+      type: 'memo',
+      state: 'done',
+      result,
+      resultVersion: OUTCOME_VERSION,
+    } as const
+    try {
+      return decoded((await writeStep(this.#port, step)) === 'stored' ? step : await readAgain(this.#port, name)) as T
+    } catch (error) {
+      // The value may be stored, so the handler must not continue as if the step had failed.
+      this.#suspended ??= error as Error
+      throw error
+    }
+  }
+
+  async #resource(name: string): Promise<void> {
+    checkedResource(name)
+    this.resource = await this.#memo<string>(RESOURCE_STEP, () => name)
+  }
+
+  #start(name: string, type: StepRecord['type']): StartedStep {
+    if (this.#ended) throw new OnceError('LEASE_LOST', 'A step was started after its handler had ended')
+    refuseNestedStep(this)
+    this.#held.check()
+    if (this.#held.stopped !== undefined) throw this.#held.stopped
+    // An operation that is to be given back does nothing more, even if its handler caught the error.
+    if (this.#suspended !== undefined) throw this.#suspended
+    try {
+      return this.#history.start(name, type)
+    } catch (error) {
+      if (this.#history.isShared && isOnceError(error)) this.#suspended = error
+      throw error
+    }
+  }
+
+  #mustAdmit(started: StartedStep): boolean {
+    return !this.#failures.isEmpty || isFailure(started.stored) || this.#history.mustAdmit(started)
+  }
+
+  /** Resolves when the step may go on. Throws its stored failure, if it has one. */
+  async #admit(started: StartedStep, delivery?: Delivery): Promise<void> {
+    const history = this.#history
+    const { stored } = started
+    // Parallel branches pass their stored steps first, as they did while the step was running.
+    if (isFailure(stored)) await nextTurn()
+    try {
+      if (history.mustAdmit(started)) await history.admit(started, delivery)
+    } catch (error) {
+      // A handler of its own steps may catch the refusal, and can then take no other path than the stored one. Another
+      // handler must not go on, for example to a second provider.
+      if (history.isShared) this.#suspended ??= error as Error
+      else this.#failures.refused(started, error)
+      throw this.#suspended ?? error
+    }
+    let failure: unknown
+    try {
+      if (isFailure(stored)) failure = this.#failures.repeated(started, stored)
+      else if (stored?.state !== 'done' && stored?.state !== 'refused') await this.#failures.store()
+    } catch (error) {
+      this.#suspended ??= error as Error
+    }
+    if (this.#suspended !== undefined) throw this.#suspended
+    if (isFailure(stored)) throw failure
+  }
+}
+
+function decoded({ result, resultVersion }: Pick<StepRecord, 'result' | 'resultVersion'>): unknown {
+  return decodeOutcome({ outcome: result, outcomeVersion: resultVersion })
+}

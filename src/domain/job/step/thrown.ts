@@ -1,0 +1,84 @@
+/**
+ * Thrown: the error of a step as JSON text, and back. A handler decides by fields such as `code` or `cause.code`, so plain
+ * fields are kept. The class, the stack and objects of other classes are lost.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../shared/errors.ts'
+
+/** Largest text, UTF-8 bytes. Shallow fields are copied first, so the deep ones are those that do not fit. */
+export const THROWN_BYTES_MAX = 16_384
+const CHARS_MAX = 1_000
+const MEMBERS_MAX = 100
+const DEPTH_MAX = 6
+/** Room for the text around the value. */
+const FRAME_BYTES = 32
+
+/** Fields of an error that may be inherited or not enumerable. */
+const USUAL = ['name', 'code', 'status', 'message', 'cause', 'errors']
+/** Errors of HTTP clients hold the credentials of their request in these. */
+const LEFT_OUT = /^(__proto__|stack|config|headers|auth|authorization|password)$/i
+
+type Fields = Record<string, unknown>
+
+interface Member {
+  readonly into: Fields | unknown[]
+  readonly name: string
+  readonly parents: readonly object[]
+}
+
+/** Never throws. */
+export function encodeThrown(thrown: unknown): string {
+  const root: Fields = {}
+  const waiting: Member[] = [{ into: root, name: thrown instanceof Error ? 'error' : 'value', parents: [] }]
+  let bytesLeft = THROWN_BYTES_MAX - FRAME_BYTES
+  for (const { into, name, parents } of waiting) {
+    try {
+      const parent = parents.at(-1)
+      const value: unknown = parent === undefined ? thrown : Reflect.get(parent, name)
+      const copy = emptyCopy(value, parents)
+      const bytes = Buffer.byteLength(JSON.stringify([name, copy]))
+      if (copy === undefined || bytes > bytesLeft) continue
+      bytesLeft -= bytes
+      if (Array.isArray(into)) into.push(copy)
+      else into[name] = copy
+      if (typeof copy !== 'object' || copy === null) continue
+      const inside = { into: copy as Fields, parents: [...parents, value as object] }
+      waiting.push(...namesOf(value as object).map((member) => ({ ...inside, name: member })))
+    } catch {
+      // A getter or a proxy has thrown, and only its field is lost.
+    }
+  }
+  return JSON.stringify(root)
+}
+
+/** @throws {OnceError} RESULT_UNAVAILABLE. */
+export function decodeThrown(text: string | null): unknown {
+  try {
+    const { error, value } = JSON.parse(text ?? '') as { readonly error?: Fields; readonly value?: unknown }
+    if (error === undefined) return value
+    const { name = 'Error', message, cause, ...fields } = error
+    const made = new Error(typeof message === 'string' ? message : '', cause === undefined ? undefined : { cause })
+    return Object.assign(Object.defineProperty(made, 'name', { value: name, writable: true }), fields)
+  } catch {
+    throw new OnceError('RESULT_UNAVAILABLE', 'The stored failure of a step cannot be read')
+  }
+}
+
+/** A scalar, or an object or array without its members; undefined if the value is not kept. */
+function emptyCopy(value: unknown, parents: readonly object[]): unknown {
+  if (typeof value === 'string') return value.slice(0, CHARS_MAX)
+  if (value === null || typeof value === 'boolean' || Number.isFinite(value)) return value
+  if (typeof value !== 'object' || parents.length > DEPTH_MAX || parents.includes(value)) return undefined
+  if (Array.isArray(value)) return []
+  const prototype: unknown = Object.getPrototypeOf(value)
+  const isPlain = prototype === Object.prototype || prototype === null
+  return isPlain || value instanceof Error || parents.length === 0 ? {} : undefined
+}
+
+function namesOf(value: object): readonly string[] {
+  const own = Object.keys(Array.isArray(value) ? value.slice(0, MEMBERS_MAX) : value)
+  const usual = Array.isArray(value) ? [] : USUAL.filter((name) => name in value)
+  return [...new Set([...usual, ...own])].filter((name) => !LEFT_OUT.test(name)).slice(0, MEMBERS_MAX)
+}
