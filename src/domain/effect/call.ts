@@ -14,6 +14,9 @@ import { type Classified, classifyFailure, isAnswerKind } from './provider/index
 import type { EffectSettings } from './settings.ts'
 import { type Caller, reportClassify, reportFailure, reportReconcile, reportSlow, reportSuccess } from './trouble.ts'
 
+/** The usual hint of TOO_BUSY advises a retry, which only the delivery may decide. */
+const SLOW = 'Check the provider, or raise timeoutMs of the effect.'
+
 export type CallEnd =
   | { readonly kind: 'result'; readonly value: unknown }
   | { readonly kind: 'failed'; readonly failure: Classified; readonly error: unknown }
@@ -114,7 +117,9 @@ async function inTime<T>(
   try {
     const ended = await Promise.race([bounded(running, timeoutMs), aborted(controller.signal)])
     if (ended.kind === 'done') return ended.value
-    const tooLate = new OnceError('TOO_BUSY', `The call got no answer within ${timeoutMs} ms (timeoutMs)`)
+    const tooLate = new OnceError('TOO_BUSY', `The call got no answer within ${timeoutMs} ms (timeoutMs)`, {
+      hint: SLOW,
+    })
     controller.abort(tooLate)
     throw tooLate
   } catch (error) {

@@ -44,6 +44,12 @@ export interface RefusedEffect extends Refusal {
   readonly effect: string
 }
 
+interface SuspendedOptions {
+  readonly message?: string
+  readonly cause?: unknown
+  readonly isApplied?: boolean
+}
+
 /**
  * The operation cannot go on now and is given back: the provider is not available (`processing`), or the fate or the
  * result of the effect is not known (`unknown`). Never an outcome, even when the handler catches it.
@@ -55,13 +61,15 @@ export class Suspended extends Error {
   readonly dueInMs: number | null
   /** A code or a name, for people. */
   readonly reason: string
+  /** The effect has happened, and only its result is missing. */
+  readonly isApplied: boolean
 
   constructor(
     effect: string,
     state: 'processing' | 'unknown',
     dueInMs: number | null,
     reason: string,
-    { message, cause }: { readonly message?: string; readonly cause?: unknown } = {},
+    { message, cause, isApplied = false }: SuspendedOptions = {},
   ) {
     const text = message ?? `effect "${effect}" is ${state === 'unknown' ? 'unknown' : 'not done yet'}: ${reason}`
     super(text)
@@ -72,6 +80,7 @@ export class Suspended extends Error {
     this.state = state
     this.dueInMs = dueInMs
     this.reason = reason
+    this.isApplied = isApplied
     Object.defineProperty(this, SUSPENDED, { value: true })
   }
 

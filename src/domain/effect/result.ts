@@ -109,5 +109,5 @@ function storedResult({ outcome, outcomeVersion }: EncodedOutcome): StoredResult
 /** A missing result suspends the operation in the same way as an unknown effect. */
 function missing(name: string, why: string, dueInMs: number | null, cause?: unknown): Suspended {
   const message = `effect "${name}" has happened, but ${why}`
-  return new Suspended(name, 'unknown', dueInMs, `${name}: ${why}`, { message, cause })
+  return new Suspended(name, 'unknown', dueInMs, `${name}: ${why}`, { message, cause, isApplied: true })
 }

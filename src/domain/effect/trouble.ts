@@ -45,7 +45,9 @@ export function reportFailure(caller: Caller, effect: Effect, failure: Classifie
   failing.set(reporter, causes.set(effect.name, first))
   const about = code === first ? effect.name : `${effect.name} ${code}`
   const cause = `The call of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
-  reporter.trouble('provider-failed', isOnceError(error) ? cause : `${cause}. ${cureOf(failure)}`, about)
+  const cure = isOnceError(error) ? '' : `. ${cureOf(failure)}`
+  const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
+  reporter.trouble('provider-failed', cause + cure + doubt, about)
 }
 
 function cureOf({ kind, status, codes }: Classified): string {

@@ -11,7 +11,10 @@ import { type RefusedEffect, Suspended } from '../effect/failure.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/words.ts'
 import { finisherOf, LeftToCaller } from '../operation/caller.ts'
 import { named, type Subject } from '../operation/subject.ts'
+
 export const PAYMENT_DECLINED = 402
+const NOT_APPLIED =
+  '--not-applied instead of --found allows a second call: use it only if the first did not happen and can no longer arrive'
 
 /** Reports an operation that was given back and now waits for a person or a provider. Its caller does not learn what to do. */
 export function reportWaiting(reporter: Reporter, subject: Subject, release: Release, cause: unknown): void {
@@ -46,23 +49,30 @@ function reportParked(reporter: Reporter, subject: Subject, why: string): void {
   reporter.trouble('job-parked', `${named(subject)} is parked, because ${why}. ${next}`, subject.kind ?? '')
 }
 
-function reportUnknown(reporter: Reporter, subject: Subject, { effect, message, dueInMs }: Suspended): void {
+function reportUnknown(reporter: Reporter, subject: Subject, cause: Suspended): void {
+  const { effect, message, dueInMs, isApplied } = cause
   const resolve = commandOf(`resolve ${subject.id} --effect ${effect} --found JSON`)
-  const next = `look the call up at the provider (${LIST} shows its key) and run ${resolve}; use --not-applied instead of --found if it did not happen`
+  const next = `look the call up at the provider (${LIST} shows its key) and run ${resolve}`
   if (dueInMs === null) {
-    reporter.trouble('effect-unknown', `${named(subject)} needs a person: ${message}. To continue, ${next}`, effect)
+    const other = isApplied ? '' : `. ${NOT_APPLIED}`
+    reporter.trouble(
+      'effect-unknown',
+      `${named(subject)} needs a person: ${message}. To continue, ${next}${other}`,
+      effect,
+    )
     return
   }
   const when = subject.kind === null ? 'with the next retry' : `in ${Math.ceil(dueInMs / 1_000)} s`
   const waits = `${named(subject)} waits: ${message}. The provider is asked again ${when}`
-  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner, ${next}`, effect)
+  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner if it has happened, ${next}`, effect)
 }
 
 /** Reports a job that ends as rejected while no caller reads its outcome. A declined payment is ordinary business. */
 export function reportRefused(reporter: Reporter, job: string, { effect, status, codes }: RefusedEffect): void {
   if (status === PAYMENT_DECLINED) return
   const cause = `the provider refused effect "${effect}" (${statusAndCodes(status, codes) || 'by classify'})`
-  const next = 'Correct the request and start a job with a new key, or catch EffectRefused if this is expected'
+  const next =
+    'Earlier steps stay, and a job with a new key would repeat them. Correct the request, or catch EffectRefused if this is expected'
   reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`)
 }
 

@@ -8,6 +8,7 @@ import {
   createOnce,
   type EffectOptions,
   type KindOptions,
+  OnceError,
   providers,
   type Warning,
   type WorkerEvent,
@@ -64,6 +65,20 @@ describe.concurrent('without a listener of the part', () => {
 
   test.each<[string, string, Options, RegExp]>([
     ['a handler throws', 'job-failed', { handler: fail }, /Job "bill" .* RangeError at job\/warnings.test.ts/],
+    [
+      'an at-most-once call times out',
+      'provider-failed',
+      charging({ call: never, timeoutMs: 100 }),
+      /\(timeoutMs\)\. Check the provider, .* do not repeat it by hand/,
+    ],
+    [
+      'a call throws a retryable error of this package',
+      'provider-failed',
+      charging({ call: () => Promise.reject(new OnceError('TOO_BUSY', 'Slow')) }),
+      /Slow\. \[TOO_BUSY\]\. It may have taken effect/,
+    ],
+    ['a result is lost', 'effect-unknown', charging({}), /--not-applied .* allows a second call/],
+    ['a charge has no storable result', 'effect-unknown', charging({ call: () => 1n }), /^(?!.*not-applied).*--found/],
     ['an effect has a wrong option', 'job-failed', charging({ delivery: 'reconciled' }), /needs reconcile/],
     [
       'a job fails too often',

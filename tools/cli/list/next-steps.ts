@@ -81,7 +81,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
 
 export function resolveStep(id = 'ID', effect = 'NAME'): NextStep {
   return [
-    'Look up a call without a known result at the provider, then store its result',
+    'Look up a call without a known result at the provider, then store its result. --not-applied allows a second call, so wait until the first can no longer arrive',
     actCommand(`resolve ${id} --effect ${effect} --found JSON`),
     actCommand(`resolve ${id} --effect ${effect} --not-applied`),
   ]

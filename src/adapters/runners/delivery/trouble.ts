@@ -87,7 +87,8 @@ class RunnerTrouble<Job> {
   }
 
   #notTriedAgain(reporter: Reporter, job: Job, error: OnceError): void {
-    const message = `${this.#nameOf(job)} is not tried again: ${causeOf(error)}. Fix the cause and add the job again`
+    const next = 'Fix the cause before you add the job again; under another key its finished work would be repeated'
+    const message = `${this.#nameOf(job)} is not tried again: ${causeOf(error)}. ${next}`
     reporter.trouble('job-poison', message, `${this.#nameOf(job)} ${error.code}`)
   }
 

@@ -8,7 +8,7 @@
  */
 
 import { causeOf, wordsOf } from '../../../shared/cause.ts'
-import { isOnceError } from '../../../shared/errors.ts'
+import { ERRORS, isOnceError, type OnceError } from '../../../shared/errors.ts'
 import { codesIn, readBody } from './body.ts'
 import { answerOf } from './failure.ts'
 import type { ProviderProfile } from './profile.ts'
@@ -30,7 +30,7 @@ const VOCABULARY: ReadonlySet<string> = new Set(
 
 /** For example `HTTP 401 invalid_request_error, "Invalid API Key provided ..."`. */
 export function failureWords(profile: ProviderProfile, error: unknown): string {
-  if (isOnceError(error)) return error.message
+  if (isOnceError(error)) return withoutRetry(error)
   const answer = answerOf(error)
   if (answer === undefined) return wordsOf(error) ?? causeOf(error)
   const body = readBody(answer.body)
@@ -54,6 +54,11 @@ export function thrownWords(error: unknown): string {
 export function statusAndCodes(status: number | null, codes: readonly string[]): string {
   const shown = [...new Set(codes)].filter((code) => CODE.test(code)).slice(0, CODES_MAX)
   return (status === null ? shown : [`HTTP ${status}`, ...shown]).join(' ')
+}
+
+/** The usual hint of a retryable error advises a retry with the same key, and a provider may take no keys. */
+function withoutRetry({ message, hint, code, retryable }: OnceError): string {
+  return retryable && hint === ERRORS[code].hint ? message.replace(` ${hint}`, '') : message
 }
 
 function harmlessStart(message: string): string {
