@@ -16,7 +16,7 @@ components:
       schema: { type: string, minLength: 1, maxLength: 257 }
   headers:
     IdempotentReplayed:
-      description: Present on the answer to a repeat.
+      description: Present on the response to a retry.
       schema: { type: string, enum: ["true"] }
     IdempotencyRetention:
       description: Seconds for which a repeat of this request is still recognised. A later repeat runs again.
@@ -49,7 +49,7 @@ components:
           {
             type: [array, "null"],
             items: { type: string },
-            description: "With showDifferences, the paths of the members that differ; null if they are not known",
+            description: "With showDifferences, the paths of the fields that differ; null if they are not known",
           }
         reason: { type: string, enum: [malformed, multiple, too-long, weak] }
         operation_ref: { type: string, pattern: "^op_2?[A-Za-z0-9_-]{22}$" }

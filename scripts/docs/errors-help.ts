@@ -41,25 +41,25 @@ npx --no effectively-once list --only operations --state processing
 \`\`\``,
 
   COMMIT_UNRESOLVED: `
-**Cause.** The connection to the database broke after \`COMMIT\` was sent and before the answer arrived, and the database could
+**Cause.** The connection to the database broke after \`COMMIT\` was sent and before its result arrived, and the database could
 not be asked in time.
 
 **What to do.** Retry with the same key, or run the same command again. Never use a new key: the first attempt may have
 committed.`,
 
   OUTCOME_UNKNOWN: `
-**Cause.** A call to a provider got no clear answer, and the effect may not be repeated: \`reconcile\` has no answer yet, or there
+**Cause.** A call to a provider got no clear response, and the effect may not be repeated: \`reconcile\` has no result yet, or there
 is none.
 
 **What to do.** Find the operation and the provider's key:
 
 ${LIST}
 
-Look that key up at the provider. Then store what you found:
+Look that key up at the provider. Then store what you found, with the id from \`list\` in \`$ID\`:
 
 \`\`\`sh
-npx --no effectively-once resolve ID --effect charge --found '{"id":"ch_1"}' --actor ann --reason 'found in the dashboard'
-npx --no effectively-once resolve ID --effect charge --not-applied --actor ann --reason 'not in the dashboard'
+npx --no effectively-once resolve "$ID" --effect charge --found '{"id":"ch_1"}' --actor ann --reason 'found in the dashboard'
+npx --no effectively-once resolve "$ID" --effect charge --not-applied --actor ann --reason 'not in the dashboard'
 \`\`\`
 
 Then the operation continues: a job by itself, everything else with the next retry. Never use a new key before that, because
@@ -68,7 +68,7 @@ the customer could be charged twice. [Effects](guides/effects.md) shows how \`re
   NOT_APPLIED: `
 **Cause.** An operator resolved the whole operation as not applied.
 
-**What to do.** If the work is still wanted, start it with a new key. The old key gives this answer until it expires.`,
+**What to do.** If the work is still wanted, start it with a new key. The old key gives this error until it expires.`,
 
   RESULT_UNAVAILABLE: `
 **Cause.** The operation took place, but there is no result to return:
@@ -133,11 +133,11 @@ event loop.`,
   OPERATION_PARKED: `
 **Cause.** The operation crashed its process 10 times (\`claimsMax\`) or failed 20 times (\`failuresMax\`).
 
-**What to do.** See the reason, fix the cause, and let the operation continue:
+**What to do.** See the reason, fix the cause, and let the operation continue (\`$ID\` is its id from \`list\`):
 
 \`\`\`sh
 npx --no effectively-once list --state parked
-npx --no effectively-once redrive ID --actor ann --reason 'the address was corrected'
+npx --no effectively-once redrive "$ID" --actor ann --reason 'the address was corrected'
 \`\`\`
 
 Completed steps stay done. A job then runs by itself; an HTTP request or a \`once.run\` needs a retry of its caller.`,
@@ -218,7 +218,7 @@ differs, an installed package was changed: install it again.`,
 \`default_transaction_read_only\`.
 
 **What to do.** After a [fail-over](operate/database.md#fail-overs) nothing: the connection is replaced, and a retry succeeds. If
-the error lasts, connect to the primary. This query must answer \`f\`:
+the error lasts, connect to the primary. This query must return \`f\`:
 
 \`\`\`sh
 psql "$DATABASE_URL" -c 'select pg_is_in_recovery()'

@@ -101,7 +101,7 @@ const INTRODUCTION = `# Options and events
 <!-- Generated from the docstrings in src by \`npm run docs:options\`; do not edit. -->
 
 An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
-\`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the member
+\`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the field
 \`event\`. Names of earlier versions still work: see [Upgrading](../operate/upgrading.md).
 `
 

@@ -1,5 +1,5 @@
 /**
- * Pauses between attempts: a random time that grows with each attempt, but never less than the server asked for.
+ * Backoff between attempts: a random time that grows with each attempt, but never less than the server asked for.
  *
  * @module
  */

@@ -51,7 +51,7 @@ export interface RouteRefusal extends Error {
   readonly statusCode: number
   /** Whether the same request with the same key may succeed later. */
   readonly retryable: boolean
-  /** With `showDifferences`: the paths of the members that differ, if they are known. */
+  /** With `showDifferences`: the paths of the fields that differ, if they are known. */
   readonly differences?: readonly string[]
   /** Headers of the response, such as `retry-after`. The guard sets them. */
   readonly headers: Readonly<Record<string, string>>
@@ -185,13 +185,13 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    */
   readonly fingerprint?: ((request: Req, body: FingerprintBody) => { readonly fields: unknown }) | undefined
   /**
-   * Paths of members of a JSON body, or names of a form's fields, that may change between retries, such as `sentAt`. They are
+   * Paths of fields of a JSON body, or names of a form's fields, that may change between retries, such as `sentAt`. They are
    * not compared. Default none.
    */
   readonly ignoreMembers?: readonly string[] | undefined
   /**
    * Lists the paths that differ as `differences` in the response to a reused key. Needs `secrets`. A caller with the key can then
-   * guess the first request member by member, so do not set it where strangers share a scope. Default false.
+   * guess the first request field by field, so do not set it where strangers share a scope. Default false.
    */
   readonly showDifferences?: boolean | undefined
   /** Request headers that change the meaning of the request, for example `api-version`. Default none. */
@@ -258,7 +258,7 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    * Default 30_000, or 60_000 with `mode: 'run'`; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
-  /** Warn if a handler has not answered after this time, milliseconds. Default 3_000; 100 to 86_400_000. */
+  /** Warn if a handler has not responded after this time, milliseconds. Default 3_000; 100 to 86_400_000. */
   readonly warnAfterMs?: number | undefined
   /**
    * Operations that this process handles at the same time for one tenant, over all routes; more get 503 `TOO_BUSY`.
@@ -275,14 +275,14 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    */
   readonly gate?: 'before-handler' | 'first-statement' | undefined
   /**
-   * `none`: the handler writes nothing to the database. Without it, a route that answers 2xx and has sent no statement in its
+   * `none`: the handler writes nothing to the database. Without it, a route that responds with 2xx and has sent no statement in its
    * transaction is reported once, because its writes elsewhere are not protected.
    */
   readonly writes?: 'none' | undefined
   /** Isolation level of the transaction. Default: the setting of the database. */
   readonly isolation?: Isolation | undefined
   /**
-   * Called once with the cause of each 5xx that the guard answers, and with other errors that neither the caller nor the
+   * Called once with the cause of each 5xx that the guard sends, and with other errors that neither the caller nor the
    * framework gets. Default: a warning, with repeats summed up.
    */
   readonly onError?: ((error: unknown, request: Req) => void) | undefined

@@ -307,7 +307,7 @@ export class OnceError extends Error {
   readonly hint: string
   /** The section of the documentation that explains the code. */
   readonly docs: string
-  /** With IDEMPOTENCY_KEY_REUSED: the paths of the members that differ, if they are known. That needs `secrets`. */
+  /** With IDEMPOTENCY_KEY_REUSED: the paths of the fields that differ, if they are known. That needs `secrets`. */
   declare readonly differences?: readonly string[]
 
   constructor(code: ErrorCode, message: string, options: OnceErrorOptions = {}) {

@@ -63,7 +63,7 @@ export interface EffectOptions<Request, Result> {
   readonly request: Request
   /** Makes the call. Switch off retries in the provider's client: they would not be counted. */
   readonly call: (request: Request, context: CallContext) => Promise<Result> | Result
-  /** What happens if the call gets no clear answer: `keyed`, `reconciled`, `at-most-once` or `at-least-once`. */
+  /** What happens if the call gets no clear response: `keyed`, `reconciled`, `at-most-once` or `at-least-once`. */
   readonly delivery: Delivery
   /**
    * Your own key for the provider, such as `invoice:8812`. It is passed on unchanged, and must have the length and characters
@@ -86,7 +86,7 @@ export interface EffectOptions<Request, Result> {
    */
   readonly settleAfterMs?: number | undefined
   /**
-   * How many times `reconcile` must answer `notApplied()` before the call is repeated. Default 1; use 2 for money. 1 to
+   * How many times `reconcile` must return `notApplied()` before the call is repeated. Default 1; use 2 for money. 1 to
    * 5.
    */
   readonly looks?: number | undefined
@@ -97,10 +97,10 @@ export interface EffectOptions<Request, Result> {
    * continues later. Default 10_000; 0 to 600_000.
    */
   readonly patienceMs?: number | undefined
-  /** Warn if `call` or `reconcile` has no answer after this time, milliseconds. Default 3_000; 100 to 3_600_000. */
+  /** Warn if `call` or `reconcile` has no result after this time, milliseconds. Default 3_000; 100 to 3_600_000. */
   readonly warnAfterMs?: number | undefined
   /** Classifies an error that `call` threw. Return undefined to use the rules of the profile. */
   readonly classify?: ((error: unknown) => AnswerKind | undefined) | undefined
-  /** Selects the part of the answer to store. Default: the whole answer as JSON. */
+  /** Selects the part of the response to store. Default: the whole response as JSON. */
   readonly keep?: ((result: Result) => unknown) | undefined
 }

@@ -36,7 +36,7 @@ export type ConsumerReport =
   | (About & { readonly event: 'duplicate' })
   /**
    * The id was used before with other content, so the sender has a fault. The message is in quarantine. Set an alert on this.
-   * `differences` has the paths of the members that differ, if they are known.
+   * `differences` has the paths of the fields that differ, if they are known.
    */
   | (About & { readonly event: 'mismatch'; readonly differences?: readonly string[] })
   /**
@@ -56,7 +56,7 @@ export type ConsumerReport =
       readonly event: 'quarantined'
       readonly id: string | undefined
       readonly reason: InboxQuarantineReason
-      /** With `mismatch`: the paths of the members that differ, if they are known. */
+      /** With `mismatch`: the paths of the fields that differ, if they are known. */
       readonly differences?: readonly string[]
       readonly attempts: number
       readonly errorName?: string | undefined

@@ -110,7 +110,7 @@ export interface ConsumerOptions<Tx> {
   /** Returns when a message was made, for `whenExpired`. Default: the earliest time in its properties, headers or id. */
   readonly timeOf?: ((message: ReceivedMessage) => Date | undefined) | undefined
   /**
-   * Paths of members of a JSON body that may change between deliveries of one message, such as `sentAt`. They are not compared.
+   * Paths of fields of a JSON body that may change between deliveries of one message, such as `sentAt`. They are not compared.
    * Default none.
    */
   readonly ignoreMembers?: readonly string[] | undefined
@@ -153,7 +153,7 @@ export interface ConsumerOptions<Tx> {
 
   /** Attempts before a failing message goes to quarantine. Default 10; 1 to 1_000. */
   readonly attemptsMax?: number | undefined
-  /** Pauses between attempts, with random jitter. Default 1 s to 5 min. */
+  /** Backoff between attempts, with random jitter. Default 1 s to 5 min. */
   readonly backoff?: Partial<Backoff> | undefined
   /** Isolation level of the transactions. Default: the setting of the database, usually `read committed`. */
   readonly isolation?: Isolation | undefined

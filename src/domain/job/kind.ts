@@ -58,7 +58,7 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
    */
   readonly encryption?: EncryptionKeys | undefined
   /**
-   * Paths of members of the payload that may change between two starts of one job, such as `sentAt`. They are not compared.
+   * Paths of fields of the payload that may change between two starts of one job, such as `sentAt`. They are not compared.
    * Default none.
    */
   readonly ignoreMembers?: readonly string[] | undefined

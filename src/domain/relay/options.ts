@@ -46,7 +46,7 @@ export interface RelayOptions {
    * does. Default false.
    */
   readonly stopKeyOnQuarantine?: boolean | readonly string[] | undefined
-  /** Pauses between attempts to publish a message, and between attempts to connect. Default 1 s to 5 min. */
+  /** Backoff between attempts to publish a message, and between attempts to connect. Default 1 s to 5 min. */
   readonly backoff?: Backoff | undefined
   /** How long `stop` waits for confirmations, milliseconds. Default: `publishTimeoutMs`; 0 to 600_000. */
   readonly stopTimeoutMs?: number | undefined

@@ -27,7 +27,7 @@ interface EraseFlags extends ActFlags {
 }
 
 const NEXT: Readonly<Record<NotErased['reason'], string>> = {
-  processing: 'wait until it has finished; list shows whether it stands still',
+  processing: 'wait until it has finished; list shows whether it is stuck',
   unknown: 'check its call at the provider, then resolve it',
   parked: 'redrive or resolve it',
   provisional: 'its resolve can still be undone; it becomes final with the first purge after 24 hours',

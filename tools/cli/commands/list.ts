@@ -1,5 +1,5 @@
 /**
- * `effectively-once list`: shows everything that stands still, and why.
+ * `effectively-once list`: shows all stuck work, and why.
  *
  * @module
  */
@@ -28,9 +28,7 @@ const ROWS = 100
 const OVERVIEW_ROWS = 10
 
 export function list(program: Command, io: CliIo): void {
-  onceOptions(
-    program.command('list').description('list everything that stands still, with the cause and the next step'),
-  )
+  onceOptions(program.command('list').description('list all stuck work, with the cause and the next step'))
     .addOption(new Option('--only <list>', 'show only this list (default: all)').choices(PLACES))
     .option('--state <state...>', `show only operations in these states: ${STATES.join(', ')}`)
     .option('--limit <n>', 'rows of each list (default: 10, or 100 with a filter or --json; at most 1000)', wholeNumber)

@@ -159,7 +159,7 @@ async function rejectionAgain({ world, settings, say }: Stage): Promise<boolean>
   const first = await placeOrder(world, settings.schema, 'eve-checkout-1', request)
   const second = await placeOrder(world, settings.schema, 'eve-checkout-1', request)
   const rows = await world.query(`select count(*)::int as n from "${settings.schema}".orders where customer = 'eve'`)
-  const how = second.replayed ? 'the stored answer' : 'RUN AGAIN'
+  const how = second.replayed ? 'the stored response' : 'RUN AGAIN'
   say(`   First: ${first.rejection?.code ?? first.state}. Again: ${second.rejection?.code ?? second.state}, ${how}.`)
   return (
     first.state === 'rejected' &&

@@ -22,7 +22,7 @@ export interface RabbitConnectOptions {
   readonly topology?: Topology | undefined
   /** Time limit for connecting, and for opening and preparing a channel, milliseconds. Default 10_000; 1 to 600_000. */
   readonly openTimeoutMs?: number | undefined
-  /** Pauses between attempts to connect, with random jitter, as `{ minMs, maxMs }`. Default 100 to 10_000. */
+  /** Backoff between attempts to connect, with random jitter, as `{ minMs, maxMs }`. Default 100 to 10_000. */
   readonly reconnect?: Backoff | undefined
 }
 

@@ -25,7 +25,7 @@ export interface IntentOptions<Job> {
   readonly key: (job: Job) => string | undefined
   /** Every value that changes the effect, as plain JSON data. Default: the job's data. */
   readonly payload?: ((job: Job) => unknown) | undefined
-  /** Paths of members of the payload that may change between deliveries, such as `enqueuedAt`. Default none. */
+  /** Paths of fields of the payload that may change between deliveries, such as `enqueuedAt`. Default none. */
   readonly ignoreMembers?: readonly string[] | undefined
   /**
    * Returns when the work was made, for `whenExpired`. Default: the time in a key that is a UUIDv7 or a ULID, or else the
