@@ -27,6 +27,8 @@ export interface Provided {
 
 const NEWEST_PACKAGES = {
   '@hono/node-server': '2.1.13',
+  '@mikro-orm/core': '7.2.5',
+  '@mikro-orm/postgresql': '7.2.5',
   amqplib: '2.4.4',
   bullmq: '6.9.0',
   'graphile-worker': '0.18.0',

@@ -47,7 +47,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     runs: (file) =>
       OF_SERVERS.test(file) ||
       OF_PROCESSES.test(file) ||
-      /\/(demo-memory|keyed-route|restart)\.|^http\/processes\./.test(file),
+      /\/(demo-memory|keyed-route|mikro-orm|restart)\.|^http\/processes\./.test(file),
   },
   stores: {
     needs: ['node26', 'postgres18'],

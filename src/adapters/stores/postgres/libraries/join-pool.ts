@@ -11,6 +11,7 @@ import type { PgPool } from '../connection/handle.ts'
 import { poolInside } from '../guarded/guarded-pool.ts'
 import { isKnex, joinKnex } from './knex.ts'
 import { isMikroOrm, joinMikroOrm } from './mikro-orm.ts'
+import { isMikroOrm7, joinMikroOrm7 } from './mikro-orm-7.ts'
 import { isPrisma, joinPrisma } from './prisma.ts'
 import { isSequelize, joinSequelize } from './sequelize.ts'
 import { isDataSource, joinTypeOrm } from './typeorm.ts'
@@ -32,9 +33,10 @@ export function joinPool<Library extends object>(library: Library, pool: PgPool)
   else if (isDataSource(library)) joinTypeOrm(library, plain)
   else if (isKnex(library)) joinKnex(library, plain)
   else if (isMikroOrm(library)) joinMikroOrm(library, plain)
+  else if (isMikroOrm7(library)) joinMikroOrm7(library, plain)
   else {
     throw new TypeError(
-      'joinPool() takes a PrismaClient, a DataSource of TypeORM, or an instance of Sequelize 6, Knex or MikroORM 6, ' +
+      'joinPool() takes a PrismaClient, a DataSource of TypeORM, or an instance of Sequelize 6, Knex or MikroORM 6 or 7, ' +
         'each for PostgreSQL and not as a promise. Drizzle and Kysely take the guarded pool itself',
     )
   }

@@ -45,10 +45,14 @@ export function throughPrisma(tx: PrismaTransaction, schema: string): Pick<PgCli
   }
 }
 
-export function throughKysely(tx: KyselyTransaction): Pick<PgClient, 'query'> {
+/** @param library - MikroORM 7 is built on Kysely. */
+export function throughKysely(
+  tx: KyselyTransaction,
+  library: 'Kysely' | 'MikroORM' = 'Kysely',
+): Pick<PgClient, 'query'> {
   return {
     async query(statement) {
-      if (!tx.isTransaction) throw notOpen('Kysely')
+      if (!tx.isTransaction) throw notOpen(library)
       const { text, values, hasRows } = asText(statement)
       const query = { kind: 'RawNode', sqlFragments: [text], parameters: [] }
       const compiled = { sql: text, parameters: values, query, queryId: { queryId: 'effectively-once' } }
@@ -58,7 +62,7 @@ export function throughKysely(tx: KyselyTransaction): Pick<PgClient, 'query'> {
       } catch (error) {
         // These errors of Kysely have no code.
         const hasEnded = error instanceof Error && !('code' in error) && /\btransaction\b/i.test(error.message)
-        throw hasEnded ? notOpen('Kysely', error) : error
+        throw hasEnded ? notOpen(library, error) : error
       }
     },
   }

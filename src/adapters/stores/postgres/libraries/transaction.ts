@@ -32,6 +32,8 @@ export function libraryClient(tx: unknown, schema: string): Queries | undefined 
   if (hasMethod(tx, 'escapeIdentifier')) return undefined
   if (isPrisma(tx)) return throughPrisma(tx as PrismaTransaction, schema)
   if (hasMethod(tx, 'withoutPlugins')) return throughKysely(tx as KyselyTransaction)
+  const ofMikroOrm = called(tx, 'getTransactionContext')
+  if (hasMethod(ofMikroOrm, 'withoutPlugins')) return throughKysely(ofMikroOrm as KyselyTransaction, 'MikroORM')
   const held = heldBy(tx)
   return held === undefined ? undefined : onClient(held)
 }

@@ -12,7 +12,8 @@ import { onPoolCases } from './on-pool.cases.ts'
 import { prismaCases } from './prisma.cases.ts'
 import { failed, newOperation, pool, url, written } from './stage.ts'
 
-describe.each(NAMES)('%s', async (name) => {
+// ./mikro-orm.heavy.test.ts runs these cases for MikroORM.
+describe.each(NAMES.filter((name) => name !== 'MikroORM'))('%s', async (name) => {
   const library = await libraries.open[name](pool, url)
   afterAll(() => library.close?.())
   onPoolCases(library)

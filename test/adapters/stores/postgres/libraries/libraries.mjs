@@ -1,6 +1,4 @@
 /** Each library behind the interface of ./library.ts. JavaScript, because their types do not compile without `skipLibCheck`. */
-import { EntitySchema as MikroSchema } from '@mikro-orm/core'
-import { MikroORM } from '@mikro-orm/postgresql'
 import { PrismaPg } from '@prisma/adapter-pg'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { pgTable, text } from 'drizzle-orm/pg-core'
@@ -10,6 +8,7 @@ import { DataTypes, Sequelize } from 'sequelize'
 import { DataSource, EntitySchema } from 'typeorm'
 import { joinPool } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { prismaClientOf } from './applications/prisma-client.mjs'
+import { openMikroOrm } from './mikro-orm.mjs'
 
 export const PrismaClient = prismaClientOf({ written: ['name String @id'] })
 
@@ -81,20 +80,7 @@ export const open = {
       close: () => db.close(),
     }
   },
-  async MikroORM(pool, clientUrl) {
-    const Written = new MikroSchema({ name: 'Written', properties: { name: { type: 'string', primary: true } } })
-    const orm = joinPool(await MikroORM.init({ clientUrl, entities: [Written] }), pool)
-    await orm.reconnect()
-    const fork = () => orm.em.fork({ disableContextResolution: true })
-    return {
-      db: orm.em,
-      insert: (name, on = fork()) => on.insert(Written, { name }),
-      rows: (query, on = fork()) => on.execute(query),
-      transaction: (work, on = fork()) => on.transactional(work),
-      serializable: (work) => fork().transactional(work, { isolationLevel: 'serializable' }),
-      close: () => orm.close(),
-    }
-  },
+  MikroORM: openMikroOrm,
   Prisma(pool) {
     const db = joinPool(new PrismaClient(prismaOptions(pool)), pool)
     return {
