@@ -25,7 +25,7 @@ import { Overdue } from './reports/overdue.ts'
 import { placeOfCaller } from './reports/place.ts'
 import type { RoutedRequest } from './reports/trouble.ts'
 import { fieldKey } from './request/field-key.ts'
-import { fingerprintOfRequest, tenantOf } from './request/intent.ts'
+import { fingerprintOfRequest, reportHashedSecret, tenantOf } from './request/intent.ts'
 import { type KeyError, type ParsedKey, parseKey } from './request/key.ts'
 import { type Shares, sharesOf } from './request/share.ts'
 import { weaknessOfSent } from './request/weak-key.ts'
@@ -151,6 +151,7 @@ export class Guard<Tx, Req> {
     if (body === 'too-large') return instead(tooLargeProblem(policy))
 
     const fingerprint = fingerprintOfRequest(policy, exchange, body, this.#engine.secrets !== undefined)
+    if (this.#engine.secrets === undefined) reportHashedSecret(policy, exchange, body)
     const intent = { tenant, key, fingerprint }
     this.#overdue.awaitsDatabase(exchange)
     const making = newRouteAttempt(this.#engine, policy, exchange, intent)

@@ -19,8 +19,13 @@ export type UnstorableReason = 'too-big' | 'event-stream' | 'trailers'
 
 export const NO_BODY: Uint8Array = new Uint8Array(0)
 
-/** Kept by default. A route may add more. */
-export const KEPT: ReadonlySet<string> = new Set([
+/** These describe the bytes as they are encoded, so they are wrong after any change of the body. */
+export const OF_EXACT_BYTES: readonly string[] = ['content-digest', 'repr-digest', 'digest', 'content-md5']
+
+/** Holds the nonce of a page whose policy is set outside the guard. The adapter that adds it removes it again. */
+export const STORED_NONCE = 'idempotency-nonce'
+
+const KEPT: ReadonlySet<string> = new Set([
   'content-type',
   'content-language',
   'content-disposition',
@@ -30,7 +35,31 @@ export const KEPT: ReadonlySet<string> = new Set([
   'link',
   'etag',
   'last-modified',
+  'content-location',
+  'content-range',
+  'preference-applied',
+  ...OF_EXACT_BYTES,
+  STORED_NONCE,
 ])
+
+/** Instructions for htmx, Inertia and Turbo, which take the place of a redirect. */
+const FOR_SCRIPTS = /^(?:hx-|x-inertia|turbo-)/
+
+/**
+ * These tell a browser how to treat a document, and a policy may name a nonce in it. Middleware adds them to JSON too, where
+ * they would only make each record larger.
+ */
+const OF_DOCUMENTS =
+  /^(?:content-security-policy(?:-report-only)?|cross-origin-\w+-policy|(?:permissions|referrer)-policy|refresh|x-(?:content-type|frame)-options)$/
+
+/** The headers that belong to the body, and so are stored with it. `isNamed` adds those that a route asks for. */
+export function keptHeaders(headers: HeaderList, isNamed?: (name: string) => boolean): HeaderList {
+  const isJson = headers.some(([name, value]) => name === 'content-type' && /^[^;]*json/i.test(value))
+  return headers.filter(
+    ([name]) =>
+      KEPT.has(name) || FOR_SCRIPTS.test(name) || (!isJson && OF_DOCUMENTS.test(name)) || isNamed?.(name) === true,
+  )
+}
 
 /** Refusals that depend on the caller or the moment, not on the operation. */
 const RELEASED: ReadonlySet<number> = new Set([401, 403, 407, 408, 425, 429])

@@ -6,6 +6,7 @@
 
 import type { FormRefusal } from '../options.ts'
 import type { FormEntry } from '../request/form-entries.ts'
+import { isSecret } from './secrets.ts'
 
 interface Words {
   readonly title: string
@@ -86,12 +87,6 @@ function formOf({ entries, isMultipart }: FormAgain, button: string): string {
   )
 }
 
-/** The usual names of fields for passwords and card data, without their separators. */
-const SECRET_NAME =
-  /(?:passw(?:or)?d|passphrase|pwd|cv[cv]|cccsc|securitycode|(?:card|cc)(?:number|num|no))(?:confirm(?:ation)?|again|repeat)?\d?$/i
-/** No secret, but an empty field or a checkbox such as `show_password`. */
-const SWITCH = /^(?:|0|1|on|yes|true|false)$/
-
 /** A page cannot fill in a file. It must not hold a secret, because it stays open and logs keep the bodies of refusals. */
 function inputOf(entry: FormEntry): string {
   const name = `name="${escaped(entry.name)}"`
@@ -100,10 +95,6 @@ function inputOf(entry: FormEntry): string {
   if (entry.kind !== 'file') return `<input type="hidden" ${name} value="${escaped(entry.value.toString())}">`
   if (entry.fileName === '') return `<input type="file" ${name} hidden>`
   return `<p><label>Choose ${escaped(entry.fileName)} again: <input type="file" ${name} required></label></p>`
-}
-
-function isSecret(entry: FormEntry): boolean {
-  return entry.kind === 'text' && SECRET_NAME.test(entry.name.replaceAll(/[^a-z\d]/gi, '')) && !SWITCH.test(entry.value)
 }
 
 function escaped(text: string): string {

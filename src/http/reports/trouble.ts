@@ -166,6 +166,14 @@ export class RouteTrouble<Req> {
     this.#reporter.report('form-without-key', `${route} refused a form without a key. ${next}`, route)
   }
 
+  hashesSecret(matched: Matched): void {
+    const route = this.#nameOf(matched)
+    const cause =
+      'got a form with a password or card data. A reader of the table can test guesses against its stored hash'
+    const next = 'Give createOnce the option secrets, or name the field in ignoreMembers.'
+    this.#reporter.report('form-secret-hashed', `${route} ${cause}. ${next}`, route)
+  }
+
   skipsMethod(matched: Matched): void {
     const cause = 'ignores the Idempotency-Key, because by default only POST and PATCH are guarded'
     this.#reporter.report(

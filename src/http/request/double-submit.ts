@@ -11,7 +11,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { storedFingerprint } from '../../fingerprint/stored.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { fingerprintOfRequest, type Intent, routeOf } from './intent.ts'
+import { fingerprintOfRequest, type Intent, reportHashedSecret, routeOf } from './intent.ts'
 
 /** The rules of a route for requests that have such a key. */
 export function doubleSubmitPolicy<Req>(policy: Policy<Req>, windowMs: number): Policy<Req> {
@@ -52,6 +52,7 @@ export async function doubleSubmitIntent<Req>(
     // Without its members: another payload has another key, so there is never a mismatch.
     const { mode, value } = fingerprintOfRequest(policy, exchange, body)
     const fingerprint = { mode, value }
+    if (secrets === undefined) reportHashedSecret(policy, exchange, body)
     // The stored form, so that the record's id reveals no more about the payload than its fingerprint does.
     const digest = Buffer.from(storedFingerprint(fingerprint, secrets).value).toString('hex')
     // Keys of callers are ASCII, so none of them is equal to this one.

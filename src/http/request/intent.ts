@@ -16,11 +16,14 @@ import { requestFingerprint } from '../../fingerprint/request.ts'
 import type { AskedFingerprint } from '../../fingerprint/stored.ts'
 import { describe } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
+import { isSecret } from '../form/secrets.ts'
 import { awaitHook } from '../hooks.ts'
 import type { FingerprintBody } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { comparedForm } from './compared-form.ts'
+import { type FormEntry, formEntries } from './form-entries.ts'
+import { requestHeader } from './header.ts'
 
 /** A request's operation, apart from its route. */
 export interface Intent {
@@ -105,6 +108,18 @@ export function fingerprintOfRequest<Req>(
     const hint = body.bytes === undefined ? '; put idempotency in front of the body parser, or keep rawBody' : ''
     throw asSetupError(policy.where, error, hint)
   }
+}
+
+/** Without `secrets`, a reader of the table can test guesses of a password against the stored fingerprint. (T4) */
+export function reportHashedSecret<Req>(
+  policy: Policy<Req>,
+  exchange: Exchange<unknown, Req>,
+  body: RequestBody,
+): void {
+  // Cheaper than parsing the type, which most requests can do without.
+  if (!/form/i.test(requestHeader(exchange.headers, 'content-type') ?? '')) return
+  const isHashed = (entry: FormEntry) => isSecret(entry) && policy.ignoreMembers?.includes(entry.name) !== true
+  if (formEntries(exchange.headers, body)?.some(isHashed) === true) policy.trouble.hashesSecret(exchange)
 }
 
 /** A TypeError about a value that the application gave is a mistake of its set-up. */

@@ -9,6 +9,7 @@
 
 import { promisify } from 'node:util'
 import { brotliDecompress, gunzip, inflate } from 'node:zlib'
+import { OF_EXACT_BYTES } from '../../domain/operation/response.ts'
 import type { RequestHeaders } from '../../fingerprint/request.ts'
 import { requestHeader } from '../request/header.ts'
 import { headerOf, type WholeResponse } from './response.ts'
@@ -38,7 +39,8 @@ export async function readableFor(headers: RequestHeaders, response: WholeRespon
     if (decoded === undefined) return response
     body = decoded
   }
-  return { ...response, headers: response.headers.filter(([name]) => name !== 'content-encoding'), body }
+  const kept = response.headers.filter(([name]) => name !== 'content-encoding' && !OF_EXACT_BYTES.includes(name))
+  return { ...response, headers: kept, body }
 }
 
 function listOf(field: string): string[] {

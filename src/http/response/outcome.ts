@@ -8,6 +8,7 @@ import { Ending } from '../../domain/operation/ending.ts'
 import {
   type BodyState,
   isFinalStatus,
+  keptHeaders,
   META_VERSION,
   REFERENCE_LENGTH_MAX,
   type ResponseMeta,
@@ -18,7 +19,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
 import type { Policy } from '../policy.ts'
 import { type FormSender, storedCookies } from './form-cookies.ts'
-import { headerOf, headOf, keptHeaders, type Produced, type UnstorableReason } from './response.ts'
+import { headerOf, headOf, mayBeKept, type Produced, type UnstorableReason } from './response.ts'
 
 /**
  * The effect of a status on the operation:
@@ -74,12 +75,13 @@ export function endingOfResponse<Req>(
     ...(policy.authorizeReplay === undefined ? {} : { restricted: true }),
   }
   const cookies = policy.form === undefined || sender === undefined ? undefined : storedCookies(headers, id, sender)
+  const isNamed = (name: string) => policy.keepHeaders.has(name) && mayBeKept(name)
   const kept =
     whole === undefined
       ? undefined
       : {
           bytes: encodeResponse(
-            { status, headers: keptHeaders(headers, policy.keepHeaders).concat(cookies ?? []), body: whole.body },
+            { status, headers: keptHeaders(headers, isNamed).concat(cookies ?? []), body: whole.body },
             id,
             policy.ring,
           ),

@@ -27,6 +27,7 @@ import { metaOf } from './outcome.ts'
 import { plainProblem, problemOf } from './problem.ts'
 import { type HeaderList, RECORDED, type WholeResponse } from './response.ts'
 import { retentionOfRecord } from './retention.ts'
+import { leaveSessionUnsaved } from './session.ts'
 
 /**
  * The answer to a repeat with this fingerprint.
@@ -43,6 +44,7 @@ export async function replayOf<Tx, Req>(
 ): Promise<WholeResponse> {
   refuseOther(record, asked.fingerprint, engine.secrets)
   const found = await storedAnswer(policy, request, record, key === undefined ? undefined : { key, headers })
+  leaveSessionUnsaved(request)
   switch (found.kind) {
     case 'answer': {
       const marks = [

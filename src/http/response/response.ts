@@ -4,13 +4,7 @@
  * @module
  */
 
-import {
-  type HeaderList,
-  KEPT,
-  NO_BODY,
-  type UnstorableReason,
-  type WholeResponse,
-} from '../../domain/operation/response.ts'
+import { type HeaderList, NO_BODY, type UnstorableReason, type WholeResponse } from '../../domain/operation/response.ts'
 
 export { type HeaderList, NO_BODY, type UnstorableReason, type WholeResponse }
 
@@ -74,11 +68,6 @@ const NEVER_KEPT_PREFIX = /^(access-control-|x-ratelimit-|ratelimit)/
 /** Whether a route may ask for this header to be kept. */
 export function mayBeKept(name: string): boolean {
   return !NEVER_KEPT.has(name) && !NEVER_KEPT_PREFIX.test(name)
-}
-
-/** The headers of an answer that every replay gets. */
-export function keptHeaders(headers: HeaderList, extra: ReadonlySet<string>): HeaderList {
-  return headers.filter(([name]) => KEPT.has(name) || (extra.has(name) && mayBeKept(name)))
 }
 
 /** Headers that middleware adds to every response. A response that replaces the handler's gets them too. */

@@ -92,12 +92,43 @@ test('the key of a form is never markup, so a page can hold it as it is', async 
 
 test('T2: our page asks for passwords and card data again instead of holding them', async () => {
   const secrets = ['password', 'user[password_confirmation]', 'newPassword2', 'card[number]', 'cardNumber', 'cc-csc']
-  const others = { reset_password_token: 'a1b2', show_password: 'on', old_password: '', number: '17' }
+  secrets.push(
+    'pass',
+    'pin',
+    'otp_code',
+    'pan',
+    'cvn',
+    'cvv2',
+    'card_code',
+    'passwordOld',
+    'password[first]',
+    'PASSWORD_NEW',
+  )
+  const others = {
+    reset_password_token: 'a1b2',
+    show_password: 'on',
+    old_password: '',
+    number: '17',
+    pin_id: '7',
+    bypass: 'x',
+  }
   const entries = new URLSearchParams({ ...Object.fromEntries(secrets.map((name) => [name, 's3cret'])), ...others })
   const page = await (await shop().submit(entries.toString())).text()
   expect(page).not.toContain('s3cret')
   for (const name of secrets) expect(page).toContain(`<input type="password" name="${name}" required>`)
   for (const [name, value] of Object.entries(others)) expect(page).toContain(`name="${name}" value="${value}"`)
+})
+
+test.each([
+  ['a form', {}, true],
+  ['a double submit', { form: false, required: false, doubleSubmitMs: 1_000 }, true],
+  ['a form that ignores it', { ignoreMembers: ['password'] }, false],
+])('T4: %s reports whether its password is hashed without secrets', async (_, options, isHashed) => {
+  const { submit, codes } = shop(options)
+  await submit(`idempotency_key=${randomUUID()}&name=ada`)
+  expect(codes).toEqual([])
+  for (const password of ['tea', 'jam']) await submit(`idempotency_key=${randomUUID()}&password=${password}`)
+  expect(codes).toEqual(isHashed ? ['form-secret-hashed'] : [])
 })
 
 test('the page for a form without a key warns that an earlier copy is not recognised', async () => {

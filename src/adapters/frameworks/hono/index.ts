@@ -12,6 +12,7 @@ import type { RouteOptions } from '../../../http/options.ts'
 import type { WholeResponse } from '../../../http/response/response.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
+import { addEarlierHeaders, nonceOf, noteNonce, withNonce } from './replay.ts'
 import { type LentRequest, lendRequest } from './request.ts'
 import { type RoutedRequest, templateOf } from './template.ts'
 
@@ -78,15 +79,22 @@ export function idempotency<Tx, Ctx extends HonoContext = HonoContext>(
       if (readable.bytes !== undefined) lendRequest(context.req, readable.bytes, readable.request)
       lendContext(context, handlerContext)
       ran = true
-      return next().then(() => handlerResponse(context))
+      return next().then(() => {
+        if (context.finalized !== false) noteNonce(context)
+        return handlerResponse(context)
+      })
     })
-    return answering.then((answer) => {
-      if (answer === undefined || !ran) return answer
-      if (answer === context.res) return undefined
-      // Otherwise Hono would merge the headers of the response that was read.
+    const respond = (answer: Response | undefined): undefined => {
+      if (answer === undefined) return
+      if (!ran) addEarlierHeaders(context, answer)
+      else if (answer === context.res) return
+      // Otherwise Hono would let the headers of the present response replace those of the answer.
       context.res = undefined
       context.res = answer
-      return undefined
+    }
+    return answering.then((answer) => {
+      const nonce = nonceOf(context)
+      return answer === undefined || nonce === undefined ? respond(answer) : withNonce(answer, nonce).then(respond)
     })
   }
 }

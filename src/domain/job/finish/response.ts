@@ -13,7 +13,7 @@ import { Ending, endingOf } from '../../operation/ending.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 import {
   isFinalStatus,
-  KEPT,
+  keptHeaders,
   META_VERSION,
   NO_BODY,
   REFERENCE_LENGTH_MAX,
@@ -82,7 +82,7 @@ async function wholeOf(response: Response): Promise<WholeResponse> {
   if (status < 200 || !isFinalStatus(status)) {
     throw inOwnWords(new Error(`the job returned a response with status ${status}, which is never stored`))
   }
-  const headers = [...response.headers].filter(([name]) => KEPT.has(name))
+  const headers = keptHeaders([...response.headers])
   return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
 }
 

@@ -1,0 +1,38 @@
+/**
+ * Session: a repeat must not save the session that middleware loaded for it.
+ *
+ * A repeat that has waited holds the session as it was before the first request changed it, and always ends after that
+ * request. Saving it would fill a paid cart again, or undo a logout. The session stays readable, for logs and error handlers.
+ * Libraries are recognised by their members; none is imported.
+ *
+ * @module
+ */
+
+type Members = Record<string | symbol, unknown>
+
+/** @param request - The framework's request, or the context of Koa. */
+export function leaveSessionUnsaved(request: unknown): void {
+  if (!isObject(request) || !('session' in request)) return
+  // koa-session keeps its state under a symbol, and `commit` both stores the session and sets its cookie.
+  for (const symbol of Object.getOwnPropertySymbols(request)) {
+    const state = request[symbol]
+    if (isObject(state) && 'initFromExternal' in state) return replace(state, 'commit', () => Promise.resolve())
+  }
+  const { session, sessionID } = request
+  if (!isObject(session)) return
+  // express-session neither saves, touches nor sets a cookie unless the id is a primitive string.
+  if (typeof sessionID === 'string') request['sessionID'] = Object(sessionID)
+  // @fastify/session
+  else if ('encryptedSessionId' in session) replace(session, 'save', (done?: () => void) => done?.())
+  // cookie-session
+  else if ('isChanged' in session && 'isPopulated' in session) replace(session, 'isChanged', false)
+}
+
+/** Not enumerable, so that it is no entry of the session. */
+function replace(target: object, name: string, value: unknown): void {
+  Reflect.defineProperty(target, name, { value, configurable: true, writable: true })
+}
+
+function isObject(value: unknown): value is Members {
+  return typeof value === 'object' && value !== null
+}
