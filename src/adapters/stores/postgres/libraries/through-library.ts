@@ -22,6 +22,8 @@ export interface PrismaTransaction {
 
 export interface KyselyTransaction {
   readonly isTransaction: boolean
+  readonly isCommitted?: boolean
+  readonly isRolledBack?: boolean
   withoutPlugins(): { executeQuery(query: object): Promise<{ readonly rows: Rows; readonly numAffectedRows?: bigint }> }
 }
 
@@ -52,7 +54,8 @@ export function throughKysely(
 ): Pick<PgClient, 'query'> {
   return {
     async query(statement) {
-      if (!tx.isTransaction) throw notOpen(library)
+      // The copy that `withoutPlugins` makes of a transaction from `startTransaction` does not know that it has ended.
+      if (!tx.isTransaction || tx.isCommitted === true || tx.isRolledBack === true) throw notOpen(library)
       const { text, values, hasRows } = asText(statement)
       const query = { kind: 'RawNode', sqlFragments: [text], parameters: [] }
       const compiled = { sql: text, parameters: values, query, queryId: { queryId: 'effectively-once' } }
