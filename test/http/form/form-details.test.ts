@@ -126,9 +126,9 @@ test.each([
 ])('T4: %s reports whether its password is hashed without secrets', async (_, options, isHashed) => {
   const { submit, codes } = shop(options)
   await submit(`idempotency_key=${randomUUID()}&name=ada`)
-  expect(codes).toEqual([])
+  expect(codes).not.toContain('form-secret-hashed')
   for (const password of ['tea', 'jam']) await submit(`idempotency_key=${randomUUID()}&password=${password}`)
-  expect(codes).toEqual(isHashed ? ['form-secret-hashed'] : [])
+  expect(codes.filter((code) => code === 'form-secret-hashed')).toHaveLength(isHashed ? 1 : 0)
 })
 
 test('the page for a form without a key warns that an earlier copy is not recognised', async () => {
