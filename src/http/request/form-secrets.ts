@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { FormEntry } from '../request/form-entries.ts'
+import type { FormEntry } from './form-entries.ts'
 
 /** Words at the end that do not change what the field holds, as in `password_new` or `password[first]`. */
 const QUALIFIERS =
