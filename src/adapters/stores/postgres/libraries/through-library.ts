@@ -22,6 +22,8 @@ export interface PrismaTransaction {
 
 export interface KyselyTransaction {
   readonly isTransaction: boolean
+  readonly isCommitted?: boolean
+  readonly isRolledBack?: boolean
   withoutPlugins(): { executeQuery(query: object): Promise<{ readonly rows: Rows; readonly numAffectedRows?: bigint }> }
 }
 
@@ -45,10 +47,15 @@ export function throughPrisma(tx: PrismaTransaction, schema: string): Pick<PgCli
   }
 }
 
-export function throughKysely(tx: KyselyTransaction): Pick<PgClient, 'query'> {
+/** @param library - MikroORM 7 is built on Kysely. */
+export function throughKysely(
+  tx: KyselyTransaction,
+  library: 'Kysely' | 'MikroORM' = 'Kysely',
+): Pick<PgClient, 'query'> {
   return {
     async query(statement) {
-      if (!tx.isTransaction) throw notOpen('Kysely')
+      // The copy that `withoutPlugins` makes of a transaction from `startTransaction` does not know that it has ended.
+      if (!tx.isTransaction || tx.isCommitted === true || tx.isRolledBack === true) throw notOpen(library)
       const { text, values, hasRows } = asText(statement)
       const query = { kind: 'RawNode', sqlFragments: [text], parameters: [] }
       const compiled = { sql: text, parameters: values, query, queryId: { queryId: 'effectively-once' } }
@@ -58,7 +65,7 @@ export function throughKysely(tx: KyselyTransaction): Pick<PgClient, 'query'> {
       } catch (error) {
         // These errors of Kysely have no code.
         const hasEnded = error instanceof Error && !('code' in error) && /\btransaction\b/i.test(error.message)
-        throw hasEnded ? notOpen('Kysely', error) : error
+        throw hasEnded ? notOpen(library, error) : error
       }
     },
   }
