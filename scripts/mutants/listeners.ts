@@ -11,9 +11,15 @@ export const listenerMutants: readonly Mutant[] = [
       LISTEN,
       'delivery later messages of its key do not overtake a message that no listener takes',
     ],
+    'listener-gets-returned-message-again': [
+      'this.#served.has(rows) ? [] : rows',
+      'rows',
+      LISTEN,
+      'with a broker a message of brokerTopics waits for its queue',
+    ],
     'listener-confirmed-without-row': [
-      'settled(withheld(reason))',
-      'settled(CONFIRMED)',
+      'settled?.(withheld(reason))',
+      'settled?.(CONFIRMED)',
       LISTEN,
       'delivery a message that cannot be stored for its listener stays in the outbox',
     ],

@@ -113,7 +113,7 @@ export const messageMutants: readonly Mutant[] = [
       'B37, SC26, I7: a message whose transaction commits late is published although later ones are gone',
     ],
     'parked-key-ignored': [
-      'return stop !== undefined && stop < row.seq',
+      'return stop !== undefined && stop < seq',
       'return false',
       REFUSED,
       'SC28, I8: while message 1 of a key is refused, 2 and 3 wait and other keys go on',
@@ -125,10 +125,16 @@ export const messageMutants: readonly Mutant[] = [
       'R24, B51, SC32: an unroutable message stays pending',
     ],
     'read-ahead-overtakes-returned-followers': [
-      'this.dropAhead(keys)',
-      '',
+      'this.stopped.release(next, keys)\n    this.dropAhead(keys)',
+      'this.stopped.release(next, keys)',
       'test/domain/relay/relay-order.test.ts',
       'I8: a row that is read while the parked head of its key is confirmed waits for the followers',
+    ],
+    'skipped-row-overtaken': [
+      'const skippedFor = this.#skipped.topicOf(orderingKey)',
+      'const skippedFor = undefined',
+      'test/domain/relay/topic-pace.test.ts',
+      'I8: a row waits for a skipped one of its key',
     ],
     'read-ahead-sent-after-a-lost-connection': [
       'this.#confirmedPosition = -1\n    this.dropAhead()',

@@ -82,6 +82,11 @@ export interface Publisher {
 /** A broker that a relay publishes to. */
 export interface Broker {
   readonly name: string
+  /**
+   * Messages of a topic that the relay sends before it has an answer to one of them. Set it if a few messages for a queue
+   * that does not answer block the whole connection. Default: `batchMax` of the relay.
+   */
+  readonly burstMax?: number | undefined
   openPublisher(options: PublisherOptions): Publisher
   /** The next step for a `reason` of this adapter, as a sentence for a warning. Must not throw. */
   advise?(reason: string): string | undefined

@@ -18,6 +18,8 @@ export interface ConsumerPart {
   readonly failedCode: string
   readonly quarantineCode: string
   readonly noHandler: { readonly code: string; readonly step: string }
+  /** Only if the part has an option for it. */
+  readonly mismatchStep?: string
   /** How to see an error of the handler in full. Undefined if a callback gets these errors. */
   readonly errorStep: string | undefined
 }
@@ -29,7 +31,11 @@ export function consumerPart(name: string): ConsumerPart {
     connections: { subject, databaseCode: 'consumer-database', brokerCode: 'consumer-broker' },
     failedCode: 'consumer-failed',
     quarantineCode: 'consumer-quarantined',
-    noHandler: { code: 'no-handler', step: "Add a handler, or set otherTypes: 'ignore' or 'quarantine'" },
+    noHandler: {
+      code: 'no-handler',
+      step: "Add a handler, or set otherTypes: 'ignore' or 'quarantine' if no version of this consumer needs them",
+    },
+    mismatchStep: 'Give each message its own id, or set ignoreMembers',
     errorStep: 'To see the whole error, log it in the handler',
   }
 }
@@ -42,7 +48,7 @@ type Settings = Pick<
 const QUARANTINE: Readonly<Record<InboxQuarantineReason, readonly [why: string, step: string]>> = {
   'no-identity': ['it has no id', 'Make the sender set a message id, or set the option identify'],
   undecodable: ['it cannot be read', 'Fix the sender, or check the options decode and inflatedBytesMax'],
-  mismatch: ['its id was used before with other content', 'Give each message its own id, or set ignoreMembers'],
+  mismatch: ['its id was used before with other content', 'Give each message its own id'],
   expired: ['it is a repeat that came after retentionMs', 'Discard it, and raise retentionMs'],
   exhausted: ['every attempt failed or ended the process', 'Fix the handler, then redrive it'],
   refused: ['it is unprocessable', 'Fix the cause and redrive it, or discard it'],
@@ -52,12 +58,13 @@ const QUARANTINE: Readonly<Record<InboxQuarantineReason, readonly [why: string, 
 const UNMARKED = ['it may be a repeat', 'If it is not, redrive it; otherwise discard it'] as const
 
 export function quarantineWarning(
-  subject: string,
+  { subject, mismatchStep }: Pick<ConsumerPart, 'subject' | 'mismatchStep'>,
   type: string,
   reason: InboxQuarantineReason,
   cause?: string,
 ): string {
-  const [why, step] = reason === 'expired' && cause !== undefined ? UNMARKED : QUARANTINE[reason]
+  const [why, usual] = reason === 'expired' && cause !== undefined ? UNMARKED : QUARANTINE[reason]
+  const step = reason === 'mismatch' ? (mismatchStep ?? usual) : usual
   const because = cause === undefined || cause === NAMELESS ? why : `${why} (${cause})`
   return `${subject} put a message of type ${quoted(type)} in quarantine: ${because}. ${step}. ${LIST} shows it`
 }
@@ -90,7 +97,11 @@ export class ConsumerTrouble {
       else this.#mayHaveStoppedKey = this.#settings.stopKeyOnWaiting
     } else if (event.event === 'quarantined') {
       const { type, reason, cause } = event
-      reporter.trouble(quarantineCode, quarantineWarning(subject, type, reason, cause), subject + quoted(type) + reason)
+      reporter.trouble(
+        quarantineCode,
+        quarantineWarning(this.#part, type, reason, cause),
+        subject + quoted(type) + reason,
+      )
     } else if (event.event === 'error') {
       const cause = `${subject} cannot store a message and keeps trying: ${event.cause}`
       reporter.trouble(failedCode, `${cause}. Check the log of the database`, subject + event.errorName)

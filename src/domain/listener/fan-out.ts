@@ -16,10 +16,12 @@ import { OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
 import { quarantineWarning } from '../inbox/trouble.ts'
 import type { Engine } from '../operation/engine.ts'
-import { AFTER_UNTAKEN, withheld } from '../relay/trouble.ts'
+import type { ReturnedByBroker } from '../relay/sender.ts'
+import { AFTER_UNTAKEN, CANNOT_STORE, withheld } from '../relay/trouble.ts'
 import { NOT_TAKEN } from './no-broker.ts'
+import { Served } from './served.ts'
 import { conflictOf, readSubscriptions, type Subscriptions } from './subscriptions.ts'
-import { LISTENERS } from './trouble.ts'
+import { LISTENERS, reportUnbound } from './trouble.ts'
 import { waitingRows } from './waiting-rows.ts'
 
 const FIRST_WAITS = notKnown('the first message still waits for its listener')
@@ -29,13 +31,16 @@ export interface FanOutHost<Tx> {
   readonly hasBroker: boolean
   /** Topics that a listener of this process has retired. Their messages are not parked if no listener or queue takes them. */
   readonly retired: readonly string[]
+  /** The option of this process. The stored one counts too. */
+  readonly brokerTopics: readonly string[]
   /** Called for each consumer that has new rows. */
   readonly wake: (consumer: string) => void
 }
 
 interface Queued {
   readonly message: OutgoingMessage
-  readonly settled: (result: PublishResult) => void
+  /** Undefined if the relay parks the message, so that only listeners get it now. */
+  readonly settled: ((result: PublishResult) => void) | undefined
   /** Messages that the broker had lost when this one was queued. */
   readonly losses: number
 }
@@ -52,6 +57,8 @@ interface Batch {
 /** A statement takes no further message after this many rows, or bytes of payload. */
 const ROWS_MAX = 1_000
 const BYTES_MAX = 4_194_304
+/** With a longer queue, parked messages wait for the broker before listeners get them. */
+const QUEUE_MAX = 20_000
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
 const BEHIND: PublishResult = { kind: 'refused', reason: AFTER_UNTAKEN }
 
@@ -60,8 +67,11 @@ export class FanOut<Tx> implements Publisher {
   readonly #broker: Publisher
   readonly #timeoutMs: number
   readonly #queue: Queued[] = []
+  readonly #served = new Served()
   #isFlushing = false
   #losses = 0
+  /** How often queued messages were not stored. */
+  #failures = 0
   #conflict: string | undefined
 
   constructor(host: FanOutHost<Tx>, broker: Publisher, timeoutMs: number) {
@@ -93,7 +103,7 @@ export class FanOut<Tx> implements Publisher {
     try {
       while (this.#queue.length > 0) await this.#nextBatch()
     } catch (error) {
-      const message = `The relay cannot store messages for listeners and keeps trying: ${causeOf(error)}`
+      const message = `${CANNOT_STORE} and keeps trying: ${causeOf(error)}`
       this.#refuseQueue('listeners-unavailable', message)
     }
     this.#isFlushing = false
@@ -102,7 +112,8 @@ export class FanOut<Tx> implements Publisher {
   /** Later messages fail with the batch, or they would overtake it. */
   #refuseQueue(code: string, reason: string): void {
     this.#host.engine.reporter.trouble(code, reason, 'fan-out')
-    for (const { settled } of this.#queue.splice(0)) settled(withheld(reason))
+    this.#failures += 1
+    for (const { settled } of this.#queue.splice(0)) settled?.(withheld(reason))
   }
 
   async #nextBatch(): Promise<void> {
@@ -112,26 +123,47 @@ export class FanOut<Tx> implements Publisher {
     this.#conflict ??= conflictOf(stored, this.#host.hasBroker)
     if (this.#conflict !== undefined) return this.#refuseQueue('relay-conflict', this.#conflict)
     const { messages, stoppedKeys } = batchOf(candidates, stored?.listeners ?? [], this.#host)
-    await this.#inTime(this.#store(messages.flatMap(({ rows }) => rows)))
+    await this.#inTime(this.#store(messages.flatMap(({ rows }) => (this.#served.has(rows) ? [] : rows))))
     const later = this.#queue.splice(0).slice(messages.length)
     for (const queued of messages) {
-      if (queued.parked !== undefined) queued.settled(queued.parked)
-      else this.#passOn(queued, queued.rows.length > 0 || this.#host.retired.includes(queued.message.topic))
+      if (queued.parked !== undefined) queued.settled?.(queued.parked)
+      else this.#passOn(queued, stored?.brokerTopics)
     }
     // From now on the relay holds back the stopped keys, but it has sent these messages already.
     for (const queued of later) {
-      if (stoppedKeys.has(queued.message.orderingKey)) queued.settled(BEHIND)
+      if (stoppedKeys.has(queued.message.orderingKey)) queued.settled?.(BEHIND)
       else this.#queue.push(queued)
     }
   }
 
-  #passOn({ message, settled, losses }: Queued, isTaken: boolean): void {
+  #passOn({ message, settled, losses, rows }: Batch['messages'][number], storedTopics: readonly string[] = []): void {
+    if (settled === undefined) return this.#served.add(rows)
     // The broker may have connected again while this message waited here. It must not overtake a message that was lost.
     if (losses !== this.#losses) return settled(withheld('an earlier message was not confirmed'))
+    const { engine, hasBroker, retired, brokerTopics } = this.#host
+    const { id, topic } = message
+    const failures = this.#failures
     this.#broker.publish(message, (result) => {
       if (result.kind === 'disconnected') this.#losses += 1
-      settled(result.kind === 'returned' && isTaken ? CONFIRMED : result)
+      if (result.kind === 'returned' && hasBroker && (brokerTopics.includes(topic) || storedTopics.includes(topic))) {
+        this.#served.add(rows)
+        return settled(this.#returned(result, failures))
+      }
+      const isDone = result.kind === 'returned' && (rows.length > 0 || retired.includes(topic))
+      if (isDone && hasBroker) reportUnbound(engine.reporter, topic)
+      if (isDone || result.kind === 'confirmed') this.#served.delete(id)
+      settled(isDone ? CONFIRMED : result)
     })
+  }
+
+  /** After a failure, listeners may lack an earlier message of the key. */
+  #returned(result: PublishResult, failures: number): ReturnedByBroker {
+    const toListeners = (later: OutgoingMessage): boolean => {
+      if (failures !== this.#failures || this.#queue.length >= QUEUE_MAX) return false
+      this.publish(later, undefined)
+      return true
+    }
+    return { ...result, toListeners }
   }
 
   async #store(rows: readonly NewWaiting[]): Promise<void> {
@@ -142,7 +174,7 @@ export class FanOut<Tx> implements Publisher {
       reused.map((row) => ({ ...row, reason: 'mismatch', error: FIRST_WAITS.text, redelivered: true })),
     )
     for (const { delivery } of reused) {
-      const message = quarantineWarning(LISTENERS.subject, delivery.topic, 'mismatch')
+      const message = quarantineWarning(LISTENERS, delivery.topic, 'mismatch')
       reporter.trouble(LISTENERS.quarantineCode, message, delivery.topic)
     }
     for (const consumer of new Set(rows.map(({ mark }) => mark.consumer))) this.#host.wake(consumer)

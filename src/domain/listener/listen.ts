@@ -16,13 +16,13 @@ import { relaySettings } from '../relay/options.ts'
 import { type Relay, RunningRelay } from '../relay/relay.ts'
 import { inBackground } from '../transaction/running.ts'
 import type { FanOutHost } from './fan-out.ts'
-import { createListener, type ListenerHost, type ListenerParts } from './listener.ts'
+import { checkTopics, createListener, type ListenerHost, type ListenerParts } from './listener.ts'
 import { NO_BROKER } from './no-broker.ts'
 import type { Listener, Listeners, ListenersHealth, ListenOptions } from './options.ts'
 import { LISTEN_OPTIONS } from './options.ts'
 import { listenerRouting } from './routing.ts'
 import { consumerOf, readSubscriptions, subscribe } from './subscriptions.ts'
-import { ABSENT_MS, LISTENERS, reportAbsent } from './trouble.ts'
+import { ABSENT_MS, LISTENERS, LISTENERS_AND_BROKER, reportAbsent } from './trouble.ts'
 
 const DRAIN_TIMEOUT = { min: 0, max: 86_400_000, default: 60_000 }
 
@@ -37,7 +37,7 @@ export async function listen<Tx>(
     throw new TypeError('once.listen takes at least one listener by name, such as { mail: { topics, handle } }')
   }
   const running = new RunningListeners(engine, wakes, listeners, options)
-  await running.start(options.broker === undefined ? undefined : options.broker !== null)
+  await running.start(options.broker === undefined ? undefined : options.broker !== null, options.brokerTopics)
   return {
     drain: (bound) => inBackground(() => running.drain(bound)),
     stop: (...given) => running.stop(...given),
@@ -77,10 +77,10 @@ class RunningListeners<Tx> implements Listeners {
     this.#relay = relayFor({ engine, retired, wake: (name) => consumers.get(name)?.wake() }, options)
   }
 
-  async start(hasBroker: boolean | undefined): Promise<void> {
+  async start(hasBroker: boolean | undefined, brokerTopics: readonly string[] | undefined): Promise<void> {
     await this.#engine.store.check()
     await checkOtherRelays(this.#engine, hasBroker)
-    await subscribe(this.#engine, this.#listeners, hasBroker)
+    await subscribe(this.#engine, this.#listeners, hasBroker, brokerTopics)
     try {
       for (const { consumer, worker } of this.#listeners) await Promise.all([consumer.start(), worker?.start()])
       await this.#relay.start()
@@ -138,17 +138,20 @@ class RunningListeners<Tx> implements Listeners {
   }
 }
 
-function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker'>, options: ListenOptions): Relay {
+function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker' | 'brokerTopics'>, options: ListenOptions): Relay {
   const { engine } = host
-  const { relay = {} } = options
+  const { relay = {}, brokerTopics = [] } = options
   if (typeof relay !== 'object' || relay === null) {
     throw new TypeError(`once.listen: relay takes an object of options, got ${shown(relay)}`)
   }
   if ('broker' in relay) throw new TypeError('once.listen: give the broker as { broker }, not inside relay')
   const broker = options.broker ?? NO_BROKER
   const settings = relaySettings({ ...relay, broker, store: engine.store.outbox })
-  const routing = listenerRouting({ ...host, hasBroker: broker !== NO_BROKER })
-  return new RunningRelay(settings, engine.reporter, routing, LISTENERS)
+  const hasBroker = broker !== NO_BROKER
+  checkTopics('once.listen: brokerTopics', brokerTopics)
+  if (brokerTopics.length > 0 && !hasBroker) throw new TypeError('once.listen: brokerTopics needs the option broker')
+  const routing = listenerRouting({ ...host, hasBroker, brokerTopics })
+  return new RunningRelay(settings, engine.reporter, routing, hasBroker ? LISTENERS_AND_BROKER : LISTENERS)
 }
 
 /** A relay that took its lane before the first subscription only publishes to its broker. */

@@ -106,7 +106,7 @@ function check<Tx>({ topics = [], retired = [], handle, job, onEvent, decode, al
   if (decode === 'bytes') throw new TypeError("the payload of a job is JSON, so decode cannot be 'bytes'")
 }
 
-function checkTopics(option: string, topics: readonly string[]): void {
+export function checkTopics(option: string, topics: readonly string[]): void {
   if (!Array.isArray(topics)) throw new TypeError(`${option} takes a list of topics, got ${shown(topics)}`)
   for (const topic of topics) {
     if (WILDCARD.test(shortText(`an entry of ${option}`, topic))) {

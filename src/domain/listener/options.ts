@@ -65,6 +65,11 @@ export interface ListenOptions {
    * removes it.
    */
   readonly broker?: Broker | null | undefined
+  /**
+   * Topics that the broker must take. While no queue takes one, its messages are parked, and listeners get them anyway.
+   * Other messages are done if a listener takes them. The database remembers the list; `[]` empties it.
+   */
+  readonly brokerTopics?: readonly string[] | undefined
   /** Options of the relay that takes the messages from the outbox, as for `once.relay`. */
   readonly relay?: Omit<RelayOptions, 'broker'> | undefined
   /** How long `stop` waits for running handlers and jobs, milliseconds. Default 10_000; 0 to 600_000. */
@@ -73,9 +78,10 @@ export interface ListenOptions {
   readonly onError?: ((error: unknown, about: { readonly listener: string }) => unknown) | undefined
 }
 
-export const LISTEN_OPTIONS: OptionTable<ListenOptions, 'broker' | 'relay' | 'onError'> =
+export const LISTEN_OPTIONS: OptionTable<ListenOptions, 'broker' | 'brokerTopics' | 'relay' | 'onError'> =
   /* @__PURE__ */ new OptionTable(() => ({
     broker: AS_GIVEN,
+    brokerTopics: AS_GIVEN,
     relay: AS_GIVEN,
     stopTimeoutMs: integer(0, 600_000, 10_000),
     onError: CALLBACK,

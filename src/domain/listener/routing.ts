@@ -27,7 +27,7 @@ export function listenerRouting<Tx>(host: FanOutHost<Tx>): Routing {
 
 /** For `once.relay`. Without listeners it publishes directly, at the cost of one read for each lane that it takes. */
 export function relayRouting<Tx>(engine: Engine<Tx>): Routing {
-  const withListeners = listenerRouting({ engine, hasBroker: true, retired: [], wake: () => {} })
+  const withListeners = listenerRouting({ engine, hasBroker: true, retired: [], brokerTopics: [], wake: () => {} })
   return {
     async check() {
       const conflict = conflictOf(await subscriptionsIfAllowed(engine), true)

@@ -16,6 +16,8 @@ export interface Subscriptions {
   readonly format: 1
   /** Whether every message must also go to a broker. */
   readonly broker: boolean
+  /** Topics that the broker must take. Release 0.2.0 ignores them, and removes them when it starts. */
+  readonly brokerTopics?: readonly string[] | undefined
   readonly listeners: readonly { readonly name: string; readonly topics: readonly string[] }[]
 }
 
@@ -40,15 +42,16 @@ export async function readSubscriptions<Tx>(
   return { stored: position === null ? undefined : readable(JSON.parse(position) as Subscriptions), nowMs }
 }
 
-/** @param broker - undefined keeps the stored value. */
+/** An undefined `broker` or `brokerTopics` keeps the stored value. */
 export async function subscribe<Tx>(
   engine: Engine<Tx>,
   own: readonly Topics[],
   broker: boolean | undefined,
+  brokerTopics?: readonly string[],
 ): Promise<void> {
   try {
     await runChunk<Tx, Subscriptions>(engine, { ...STREAM, whenInProgress: 'wait' }, ({ position }) => {
-      const next = merged(readable(position ?? NONE), own, broker)
+      const next = merged(readable(position ?? NONE), own, broker, brokerTopics)
       return JSON.stringify(next) === JSON.stringify(position) ? undefined : next
     })
   } catch (cause) {
@@ -57,7 +60,12 @@ export async function subscribe<Tx>(
   }
 }
 
-function merged(stored: Subscriptions, own: readonly Topics[], broker = stored.broker): Subscriptions {
+function merged(
+  stored: Subscriptions,
+  own: readonly Topics[],
+  broker = stored.broker,
+  brokerTopics = stored.brokerTopics ?? [],
+): Subscriptions {
   const byName = new Map(stored.listeners.map(({ name, topics }) => [name, topics]))
   for (const { name, topics, retired } of own) {
     const all = new Set([...(byName.get(name) ?? []), ...topics])
@@ -65,7 +73,8 @@ function merged(stored: Subscriptions, own: readonly Topics[], broker = stored.b
     if (all.size === 0) byName.delete(name)
     else byName.set(name, [...all])
   }
-  return { format: 1, broker, listeners: [...byName].map(([name, topics]) => ({ name, topics })) }
+  const listeners = [...byName].map(([name, topics]) => ({ name, topics }))
+  return { format: 1, broker, listeners, ...(broker && brokerTopics.length > 0 && { brokerTopics }) }
 }
 
 function readable(stored: Subscriptions): Subscriptions {

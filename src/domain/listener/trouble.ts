@@ -7,7 +7,8 @@
 import { Reporter } from '../../shared/reporter.ts'
 import type { ConsumerPart } from '../inbox/trouble.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { RelayPart } from '../relay/trouble.ts'
+import { RELAY, type RelayPart } from '../relay/trouble.ts'
+import { quoted } from '../standstill/connection-trouble.ts'
 import { consumerOf, readSubscriptions } from './subscriptions.ts'
 
 /** A listener counts as absent if its oldest message has been due for this long, milliseconds. */
@@ -20,6 +21,21 @@ export const LISTENERS: RelayPart = {
   copyCode: 'listeners-unavailable',
   quarantineCode: 'listener-quarantined',
   notTaken: { code: 'no-listener', taker: 'listener', step: 'add a listener for it' },
+  unconfirmedStep: 'Check the locks on the table inbox_waiting and the log of the database',
+}
+
+export const LISTENERS_AND_BROKER: RelayPart = {
+  ...LISTENERS,
+  notTaken: { code: 'no-queue', taker: 'queue', step: 'bind a queue to it, or add a listener if no queue needs it' },
+  unconfirmedStep: RELAY.unconfirmedStep,
+}
+
+/** Once for each topic, because a topic may well be meant for listeners only. */
+export function reportUnbound(reporter: Reporter, topic: string): void {
+  const cause = `No queue takes the topic ${quoted(topic)}, so its messages reach at most listeners and are not published again`
+  const step =
+    'If a queue needs them, bind it, and name the topic in brokerTopics of once.listen so that later ones wait'
+  reporter.report('listeners-only', `${cause}. ${step}`, topic)
 }
 
 export const ERROR_STEP = 'The onError option of once.listen gets the error itself'
@@ -30,7 +46,10 @@ export function listenerPart(name: string, hasOnError: boolean): ConsumerPart {
     connections: LISTENERS,
     failedCode: 'listener-failed',
     quarantineCode: LISTENERS.quarantineCode,
-    noHandler: { code: 'listener-absent', step: 'If you removed the topic, add it to retired' },
+    noHandler: {
+      code: 'listener-absent',
+      step: 'Deploy a listener with this topic. If you removed the topic, add it to retired',
+    },
     errorStep: hasOnError ? undefined : ERROR_STEP,
   }
 }

@@ -7,9 +7,10 @@
 
 import type { ParkedRow } from '../../contracts/store/outbox.ts'
 import { refuseLocked } from '../encrypted/message.ts'
+import type { Flight } from './flight.ts'
 import type { RelaySettings } from './options.ts'
 import type { OwnLease } from './own-lease.ts'
-import type { Flight, Window } from './window.ts'
+import type { Window } from './window.ts'
 
 /** Parked rows tried at once, and rows of their keys sent back at once. */
 const DUE_MAX = 200
@@ -89,13 +90,13 @@ export class AsideRows {
     const at = performance.now()
     const options = { history, progress: own.aloneLeft === 0, limit: RETURN_MAX }
     const seqs = sent.map((flight) => flight.seq)
-    const { stops } = window
+    const { stops } = window.stopped
     const { kind, next } = await store.settleParked(own.lease, leaseMs, seqs, options)
     if (!own.answered(kind, at)) return
     // Also if no row moved: this may be the repeat of a statement whose answer was lost.
     window.releaseKeys(new Set(sent.flatMap((flight) => flight.orderingKey ?? [])), next)
     // A message that failed meanwhile may have stopped one of these keys again.
-    if (window.stops !== stops) this.#keysAt = 0
+    if (window.stopped.stops !== stops) this.#keysAt = 0
     window.moved(sent.splice(0))
     if (next.length > 0) this.#dueAt = 0
     emit({ event: 'published', lane: own.lease.lane, count: seqs.length })
@@ -107,11 +108,11 @@ export class AsideRows {
     const own = this.#own
     const window = this.#window
     const at = performance.now()
-    const { stops } = window
+    const { stops } = window.stopped
     const { kind, keys } = await store.stoppedKeys(own.lease, leaseMs)
     // If a message failed meanwhile, the answer lacks its key.
-    if (!own.answered(kind, at) || window.stops !== stops) return
-    window.setStoppedKeys(keys)
+    if (!own.answered(kind, at) || window.stopped.stops !== stops) return
+    window.stopped.release(keys)
     this.#keysAt = at + pollMs * KEYS_EVERY_POLLS * (0.75 + Math.random() / 2)
     this.#dueAt = 0
   }

@@ -22,19 +22,20 @@ import { Wake } from '../../shared/wake.ts'
 import { refuseLocked } from '../encrypted/message.ts'
 import { AsideRows } from './aside.ts'
 import { AtMostOnceRows } from './at-most-once.ts'
+import type { Flight } from './flight.ts'
 import type { RelaySettings } from './options.ts'
 import { Outage } from './outage.ts'
 import { OwnLease } from './own-lease.ts'
 import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
 import { Sender } from './sender.ts'
-import { type Flight, Window } from './window.ts'
+import { Window } from './window.ts'
 
 /** Rows of one settling statement. */
 const SETTLE_MAX = 5_000
 /** A confirmed row waits this long for others to share its statement. Milliseconds. */
 const SETTLE_DELAY_MS = 50
-/** With this many stopped keys in memory, no new rows are read. */
-const STOPPED_KEYS_MAX = 100_000
+/** With this many stopped keys or skipped rows in memory, no new rows are read. */
+const WAITING_MAX = 100_000
 
 /** Normally the next turn begins at once. `pass`: the step found nothing to do, so this turn goes on. */
 type StepEnd = void | 'pass' | 'sleep'
@@ -91,7 +92,7 @@ export class Lane {
       // Before any read, so that the broker works while the database does. The connection is checked again
       // because it may have failed during the step above.
       name: 'send',
-      due: (lane) => lane.#mayWork && lane.#window.ahead > 0 && lane.#sender.room > 0,
+      due: (lane) => lane.#maySend,
       act: (lane) => (lane.#own.mayPublish() ? lane.#send() : lane.#renew()),
     },
     {
@@ -204,6 +205,7 @@ export class Lane {
   async #turn(): Promise<StepEnd> {
     const now = performance.now()
     this.#outage.observe(now)
+    if (this.#window.resumeSkipped()) this.#aside.lookAgain()
     for (const step of Lane.TURN) {
       const end = step.due(this, now) ? await step.act(this, now) : 'pass'
       if (end !== 'pass') return end
@@ -223,14 +225,18 @@ export class Lane {
     return this.#stopAt === undefined && this.#outage.isOpen && !this.#window.isDisconnected
   }
 
+  get #maySend(): boolean {
+    return this.#mayWork && this.#window.ahead > 0 && this.#sender.room > 0
+  }
+
   /** A parked row may be the cause of a flapping connection, so new rows go first and show that it holds. */
   get #mayRetry(): boolean {
     return !this.#outage.isFlapping || (this.#window.ahead === 0 && !this.#shouldRead)
   }
 
   get #shouldRead(): boolean {
-    const { mayHaveMore, ahead, flights, bytes, stoppedKeys } = this.#window
-    if (!mayHaveMore || stoppedKeys >= STOPPED_KEYS_MAX || !this.#atMostOnce.hasRoom) return false
+    const { mayHaveMore, ahead, flights, bytes, stopped, skipped } = this.#window
+    if (!mayHaveMore || stopped.size + skipped >= WAITING_MAX || !this.#atMostOnce.hasRoom) return false
     if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
     return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
   }
@@ -274,9 +280,10 @@ export class Lane {
   }
 
   async #send(): Promise<StepEnd> {
-    const rows = this.#window.sendable(this.#sender.room)
+    const now = performance.now()
+    const rows = this.#window.sendable(this.#sender.room, now)
     if (rows.length === 0 && !this.#window.hasAside) return 'pass'
-    return await this.#sender.send(rows, performance.now())
+    return await this.#sender.send(rows, now)
   }
 
   async #settle(): Promise<void> {
@@ -319,12 +326,13 @@ export class Lane {
     this.#hasRetried = false
     if (mustYield || this.#sender.awaitsSingle) return 'pass'
     if (!this.#own.mayPublish()) return await this.#renew()
-    const at = performance.now()
-    const rows = this.#atMostOnce.take(await this.#aside.due(this.#sender.sendsSingly))
+    const due = this.#atMostOnce.take(await this.#aside.due(this.#sender.sendsSingly))
     if (!this.#mayWork) return this.#aside.lookAgain()
+    const now = performance.now()
+    const rows = this.#window.withRoom(due, now)
     if (rows.length === 0) return 'pass'
     this.#hasRetried = true
-    return await this.#sender.send(rows, at)
+    return await this.#sender.send(rows, now)
   }
 
   /** A failed connection counts against no message. The lane waits, then starts again from the lowest row (B55, R29). */
@@ -365,6 +373,7 @@ export class Lane {
     else if (this.#mayWork) times.push(this.#aside.keysAt, this.#sender.awaitsSingle ? this.#pollAt : this.#aside.dueAt)
     else if (closedAt !== undefined) times.push(closedAt + leaseMs + 1)
     if (this.#mayWork) times.push(this.#atMostOnce.dueAt)
+    if (this.#maySend) times.push(this.#window.stallAt)
     await this.#wake.sleep(Math.max(1, Math.min(...times) - now))
     // A poll finds rows whose commit did not ring the bell.
     if (performance.now() >= this.#pollAt) this.#window.mayHaveMore = true

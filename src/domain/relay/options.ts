@@ -8,7 +8,7 @@ import type { Broker } from '../../contracts/broker/contract.ts'
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
 import { tell } from '../../shared/listener.ts'
 import { AS_GIVEN, backoff, boolean, CALLBACK, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
-import { shown } from '../../shared/options.ts'
+import { integerOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import { type RelayEvent, type RelayReport, relayEvent } from './events.ts'
 import type { RelayTrouble } from './trouble.ts'
@@ -87,6 +87,7 @@ export interface RelaySettings extends Settings<Omit<WithStore, 'stopKeyOnQuaran
 export function relaySettings(options: WithStore): RelaySettings {
   const { stopKeyOnQuarantine: stops, onEvent, ...settings } = RELAY_OPTIONS.read('relay', options, 'relay ')
   if (typeof settings.broker?.openPublisher !== 'function') throw new TypeError('relay: broker is required')
+  integerOption('relay: burstMax of the broker', settings.broker.burstMax, { min: 1, max: 100_000, default: 1 })
   return {
     ...settings,
     onEvent,

@@ -19,6 +19,7 @@ import { reportersOf } from '../standstill/connection-trouble.ts'
 import { markServed } from '../standstill/follow-up.ts'
 import { watched } from '../transaction/watch.ts'
 import type { RelayReport } from './events.ts'
+import type { Flight } from './flight.ts'
 import { Lane } from './lane.ts'
 import type { RelaySettings } from './options.ts'
 import { OTHER_CLUSTER, RELAY, type RelayPart, RelayTrouble } from './trouble.ts'
@@ -293,7 +294,7 @@ export class RunningRelay implements Relay {
     this.#settings.emit({ event: 'storeUnavailable', reason: error.code, cause: error.message })
   }
 
-  #oldestFlight(): unknown {
+  #oldestFlight(): Flight | undefined {
     const flights = [...this.#lanes.values()].flatMap(({ lane }) => lane.oldestFlight ?? [])
     return flights.sort((a, b) => a.sentAt - b.sentAt)[0]
   }

@@ -4,17 +4,22 @@
  * @module
  */
 
-import type { OutgoingMessage, Publisher } from '../../contracts/broker/contract.ts'
+import type { OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
 import type { PendingRow } from '../../contracts/store/outbox.ts'
 import type { Wake } from '../../shared/wake.ts'
+import type { Flight, Landing } from './flight.ts'
 import type { RelaySettings } from './options.ts'
 import type { Outage } from './outage.ts'
 import type { OwnLease } from './own-lease.ts'
-import type { Flight, Landing, Window } from './window.ts'
+import type { Follow } from './stopped-keys.ts'
+import type { Window } from './window.ts'
 
 /** A row is quarantined after this many owners crashed while they sent it alone. */
 const CLAIMS_MAX = 10
 const NO_HEADERS: Readonly<Record<string, string>> = Object.freeze({})
+
+/** Beside listeners: only the broker has returned the message, so they may get the later ones of its key now. */
+export type ReturnedByBroker = PublishResult & { readonly toListeners: (later: OutgoingMessage) => boolean }
 
 interface SenderParts {
   readonly publisher: Publisher
@@ -52,10 +57,10 @@ export class Sender {
   /** Does not wait for the broker's answers. */
   async send(rows: readonly PendingRow[], now: number): Promise<void> {
     const { own, window, outage } = this.#parts
-    const { stops } = window
+    const { stops } = window.stopped
     for (const row of rows) {
       // An earlier row of this batch may have stopped the key.
-      if (window.stops !== stops && window.divert(row)) continue
+      if (window.stopped.stops !== stops && window.divert(row)) continue
       if (own.aloneLeft > 0) await this.#sendAlone(row)
       else if (!window.postponeIfSilent(row, now)) this.#publish(row, window.fly(row, now, outage.isFlapping))
     }
@@ -67,7 +72,7 @@ export class Sender {
     if (typeof message === 'string') return this.#report(flight, window.quarantine(flight, 'undecodable', message))
     publisher.publish(message, (result) => {
       if (result.kind === 'disconnected') this.#settings.trouble?.unsent(result)
-      if (!own.isLost) this.#report(flight, window.answer(flight, result))
+      if (!own.isLost) this.#report(flight, window.answer(flight, result, followOf(result)))
     })
   }
 
@@ -81,11 +86,11 @@ export class Sender {
   /** Runs for every message, so it wakes the lane only if there is a batch to settle or room for one to send. */
   #confirmed(): void {
     const { window, outage, wake } = this.#parts
-    const { confirmed, flights, hasAside } = window
+    const { confirmed, flights, hasAside, awaitsAnswer } = window
     const { batchMax, windowMax, strictOrder } = this.#settings
     outage.confirmed()
-    if (flights === 0 || confirmed === batchMax || flights === windowMax - batchMax || hasAside || strictOrder)
-      wake.ring()
+    const hasRoom = flights === windowMax - batchMax || awaitsAnswer || strictOrder
+    if (flights === 0 || confirmed === batchMax || hasAside || hasRoom) wake.ring()
   }
 
   /** The store counts the row before it is sent, so a row that crashes its relay is found and no other is blamed (I15, SC38). */
@@ -106,6 +111,14 @@ export class Sender {
     if (claims <= CLAIMS_MAX) return this.#publish(row, flight)
     const error = `a relay crashed ${CLAIMS_MAX} times while it sent only this message`
     this.#report(flight, window.quarantine(flight, 'poison', error))
+  }
+}
+
+function followOf(result: PublishResult | ReturnedByBroker): Follow | undefined {
+  if (!('toListeners' in result)) return undefined
+  return (row) => {
+    const message = toOutgoing(row)
+    return typeof message !== 'string' && result.toListeners(message)
   }
 }
 

@@ -49,6 +49,10 @@ export class SilentTopics {
     return topic.waits >= WAITS_MAX
   }
 
+  has(name: string): boolean {
+    return (this.#topics.get(name)?.waits ?? 0) >= WAITS_MAX
+  }
+
   confirmed(name: string): void {
     if (this.#topics.size > 0) this.#topics.delete(name)
   }

@@ -10,12 +10,15 @@ import type { Reporter } from '../../shared/reporter.ts'
 import { ConnectionTrouble, type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
 import { keepLooking, watchOldest } from '../transaction/watch.ts'
 import type { RelayReport } from './events.ts'
+import type { Flight } from './flight.ts'
 
 /** Warning texts and codes that differ between `once.relay` and the relay of `once.listen`. */
 export interface RelayPart extends Part {
   readonly quarantineCode: string
   readonly copyCode: string
   readonly notTaken: { readonly code: string; readonly taker: string; readonly step: string }
+  /** Where to look if the messages of a topic get no confirm. */
+  readonly unconfirmedStep: string
 }
 
 export const RELAY: RelayPart = {
@@ -25,6 +28,7 @@ export const RELAY: RelayPart = {
   quarantineCode: 'relay-quarantined',
   copyCode: 'database-copied',
   notTaken: { code: 'no-queue', taker: 'queue', step: 'bind a queue to it' },
+  unconfirmedStep: 'Check the queues of this topic and the log of the broker',
 }
 
 export const OTHER_CLUSTER =
@@ -40,6 +44,9 @@ export function withheld(reason: string): PublishResult & { readonly isWithheld:
 
 /** The refusal of a message that waits for an earlier one, whose cause is reported. */
 export const AFTER_UNTAKEN = 'no listener takes an earlier message of its ordering key'
+
+/** Starts the reason of a message that did not reach the broker because of the database. */
+export const CANNOT_STORE = 'The relay cannot store messages for listeners'
 
 export class RelayTrouble {
   readonly connections: ConnectionTrouble
@@ -81,12 +88,16 @@ export class RelayTrouble {
     this.#reporter.trouble('secret-missing', `${subject} has stopped publishing. ${error.message}`, subject)
   }
 
-  watchBroker(signal: AbortSignal, oldestFlight: () => unknown): void {
+  watchBroker(signal: AbortSignal, oldestFlight: () => Flight | undefined): void {
     const isOpen = () => this.#connection === 'open'
     const awaited = () => (this.#connection === undefined ? 'connection' : isOpen() ? oldestFlight() : undefined)
     watchOldest(signal, awaited, () => {
       this.#needsAnswer = isOpen()
-      this.connections.brokerIsSilent(CANNOT_PUBLISH)
+      const topic = isOpen() ? oldestFlight()?.topic : undefined
+      if (topic === undefined) return this.connections.brokerIsSilent(CANNOT_PUBLISH)
+      // The broker may well be running: one of its queues, or the table of the listeners, can be the cause.
+      const step = `The oldest message has the topic ${quoted(topic)}. ${this.#part.unconfirmedStep}`
+      this.connections.brokerIsSilent(CANNOT_PUBLISH, step)
     })
     keepLooking(signal, () => {
       if (isOpen() && !this.#needsAnswer) this.connections.brokerWorks()
@@ -110,7 +121,8 @@ export function reportUnpublished(reporter: Reporter, event: RelayReport, broker
   }
   if (event.event === 'dropped') {
     const message = `A message of topic ${quoted(event.topic)} is sent at most once and may be lost: ${event.cause}`
-    const step = broker.advise?.(event.cause) ?? `If this repeats, check that a ${part.notTaken.taker} takes the topic`
+    const untaken = `If this repeats, check that a ${part.notTaken.taker} takes the topic`
+    const step = broker.advise?.(event.cause) ?? (event.reason === 'returned' ? untaken : part.unconfirmedStep)
     reporter.trouble('message-dropped', `${message}. ${step}`, event.topic)
   }
   if (event.event !== 'waiting' && event.event !== 'quarantined') return
@@ -118,16 +130,13 @@ export function reportUnpublished(reporter: Reporter, event: RelayReport, broker
   const topic = quoted(event.topic)
   if (event.event === 'quarantined') {
     const message = `A message of topic ${topic} cannot be published and is in quarantine: ${cause}`
-    reporter.trouble(
-      part.quarantineCode,
-      `${message}. Find it with ${LIST}, then redrive or discard it`,
-      topic + reason,
-    )
+    const step = `${broker.advise?.(cause) ?? 'Fix the cause'}. Find it with ${LIST}, then redrive or discard it`
+    reporter.trouble(part.quarantineCode, `${message}. ${step}`, topic + reason)
   } else if (reason === 'returned') {
     const { code, taker, step } = part.notTaken
     reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}. ${LIST} shows them`, topic)
-  } else if (cause !== AFTER_UNTAKEN) {
-    const step = broker.advise?.(cause) ?? 'Check the queues of this topic and the log of the broker'
+  } else if (cause !== AFTER_UNTAKEN && !cause.startsWith(CANNOT_STORE)) {
+    const step = broker.advise?.(cause) ?? part.unconfirmedStep
     const message = `The broker does not accept the topic ${topic}: ${cause}. ${WAIT} and are tried again. ${step}`
     reporter.trouble('publish-refused', message, topic + step)
   }

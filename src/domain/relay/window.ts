@@ -1,7 +1,7 @@
 /**
  * Window: the rows that a lane's owner has in memory, and every decision about them that needs no I/O.
  *
- * A row is in exactly one place: read ahead, in flight, confirmed, or on its way aside. All of them are left out of
+ * A row is in exactly one place: read ahead, skipped, in flight, confirmed, or on its way aside. All of them are left out of
  * the next read. Nothing here survives the owner: a new one starts from the rows.
  *
  * @module
@@ -18,40 +18,13 @@ import type {
   StoppedKey,
 } from '../../contracts/store/outbox.ts'
 import { backoffMs } from '../../shared/waiting.ts'
+import type { Flight, Landing } from './flight.ts'
 import type { RelaySettings } from './options.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { SilentTopics } from './silent-topics.ts'
-
-/** One message in flight. Its payload is not kept: a resend reads the row again. */
-export interface Flight {
-  readonly seq: number
-  readonly id: string
-  readonly topic: string
-  readonly orderingKey: string | null
-  readonly bytes: number
-  /** Attempts so far of a message that comes from the parked rows; undefined = from the outbox. */
-  readonly attempts: number | undefined
-  /** Position in the order of sending. */
-  readonly position: number
-  /** Monotonic milliseconds. */
-  readonly sentAt: number
-  /** Sent alone, now or before, because connections ended: if this one ends too, the message is set aside. */
-  readonly suspect: boolean
-}
-
-/** The end of a flight. `unsent`: the row is read again. `repeated`: it had already ended. A failure comes as its event. */
-export type Landing =
-  | 'confirmed'
-  | 'unsent'
-  | 'repeated'
-  | {
-      readonly event: 'waiting'
-      readonly reason: ParkReason
-      readonly cause: string
-      readonly attempt: number
-      readonly delayMs: number
-    }
-  | { readonly event: 'quarantined'; readonly reason: QuarantineReason; readonly cause: string }
+import { SkippedRows } from './skipped-rows.ts'
+import { type Follow, StoppedKeys } from './stopped-keys.ts'
+import { TopicPace } from './topic-pace.ts'
 
 /** Rows that must be moved, by kind of move. */
 export interface Aside {
@@ -62,6 +35,8 @@ export interface Aside {
   readonly sentParked: Flight[]
 }
 
+type Failure = Exclude<PublishResult, { kind: 'confirmed' }>
+
 /** Longest stored error text. */
 const ERROR_CHARS_MAX = 500
 /** A failure after this share of `publishTimeoutMs` counts as a time-out. */
@@ -70,16 +45,18 @@ const TIMEOUT_SHARE = 0.9
 export class Window {
   /** Whether the outbox may have rows that are not in the window. */
   mayHaveMore = true
+  readonly stopped: StoppedKeys = new StoppedKeys()
   readonly #settings: RelaySettings
   readonly #ahead = new ReadAhead()
+  readonly #skipped = new SkippedRows()
+  readonly #pace: TopicPace
+  #stallAt = Number.POSITIVE_INFINITY
   readonly #flights: Map<number, Flight> = new Map()
   #flightBytes = 0
-  /** Keys with an unconfirmed message; only kept in strict order. */
-  readonly #busyKeys: Set<string> = new Set()
+  /** Keys with an unconfirmed message, and its topic; only kept in strict order. */
+  readonly #busyKeys: Map<string | null, string> = new Map()
   readonly #strict: boolean
   readonly #silent: SilentTopics
-  /** Lowest parked or stopping row of a key: later rows of the key are parked too. */
-  readonly #stopped: Map<string, number> = new Map()
   #confirmed: number[] = []
   #confirmedAt = 0
   #aside: Aside = { park: [], quarantine: [], behind: [], sentParked: [] }
@@ -91,11 +68,11 @@ export class Window {
   #sent = 0
   /** Highest position that was confirmed since the connection was made. */
   #confirmedPosition = -1
-  #stops = 0
 
   constructor(settings: RelaySettings) {
     this.#settings = settings
     this.#strict = settings.strictOrder
+    this.#pace = new TopicPace(settings.broker.burstMax ?? settings.batchMax)
     this.#silent = new SilentTopics(settings.backoff)
   }
 
@@ -126,13 +103,18 @@ export class Window {
     return this.#ahead.bytes + this.#flightBytes
   }
 
-  get stoppedKeys(): number {
-    return this.#stopped.size
+  get skipped(): number {
+    return this.#skipped.size
   }
 
-  /** Grows with every stop of a key, so a caller can detect one that happened while it waited. */
-  get stops(): number {
-    return this.#stops
+  /** When `sendable` will skip rows that it has kept, unless an answer comes first. */
+  get stallAt(): number {
+    return this.#stallAt
+  }
+
+  /** Whether any answer may let a row go. */
+  get awaitsAnswer(): boolean {
+    return this.#skipped.size > 0 || this.#stallAt !== Number.POSITIVE_INFINITY
   }
 
   /** From the first message that the connection lost until `reconnected`. */
@@ -155,19 +137,13 @@ export class Window {
     return [...this.#held]
   }
 
-  setStoppedKeys(keys: readonly StoppedKey[]): void {
-    this.#stopped.clear()
-    for (const { orderingKey, seq } of keys) this.#stopped.set(orderingKey, seq)
-  }
-
   /**
    * Keys whose first parked row was sent: they flow again, except those in `next`. Their followers are back in the outbox,
    * so rows of these keys that were read meanwhile must be read again, after them (I8).
    */
   releaseKeys(keys: ReadonlySet<string>, next: readonly StoppedKey[]): void {
-    for (const key of keys) this.#stopped.delete(key)
-    for (const { orderingKey, seq } of next) this.#stopped.set(orderingKey, seq)
     if (keys.size === 0) return
+    this.stopped.release(next, keys)
     this.dropAhead(keys)
     this.mayHaveMore = true
   }
@@ -178,20 +154,32 @@ export class Window {
     for (const row of rows) this.#held.add(row.seq)
   }
 
-  /** Takes at most `count` rows that can be sent now; later rows of stopped keys go aside instead. */
-  sendable(count: number): PendingRow[] {
+  /**
+   * Takes at most `count` rows that can be sent now; later rows of stopped keys go aside instead. A row stays if its topic
+   * has no room or its key is busy, and is skipped if the answer that it waits for is overdue.
+   */
+  sendable(count: number, now: number): PendingRow[] {
     const rows: PendingRow[] = []
+    const takeRoom = this.#roomAt(now)
+    const keptKeys = new Set<string | null>()
+    this.#stallAt = Number.POSITIVE_INFINITY
     this.#ahead.walk((row) => {
+      const { topic, seq, orderingKey } = row
       if (rows.length === count) return 'stop'
-      if (this.#isBehind(row)) {
-        this.#aside.behind.push(row.seq)
-        return 'take'
+      const skippedFor = this.#skipped.topicOf(orderingKey)
+      if (skippedFor === undefined && keptKeys.has(orderingKey)) return 'keep'
+      if (skippedFor === undefined && this.divert(row)) return 'take'
+      const awaited = skippedFor ?? this.#busyKeys.get(orderingKey) ?? (takeRoom(topic) ? undefined : topic)
+      if (awaited === undefined) {
+        if (this.#strict && orderingKey !== null) this.#busyKeys.set(orderingKey, topic)
+        rows.push(row)
+      } else if (skippedFor !== undefined || now >= this.#pace.stallAt(awaited)) {
+        this.#skipped.add(awaited, seq, orderingKey)
+      } else {
+        this.#stallAt = Math.min(this.#stallAt, this.#pace.stallAt(awaited))
+        if (orderingKey !== null) keptKeys.add(orderingKey)
+        return 'keep'
       }
-      if (this.#strict && row.orderingKey !== null) {
-        if (this.#busyKeys.has(row.orderingKey)) return 'keep'
-        this.#busyKeys.add(row.orderingKey)
-      }
-      rows.push(row)
       return 'take'
     })
     return rows
@@ -204,17 +192,41 @@ export class Window {
       if (!lowest.has(orderingKey)) lowest.set(orderingKey, seq)
       return 'keep'
     })
-    return due.filter(({ orderingKey: key, seq }) => {
-      if (key === null) return true
-      return !this.#busyKeys.has(key) && !this.#isBehind({ orderingKey: key, seq }) && seq <= (lowest.get(key) ?? seq)
+    return due.filter((row) => {
+      const { orderingKey: key, seq } = row
+      if (this.#busyKeys.has(key) || this.#skipped.topicOf(key) !== undefined) return false
+      return key === null || (!this.stopped.isBehind(row) && seq <= (lowest.get(key) ?? seq))
     })
   }
 
-  /** Sets a taken row aside if its key has been stopped meanwhile. @returns whether it was. */
+  /** The parked rows whose topics have room. The others are skipped. */
+  withRoom(due: readonly ParkedRow[], now: number): ParkedRow[] {
+    const takeRoom = this.#roomAt(now)
+    return due.filter(({ topic, seq }) => {
+      if (takeRoom(topic)) return true
+      this.#skipped.add(topic, seq, null)
+      this.#held.add(seq)
+      return false
+    })
+  }
+
+  /** Lets skipped rows be read again after their answer. No read may be on its way. @returns whether there were any. */
+  resumeSkipped(): boolean {
+    if (this.#skipped.size === 0) return false
+    const answered = this.#skipped.takeAnswered((topic) => this.#pace.stallAt(topic) === Number.POSITIVE_INFINITY)
+    for (const { seqs, keys } of answered) {
+      for (const seq of seqs) this.#held.delete(seq)
+      this.dropAhead(keys)
+      this.mayHaveMore = true
+    }
+    return answered.length > 0
+  }
+
+  /** Sets a taken row aside if its key is stopped. @returns whether it is. */
   divert(row: PendingRow): boolean {
-    if (!this.#isBehind(row)) return false
+    if (!this.stopped.isBehind(row)) return false
     this.#aside.behind.push(row.seq)
-    if (this.#strict && row.orderingKey !== null) this.#busyKeys.delete(row.orderingKey)
+    this.stopped.parksBehind(row)
     return true
   }
 
@@ -225,7 +237,7 @@ export class Window {
     this.#aside.park.push({ seq, reason: 'unconfirmed', error: 'its queue does not confirm', delayMs, counts: false })
     this.#held.add(seq)
     if (this.#strict && orderingKey !== null) this.#busyKeys.delete(orderingKey)
-    this.#stop({ seq, orderingKey })
+    this.stopped.stop({ seq, orderingKey })
     return true
   }
 
@@ -250,15 +262,19 @@ export class Window {
     this.#flights.set(seq, flight)
     this.#flightBytes += flight.bytes
     this.#held.add(seq)
-    if (this.#strict && orderingKey !== null) this.#busyKeys.add(orderingKey)
+    if (this.#strict && orderingKey !== null) this.#busyKeys.set(orderingKey, topic)
+    this.#pace.sent(topic, now)
     return flight
   }
 
-  /** Records the broker's answer. */
-  answer(flight: Flight, result: PublishResult): Landing {
+  /** Records the broker's answer. `follow` gets the rows that are parked after this one. */
+  answer(flight: Flight, result: PublishResult, follow?: Follow): Landing {
     if (this.#flights.get(flight.seq) !== flight) return 'repeated'
-    this.#land(flight)
-    return result.kind === 'confirmed' ? this.#confirm(flight) : this.#fail(flight, result)
+    const now = performance.now()
+    const hasTimedOut = now - flight.sentAt >= this.#settings.publishTimeoutMs * TIMEOUT_SHARE
+    this.#land(flight, now, !hasTimedOut && result.kind !== 'disconnected')
+    if (follow !== undefined && flight.attempts === undefined) this.stopped.stop(flight, follow)
+    return result.kind === 'confirmed' ? this.#confirm(flight) : this.#fail(flight, result, now, hasTimedOut)
   }
 
   #confirm(flight: Flight): Landing {
@@ -271,9 +287,7 @@ export class Window {
     return 'confirmed'
   }
 
-  #fail(flight: Flight, { kind, reason }: Exclude<PublishResult, { kind: 'confirmed' }>): Landing {
-    const now = performance.now()
-    const hasTimedOut = now - flight.sentAt >= this.#settings.publishTimeoutMs * TIMEOUT_SHARE
+  #fail(flight: Flight, { kind, reason }: Failure, now: number, hasTimedOut: boolean): Landing {
     // If later messages were confirmed, the connection works. One dead queue must not hold up the whole lane (B45).
     const isOvertaken = hasTimedOut && flight.position < this.#confirmedPosition
     const isSilent = hasTimedOut && this.#silent.waited(flight.topic, isOvertaken, now)
@@ -297,16 +311,16 @@ export class Window {
     const attempt = (flight.attempts ?? 0) + (counts ? 1 : 0)
     const delayMs = backoffMs(Math.max(1, attempt), this.#settings.backoff)
     this.#aside.park.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), delayMs, counts })
-    this.#stop(flight)
+    this.stopped.stop(flight)
     return { event: 'waiting', reason, cause: error, attempt, delayMs }
   }
 
   /** A row that can never be sent. */
   quarantine(flight: Flight, reason: QuarantineReason, error: string): Landing {
     const stopsKey = this.#settings.stopsKey(flight.topic)
-    this.#land(flight)
+    this.#land(flight, performance.now(), false)
     this.#aside.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
-    if (stopsKey) this.#stop(flight)
+    if (stopsKey) this.stopped.stop(flight)
     return { event: 'quarantined', reason, cause: error }
   }
 
@@ -358,23 +372,21 @@ export class Window {
     })
   }
 
-  #land(flight: Flight): void {
+  /** The function takes room for one message of a topic, if there is any. The rows of a silent topic are parked instead. */
+  #roomAt(now: number): (topic: string) => boolean {
+    const rooms = new Map<string, number>()
+    return (topic) => {
+      const room = rooms.get(topic) ?? (this.#silent.has(topic) ? Infinity : this.#pace.room(topic, now))
+      rooms.set(topic, room - 1)
+      return room > 0
+    }
+  }
+
+  #land(flight: Flight, now: number, isAnswer: boolean): void {
     if (!this.#flights.delete(flight.seq)) return
     this.#flightBytes -= flight.bytes
+    this.#pace.landed(flight.topic, now, isAnswer ? flight.sentAt : undefined)
+    this.#skipped.answered(flight.topic)
     if (flight.orderingKey !== null) this.#busyKeys.delete(flight.orderingKey)
-  }
-
-  #isBehind(row: Pick<PendingRow, 'orderingKey' | 'seq'>): boolean {
-    if (this.#stopped.size === 0 || row.orderingKey === null) return false
-    const stop = this.#stopped.get(row.orderingKey)
-    return stop !== undefined && stop < row.seq
-  }
-
-  /** Stops a key at this message. Its later rows are set aside by `sendable`. */
-  #stop({ orderingKey, seq }: Pick<Flight, 'orderingKey' | 'seq'>): void {
-    this.#stops += 1
-    if (orderingKey === null) return
-    const known = this.#stopped.get(orderingKey)
-    if (known === undefined || seq < known) this.#stopped.set(orderingKey, seq)
   }
 }

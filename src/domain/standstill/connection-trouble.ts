@@ -89,9 +89,9 @@ export class ConnectionTrouble {
     this.#brokerFails(this.#reporters[to], step, `${this.#subject} ${effect}: ${reason}. ${step}`, afterMs)
   }
 
-  brokerIsSilent(effect: string): void {
+  brokerIsSilent(effect: string, step: string = CHECK_BROKER): void {
     const cause = `${this.#subject} ${effect}: the broker has not answered for ${WARN_AFTER_MS / 1_000} s`
-    this.#brokerFails(this.#reporters.always, CHECK_BROKER, `${cause}. ${CHECK_BROKER}`)
+    this.#brokerFails(this.#reporters.always, CHECK_BROKER, `${cause}. ${step}`)
   }
 
   /** Drops a failure of the broker that is not reported yet, because the connection is back or the part stops. */

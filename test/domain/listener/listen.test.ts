@@ -251,6 +251,45 @@ describe('with a broker', () => {
     expect({ stock: await seen('stock'), billing: await seen('billing') }).toEqual({ stock: [1, 2], billing: [1, 3] })
   })
 
+  test('a returned message that a listener takes is reported once for its topic, and one that none takes names the binding', async () => {
+    const listeners = await listen(on('stock', 'placed'), { broker: memoryBroker() })
+    await add('placed', [1, 2])
+    await listeners.drain()
+    await add('paid', [3])
+    await warned('no-queue')
+    expect(warnings.map(({ code, message }) => [code, /"\w+"/.exec(message)?.[0]])).toEqual([
+      ['listeners-only', '"placed"'],
+      ['no-queue', '"paid"'],
+    ])
+    expect(warnings[1]?.message).toContain('until you bind a queue')
+  })
+
+  test('a message of brokerTopics waits for its queue, while listeners get it and later ones of its key once', async () => {
+    const broker = memoryBroker()
+    // Without a mark, every repeat would run the handler.
+    const stock = { topics: ['placed', 'paid'], handle: writes('stock'), alreadyDone: 'harmless' as const, ...FAST }
+    await (await listen({ stock }, { broker, brokerTopics: ['placed'] })).stop()
+    const listeners = await listen({ stock }, { broker })
+    await add('placed', [1], KEY)
+    await eventually('it is tried again', async () => (await rowsOf('outbox_parked where attempts > 2')) === 1)
+    await add('paid', [2], KEY)
+    await add('placed', [3], KEY)
+    await sees('stock', 3)
+    await eventually('all are parked', async () => (await rowsOf('outbox_parked')) === 3)
+    broker.queue('billing', { topics: ['placed', 'paid'] })
+    const source = broker.source('billing')
+    const consumer = once.consumer({ name: 'billing', source, orderBy: true, handle: writes('billing') })
+    onTestFinished(() => consumer.stop())
+    await consumer.start()
+    await sees('billing', 3)
+    await listeners.drain()
+    expect({ stock: await seen('stock'), billing: await seen('billing') }).toEqual({
+      stock: [1, 2, 3],
+      billing: [1, 2, 3],
+    })
+    expect(warnings.map(({ code }) => code)).toEqual(['no-queue'])
+  })
+
   test('a process without the broker leaves the outbox to a relay, which serves the listeners too', async () => {
     const { broker, relay } = await billing()
     await listen(on('stock', 'placed'), { relay: { leaseMs: 500, pollMs: 20 } })
@@ -329,6 +368,8 @@ test.each<[string, unknown, unknown?]>([
   ['both topics and retired', { a: { topics: ['t'], retired: ['t'], handle } }],
   ['listener "a": concurrency must be', { a: { topics: ['t'], handle, concurrency: 0 } }],
   ['exceed 64 KiB', { a: { topics: [...Array(300).keys()].map((n) => String(n).padEnd(250, 't')), handle } }],
+  ['brokerTopics needs the option broker', on('a', 't'), { brokerTopics: ['t'] }],
+  ['brokerTopics takes no patterns', on('a', 't'), { broker: memoryBroker(), brokerTopics: ['order.#'] }],
   ['not inside relay', on('a', 't'), { relay: { broker: memoryBroker() } }],
 ])('invalid listeners are refused before anything is stored: %s', async (message, listeners, options) => {
   await expect(listen(listeners as never, options as never)).rejects.toThrow(message)

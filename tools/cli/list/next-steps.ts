@@ -46,7 +46,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     actCommand('adopt'),
   ],
   'no-queue': [
-    'No queue or listener takes this topic. Bind a queue or add a listener, and the relay retries. To retry one at once',
+    'No queue takes this topic. Bind a queue or, if no queue needs it, add a listener; the relay retries. To retry one at once',
     actCommand('redrive ID --outbox'),
   ],
   'broker-refuses': [
@@ -57,7 +57,9 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
   'no-consumer': [
     'No process takes these messages. Start the consumer or listener with this name. If it runs, read its log: it may get no database connection',
   ],
-  'no-handler': ["The consumer has no handler for this type. Add one to handlers, or set otherTypes: 'ignore'"],
+  'no-handler': [
+    "The consumer has no handler for this type. Add one to handlers, or set otherTypes: 'ignore' if no version needs it. A listener has topics and retired instead",
+  ],
   'handler-fails': ['The handler throws. Fix it; the consumer retries, and quarantines the message after attemptsMax'],
   'handler-hangs': [
     'The handler has not returned, or its process has just died. Check that process; the message is retried after handlerTimeoutMs or leaseMs',

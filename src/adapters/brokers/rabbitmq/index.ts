@@ -67,6 +67,8 @@ export function rabbitmq(connect: AmqpConnect, options: RabbitBrokerOptions): Br
   return {
     name: 'rabbitmq',
     advise,
+    // The broker stops reading a connection soon after one quorum queue has 32 unconfirmed messages from it.
+    burstMax: 8,
     openPublisher: (publisherOptions) => new RabbitPublisher(exchange, settings, publisherOptions),
   }
 }
