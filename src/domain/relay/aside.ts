@@ -20,7 +20,7 @@ const KEYS_EVERY_POLLS = 5
 /** Shortest time between two reads of parked rows. Milliseconds. */
 const LOOK_MIN_MS = 5
 /** The same, while a due row waits for earlier rows in the outbox. */
-const LOOK_WAITING_MS = 25
+const LOOK_WAITING_MS = 100
 
 export class AsideRows {
   readonly #settings: RelaySettings
