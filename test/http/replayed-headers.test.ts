@@ -6,7 +6,11 @@ import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 
-async function replayOf(headers: Record<string, string>, body: BodyInit = 'tea', accepted = '*'): Promise<Headers> {
+async function replayOf(
+  headers: Record<string, string>,
+  body: string | Uint8Array<ArrayBuffer> = 'tea',
+  accepted = '*',
+): Promise<Headers> {
   const options = { scope: () => 'shop', operation: 'POST /', writes: 'none' } as const
   const route = idempotency(createOnce({ store: memory() }), options, () => new Response(body, { headers }))
   const sent = { 'idempotency-key': randomUUID(), 'accept-encoding': accepted }
