@@ -10,7 +10,8 @@ import type { Adoption, CopyReset } from './contracts/store/move.ts'
 import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 import type { ActOptions } from './domain/admin/act.ts'
-import type { EraseReference, EraseReport } from './domain/admin/erasure/erase.ts'
+import type { EraseReference } from './domain/admin/erasure/erase.ts'
+import type { EraseReport } from './domain/admin/erasure/erasing.ts'
 import type { EraseOptions } from './domain/admin/erasure/options.ts'
 import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
@@ -119,8 +120,8 @@ export interface OnceAdmin {
   purge(options?: PurgeOptions): Promise<PurgeReport>
   /**
    * Empties the outcomes, responses, steps and messages of a tenant or a customer, in short batches. Cannot be undone. Written
-   * to the audit log. Unfinished work keeps its data and is listed in the report. Keys stay in use until their retention
-   * ends: a late retry fails with `ERASED` and does not run again.
+   * to the audit log. Unfinished work keeps its data and is listed in the report, with a next step. Keys stay in use until their
+   * retention ends: a late retry fails with `ERASED` and does not run again.
    *
    * @throws {OnceError} `SECRET_MISSING` if a message has to be read and its key is missing; `STORE_UNAVAILABLE`,
    *   `COMMIT_UNRESOLVED`. Batches before the error stay erased, and the call may be repeated.

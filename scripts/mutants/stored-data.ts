@@ -1,7 +1,33 @@
 /** Mutants of encrypting and erasing stored data. */
 import { inFile, type Mutant } from './mutant.ts'
 
+const RELATED = 'test/domain/admin/erase-related.heavy.test.ts'
+
 export const storedDataMutants: readonly Mutant[] = [
+  ...inFile('src/domain/admin/erasure/key.ts', {
+    'erase-takes-event-of-other-account': [
+      'senders.size === 1',
+      'senders.size > 0',
+      RELATED,
+      'a key that two accounts',
+    ],
+  }),
+  ...inFile('src/domain/admin/erasure/erase.ts', {
+    'erase-hides-unmatched-job': [
+      'erasing.leave(leftOperation(job.id, match))',
+      'continue',
+      RELATED,
+      'is erased through the history, or reported',
+    ],
+  }),
+  ...inFile('src/http/webhook/route.ts', {
+    'erased-parked-event-runs-again': [
+      'await this.#parking.isErased(scoped)',
+      'false',
+      RELATED,
+      'a parked event that was resolved and erased',
+    ],
+  }),
   ...inFile('src/domain/encrypted/parts.ts', {
     'waiting-body-stored-readable': [
       'delivery: encryptedDelivery(row.delivery, row.mark.id, ring)',

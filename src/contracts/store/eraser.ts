@@ -68,7 +68,59 @@ export interface MessagePage {
   readonly after: string | undefined
 }
 
+export interface Searched {
+  /** The JSON text of the scope begins with this. */
+  readonly scopeStart: string
+  /** The lowest and the highest id. Default: all. */
+  readonly first?: string | undefined
+  readonly last?: string | undefined
+  /** Also read `digests` and `content` of operations. */
+  readonly withContent?: boolean | undefined
+}
+
+export interface Found<Row> {
+  readonly found: readonly Row[]
+  /** Where the next page goes on; undefined after the last one. */
+  readonly after: string | undefined
+}
+
+/** An operation in any state, also if it is expired or erased. */
+export interface StoredOperation {
+  readonly id: string
+  readonly scope: string
+  readonly kind: string | null
+  /** It has an outcome that cannot be undone. */
+  readonly isFinished: boolean
+  readonly isErased: boolean
+  /** It is unfinished, or has an outcome, a response, data of a step or an error text. */
+  readonly hasData: boolean
+  /** It may be a run of `whenExists: 'latest'` to which release 0.2.0 gave a random id, and whose key is not known. */
+  readonly mayBeOldRun: boolean
+  /** `memberDigests` of its fingerprint. */
+  readonly digests?: Uint8Array | undefined
+  /** Its stored outcome if it is finished, otherwise its payload. A store may leave out a long one. */
+  readonly content?: string | undefined
+}
+
+/** Finds the data that a scope, an id or a message leads to only indirectly. */
+export interface EraseSearch {
+  operations(page: Searched & ErasePage): Promise<Found<StoredOperation>>
+  /** The id of the newest job that was started with `whenExists: 'latest'` for the key with this id. */
+  newestRun(id: string): Promise<string | undefined>
+  /** The lines of progress that are not erased. */
+  streams(page: Searched & ErasePage): Promise<Found<Pick<StoredOperation, 'id' | 'scope'>>>
+  /** Sets the position to empty text, and raises the number so that a running chunk is fenced. False: nothing to erase. */
+  eraseStream(id: string, act: Act): Promise<boolean>
+  /**
+   * Empties the former states of acts that can never be undone, because their message has moved on or their operation is gone.
+   * Nothing reads these copies any more, and nothing shows whose they are.
+   */
+  forgetActs(): Promise<void>
+}
+
 export interface Eraser {
+  /** Without it, `erase` misses the jobs of listeners, streams, and the other records of a key. */
+  readonly search?: EraseSearch | undefined
   /**
    * Empties outcome, response and fingerprint of finished operations, and requests, results and error texts of their steps.
    * An empty fingerprint marks a record as erased. Records that are erased already are not counted.

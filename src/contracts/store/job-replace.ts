@@ -6,6 +6,7 @@
  * @module
  */
 
+import { randomUUID } from '../../shared/crypto.ts'
 import type { NewJob } from './new-job.ts'
 import type { NewRecord } from './operation.ts'
 
@@ -57,4 +58,23 @@ export interface JobReplacing<Tx> {
    * @param by - The name of its replacement, for the history.
    */
   endIn(tx: Tx, record: NewRecord, by: string): Promise<EndAnswer>
+}
+
+/** 56 bits. Locks are named by the first 64, so a run does not share the lock of its key. */
+const SHARED_CHARS = 16
+
+/** The id for a later run of `latest`. It begins like the id of its key, by which `erase` finds it. No random UUID has the 0. */
+export function newRunId(keyId: string): string {
+  const random = randomUUID()
+  return `${keyId.slice(0, SHARED_CHARS)}${random.slice(SHARED_CHARS, 19)}0${random.slice(20)}`
+}
+
+export function isRunOf(id: string, keyId: string): boolean {
+  return id === keyId || (id.startsWith(keyId.slice(0, SHARED_CHARS)) && id[19] === '0')
+}
+
+/** The lowest and the highest id that a run of this key can have. */
+export function runIdsOf(keyId: string): readonly [string, string] {
+  const start = keyId.slice(0, SHARED_CHARS)
+  return [`${start}00-0000-000000000000`, `${start}ff-ffff-ffffffffffff`]
 }

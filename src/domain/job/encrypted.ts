@@ -61,7 +61,7 @@ export interface OwnerEngine<Tx> extends Omit<Engine<Tx>, 'store'> {
 type Result = Pick<StepRecord, 'result' | 'resultVersion'>
 
 export const payloadPlace = (kind: string, scope: string): string => `payload ${kind} ${scope}`
-const outcomePlace = (id: string): string => `outcome ${id}`
+export const outcomePlace = (id: string): string => `outcome ${id}`
 export const stepPlace = (part: 'result' | 'request' | 'hash', id: string, name: string): string =>
   `${part} ${id} ${name}`
 

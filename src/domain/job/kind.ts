@@ -132,6 +132,9 @@ export interface DefinedKind<Tx> {
 /** A member of the options of a kind whose keys the application does not choose, so that `weakKeys` does not apply. */
 export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 
+/** A member of a job that a listener starts: `digests` of `Wanted`. */
+export const DIGESTS: unique symbol = Symbol.for('effectively-once.digests')
+
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 
 const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
@@ -169,7 +172,8 @@ export function defineKind<Tx, Payload, Result>(
     refuseUnknownOptions(`a job of ${name}`, job, ['scope', 'key', 'payload', 'madeAt'])
     const { scope, key, payload, madeAt } = job
     const making = firstAttempt(engine, { scope, key, payload, madeAt, ignoreMembers: checked.ignoreMembers }, name)
-    const rest = { key, kind: name, payload: encodeOutcome({ key, payload }, engine.jobPayloadBytesMax, JOB_PAYLOAD) }
+    const text = encodeOutcome({ key, payload }, engine.jobPayloadBytesMax, JOB_PAYLOAD)
+    const rest = { key, kind: name, payload: text, digests: (job as { [DIGESTS]?: Uint8Array })[DIGESTS] }
     return making instanceof Promise ? making.then((attempt) => ({ attempt, ...rest })) : { attempt: making, ...rest }
   }
   const encrypted = async (making: Wanted | Promise<Wanted>): Promise<Wanted> => {

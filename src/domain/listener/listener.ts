@@ -15,13 +15,16 @@ import { ConsumerShell } from '../inbox/consumer.ts'
 import type { HandlerContext, HandlerOf } from '../inbox/options.ts'
 import { checkedSettings } from '../inbox/settings.ts'
 import { unprocessable } from '../inbox/unprocessable.ts'
+import { DIGESTS } from '../job/kind.ts'
 import { createWorker } from '../job/worker/create-worker.ts'
 import type { WorkableKind } from '../job/worker/options.ts'
 import type { Worker } from '../job/worker/worker.ts'
 import type { Engine } from '../operation/engine.ts'
+import { identify } from '../operation/identity.ts'
 import { shortText } from '../outbox/message.ts'
 import { reportersOf } from '../standstill/connection-trouble.ts'
 import { withoutWork } from '../transaction/running.ts'
+import { storedNames } from './job-names.ts'
 import { NO_SOURCE } from './no-broker.ts'
 import type { Listener, ListenerJob, ListenOptions } from './options.ts'
 import { consumerOf, type Topics } from './subscriptions.ts'
@@ -120,7 +123,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
   const { topics = [], retired = [], handle, job, concurrency = HANDLERS_DEFAULT, ...options } = listener
   // With `keep`, an old message only gets here after a redrive, so its job must not be kept again for the age of the id.
   const madeAt = () => (options.whenExpired === 'keep' ? new Date(store.nowMs?.() ?? Date.now()) : undefined)
-  const work = job === undefined ? handle : startingJob(name, job, madeAt)
+  const work = job === undefined ? handle : startingJob(host.engine, name, job, madeAt)
   const onOtherFailure = (error: unknown) => {
     if (host.onError !== undefined) reportError(host, name, error)
   }
@@ -164,14 +167,20 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
 }
 
 function startingJob<Tx>(
+  engine: Engine<Tx>,
   name: string,
   job: ListenerJob<Tx>,
   madeAt: () => Date | undefined,
 ): HandlerOf<HandlerContext<Tx>> {
-  return async ({ tx, message: { id, topic, body } }) => {
+  const scope = consumerOf(name)
+  return async ({ tx, message }) => {
+    const { id, topic, body } = message
+    const names = { [DIGESTS]: storedNames(identify(scope, id).id, message, engine) }
     try {
-      await job.startIn(tx, { scope: consumerOf(name), key: id, payload: { id, topic, body }, madeAt: madeAt() })
+      await job.startIn(tx, { ...names, scope, key: id, payload: { id, topic, body }, madeAt: madeAt() })
     } catch (cause) {
+      // The job of this message has ended, and has outlived the mark.
+      if (isOnceError(cause, 'ERASED') || isOnceError(cause, 'NOT_APPLIED')) return
       if (!isOnceError(cause, 'OUTCOME_TOO_LARGE')) throw cause
       // Further attempts would fail too, and hold up the later messages of the key.
       const reason = 'the message is too large for a job; raise jobPayloadBytesMax of createOnce and redrive it'

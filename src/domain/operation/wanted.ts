@@ -16,10 +16,15 @@ export interface Wanted {
   readonly kind: string | null
   /** JSON text with the key, and with the payload that a worker passes to the kind's handler. */
   readonly payload: string | null
+  /** Stored in place of the digests of the payload's members. */
+  readonly digests?: Uint8Array | undefined
 }
 
 /** The stored form of an operation that is claimed or enqueued for the first time. */
-export function newJob<Tx>(engine: Engine<Tx>, { attempt, kind, payload }: Wanted, version: number): NewJob {
-  const { id, scope, token, fingerprint } = attempt
-  return { id, scope, token, fingerprint: storedFingerprint(fingerprint, engine.secrets), kind, version, payload }
+export function newJob<Tx>(engine: Engine<Tx>, { attempt, kind, payload, digests }: Wanted, version: number): NewJob {
+  const { id, scope, token } = attempt
+  const asked = digests ? { ...attempt.fingerprint, members: undefined } : attempt.fingerprint
+  const stored = storedFingerprint(asked, engine.secrets)
+  const fingerprint = digests ? { ...stored, memberDigests: digests } : stored
+  return { id, scope, token, fingerprint, kind, version, payload }
 }

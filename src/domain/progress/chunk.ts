@@ -133,6 +133,7 @@ function positionOf<Position>(
   identity: ProgressIdentity,
   ring: KeyRing | undefined,
 ): Position | undefined {
+  if (position === '') throw new OnceError('ERASED', 'The position of this stream was erased')
   const text = isEncrypted(position) ? decryptText(position, placeOf(identity), ring) : position
   return text === null ? undefined : (JSON.parse(text) as Position)
 }

@@ -9,6 +9,8 @@
  */
 
 import { type Job, type Kind, OUR_KEYS } from '../../domain/job/kind.ts'
+import { engineOf } from '../../domain/operation/engine.ts'
+import { identify, SCOPE_PARTS_MAX } from '../../domain/operation/identity.ts'
 import type { Once } from '../../once.ts'
 import { hash, randomUUID } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
@@ -21,6 +23,7 @@ import type { Setup } from './setup.ts'
 /** The kind of job of a route's parked events. */
 export type ParkedEvents<Tx> = Kind<Tx, string, void>
 
+const PARKED = 'parked'
 /** The provider's ids may be sequential, so the check for weak keys is skipped. */
 const PROVIDERS_IDS = { [OUR_KEYS]: true }
 
@@ -51,6 +54,15 @@ export class Parking<Tx> {
       handler: (_op, stored: string) => this.#apply(stored),
     })
     return this.#kind
+  }
+
+  /** Whether the event was parked, has ended and was erased. If an operator ended it, it has no record under its own id. */
+  async isErased({ scope, event }: Scoped): Promise<boolean> {
+    const { failuresMax, keepsExpired } = this.#setup
+    if ((failuresMax === undefined && !keepsExpired) || scope.length >= SCOPE_PARTS_MAX) return false
+    const { operations } = engineOf('webhook', this.#once).store
+    const record = await operations.lookup(identify([...scope, PARKED], keyOf(event.id)).id)
+    return record?.fingerprint.value.byteLength === 0
   }
 
   /** Parks an event that is older than the retention. */
@@ -111,18 +123,26 @@ export class Parking<Tx> {
     const options = { whenInProgress: 'wait', retentionMs: policy.transaction.retentionMs, horizonMs: 0 } as const
     for (let failure = 1; failure < failuresMax; failure++) {
       const count = { scope: [...scope, 'failures'], key: `${id}:${failure}`, payload: null }
-      if (!(await this.#once.transaction(count, () => null, options)).replayed) return false
+      const { replayed } = await this.#once.transaction(count, () => null, options).catch(countedIfErased)
+      if (!replayed) return false
     }
     return true
   }
 }
 
 function jobOf(scoped: Scoped): Job<string> {
-  return { scope: [...scoped.scope, 'parked'], key: keyOf(scoped.event.id), payload: textOf(scoped) }
+  return { scope: [...scoped.scope, PARKED], key: keyOf(scoped.event.id), payload: textOf(scoped) }
+}
+
+function countedIfErased(error: unknown): { readonly replayed: true } {
+  if (isOnceError(error, 'ERASED')) return { replayed: true }
+  throw error
 }
 
 function showsStoredJob(error: unknown): boolean {
-  return isOnceError(error) && ['OPERATION_PARKED', 'IDEMPOTENCY_KEY_REUSED', 'NOT_APPLIED'].includes(error.code)
+  return (
+    isOnceError(error) && ['OPERATION_PARKED', 'IDEMPOTENCY_KEY_REUSED', 'NOT_APPLIED', 'ERASED'].includes(error.code)
+  )
 }
 
 /** Without the post: its headers may hold credentials, and its body other events. A `bigint` keeps its digits. */

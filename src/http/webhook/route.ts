@@ -137,6 +137,9 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
 
   async #applyOrPark(scoped: Scoped, handler: WebhookHandler<Tx, unknown>): Promise<WholeResponse> {
     const { from, policy, label, failuresMax } = this.#setup
+    if (await this.#parking.isErased(scoped)) {
+      return withHeader(from.acknowledge(200, scoped.event), policy.replayHeader, 'true')
+    }
     // A job that the handler starts may throw KEY_EXPIRED too.
     let hasStarted = false
     try {

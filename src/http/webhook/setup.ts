@@ -28,6 +28,7 @@ export interface Setup<Tx> extends Pick<WebhookSettings, 'from' | 'scope' | 'fai
   readonly label: string
   readonly policy: Policy<WebhookEvent | undefined>
   readonly hasHandlersByType: boolean
+  readonly keepsExpired: boolean
   handlerOf(event: Pick<ReadEvent<unknown>, 'type' | 'subtype'>): WebhookHandler<Tx, unknown> | undefined
 }
 
@@ -68,6 +69,7 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
       engine.ring,
     ),
     hasHandlersByType: typeof handlers !== 'function',
+    keepsExpired: whenExpired === 'keep',
     handlerOf: handlerFinder<Tx>(handlers, from.hasTypes),
   }
   if (scope === undefined) refuseSharedScope(engine, setup)

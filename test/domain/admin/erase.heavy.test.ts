@@ -173,7 +173,7 @@ test('erase finds a message by its UUID in the form in which the sender gave it'
   const [once, id] = [shop.app(), 'ABCDEF01-2345-4678-9ABC-DEF012345678']
   await once.transaction(named('k-1'), ({ outbox }) => outbox.add({ id, topic: 'paid', payload: 1 }))
   const { left } = await once.admin.erase({ messages: { messageId: id } }, ACT)
-  expect(left).toEqual([{ of: 'outbox', id: id.toLowerCase(), reason: 'unpublished' }])
+  expect(left).toMatchObject([{ of: 'outbox', id: id.toLowerCase(), reason: 'unpublished' }])
 })
 
 test('erase refuses a reference that would match more or less than was meant, and stops at a signal', async () => {

@@ -19,9 +19,9 @@ async function walked(shop: Shop, path: string, encryption?: EncryptionKeys): Pr
 
 async function eraseAll(shop: Shop, encryption?: EncryptionKeys) {
   const { admin } = shop.app(encryption)
-  // The state before a redrive has an error text, and no body to match. It goes with the purge after 24 hours.
-  await shop.pool.query("update effectively_once.undo set at = at - interval '25 hours' where act like '%box.redrive'")
-  await admin.purge({ restMs: 0 })
+  for (const { of, id } of (await admin.erase({ scope: 'acme' }, { ...ACT, dryRun: true })).left) {
+    if (of === 'stream') await admin.erase({ id }, ACT)
+  }
   return await admin.erase({ scope: 'acme', messages: { field: 'card', value: CARD } }, ACT)
 }
 
@@ -38,19 +38,16 @@ describe('with encryption', () => {
         )
       ).rows,
     ).toEqual([])
-    // Positions are not erased, and the audit cannot be.
-    const kept = ['progress.position', 'audit.detail']
-    expect((await columnsWith(shop.pool, 'encrypted:')).filter((column) => !kept.includes(column))).toEqual([])
+    expect(await columnsWith(shop.pool, 'encrypted:')).toEqual([])
   })
 })
 
 describe('without encryption', () => {
   const shop = useShop()
   test.each(Object.keys(PATHS))('T7: the search finds the card number of %s, and not after erase', async (path) => {
-    const outsideAudit = (columns: string[]) => columns.filter((column) => column !== 'audit.detail')
-    expect(outsideAudit(await walked(shop, path))).not.toEqual([])
+    expect(await walked(shop, path)).not.toEqual([])
     expect(await eraseAll(shop)).toMatchObject({ left: [], complete: true })
-    expect(outsideAudit(await columnsWith(shop.pool, CARD))).toEqual([])
+    expect(await columnsWith(shop.pool, CARD)).toEqual([])
   })
 
   test.each(['$1', "encode(convert_to('ab' || $1, 'utf8'), 'base64')", "convert_to($1, 'utf8')::text"])(

@@ -137,7 +137,6 @@ export const PATHS: Readonly<Record<string, (walk: Walk) => Promise<void>>> = {
     expect((await once.admin.unfinished())[0]?.reason).toBe(`Declined${CARD} ${CARD}`)
     expect((await once.admin.history(job)).at(-1)?.detail).toBe(`Declined${CARD} ${CARD}`)
     isBroken = false
-    // The audit keeps the reason of the job, and nothing empties the audit. So `erase` needs encryption here.
     await once.admin.redrive(job, ACT)
     await eventually('the job has ended', async () => (await once.admin.show(job))?.state === 'succeeded')
     await worker.stop()
@@ -293,7 +292,6 @@ export const PATHS: Readonly<Record<string, (walk: Walk) => Promise<void>>> = {
     await listeners.stop()
     expect(await walk.once.admin.show({ scope: 'listener:mail', key })).toMatchObject({ state: 'succeeded' })
     await walk.look()
-    await walk.once.admin.erase({ scope: 'listener:mail', key }, ACT)
   },
 
   async 'the response of a webhook, and its parked event'({ once, look }) {

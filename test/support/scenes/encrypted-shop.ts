@@ -9,6 +9,7 @@ import {
   type Once,
   type Relay,
   type Warning,
+  type Worker,
 } from '../../../src/index.ts'
 import { type Database, migratedDatabase } from '../database.ts'
 import { keyOf } from './card.ts'
@@ -57,8 +58,8 @@ export function useShop(): Shop {
   return shop
 }
 
-/** Runs a relay or a consumer until it has nothing to do. */
-export async function drained(part: Relay | Consumer): Promise<void> {
+/** Runs a relay, a consumer or a worker until it has nothing to do. */
+export async function drained(part: Relay | Consumer | Worker): Promise<void> {
   await part.start()
   try {
     await part.drain()

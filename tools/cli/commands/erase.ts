@@ -6,7 +6,8 @@
  */
 
 import type { Command } from 'commander'
-import type { EraseReference, EraseReport, NotErased } from '../../../src/domain/admin/erasure/erase.ts'
+import type { EraseReference } from '../../../src/domain/admin/erasure/erase.ts'
+import type { EraseReport } from '../../../src/domain/admin/erasure/erasing.ts'
 import type { MessageMatch } from '../../../src/domain/admin/erasure/match.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
@@ -18,6 +19,7 @@ import { withOnce } from '../with-once.ts'
 interface EraseFlags extends ActFlags {
   readonly scope?: string
   readonly key?: string
+  readonly id?: string
   readonly orderingKey?: readonly string[]
   readonly messageId?: readonly string[]
   readonly header?: readonly string[]
@@ -26,25 +28,13 @@ interface EraseFlags extends ActFlags {
   readonly batchRows?: number
 }
 
-const NEXT: Readonly<Record<NotErased['reason'], string>> = {
-  processing: 'wait until it has finished; list shows whether it is stuck',
-  unknown: 'check its call at the provider, then resolve it',
-  parked: 'redrive or resolve it',
-  provisional: 'its resolve can still be undone; it becomes final with the first purge after 24 hours',
-  unaccounted: 'handle its extra call, then run account',
-  busy: 'another transaction held it',
-  unpublished: 'wait until a relay has published it',
-  waiting: 'wait until its consumer has processed it',
-  quarantined: 'redrive or discard it',
-  unreadable: 'it cannot be decrypted; name it with --message-id',
-}
-
 const repeated = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value]
 
 export function erase(program: Command, io: CliIo): void {
   actOptions(program.command('erase').description('empty the stored data of a tenant or customer; cannot be undone'))
     .option('--scope <scope>', `operations whose scope begins so: one name, or a list such as ${SCOPE_EXAMPLE}`)
-    .option('--key <key>', 'only the operation with this key, in exactly that scope')
+    .option('--key <key>', 'only the operation with this key in that scope')
+    .option('--id <id>', 'in place of --scope: one operation or stream that a report has listed')
     .option('--ordering-key <key>', 'messages with this ordering key; may be repeated, like the next three', repeated)
     .option('--message-id <id>', 'messages with this id', repeated)
     .option('--header <name=value>', 'messages with this header', repeated)
@@ -65,27 +55,38 @@ export function erase(program: Command, io: CliIo): void {
 function referenceOf({
   scope,
   key,
+  id,
   orderingKey = [],
   messageId = [],
   header = [],
   field = [],
 }: EraseFlags): EraseReference {
+  for (const text of [scope, key, ...orderingKey, ...messageId, ...header, ...field]) refuseMisread(text)
   const matches: MessageMatch[] = [
     ...orderingKey.map((one) => ({ orderingKey: one })),
     ...messageId.map((one) => ({ messageId: one })),
     ...header.map((one) => pairOf('--header', one)).map(([name, value]) => ({ header: name, value })),
     ...field.map((one) => pairOf('--field', one)).map(([path, value]) => ({ field: path, value })),
   ]
-  if (scope === undefined && (matches.length === 0 || key !== undefined)) {
+  if (scope === undefined && ((matches.length === 0 && id === undefined) || key !== undefined)) {
     throw new UsageError(
-      'erase needs --scope, or one of --ordering-key, --message-id, --header, --field; --key needs --scope',
+      'erase needs --scope, or one of --id, --ordering-key, --message-id, --header, --field; --key needs --scope',
     )
   }
   return {
     scope: scope === undefined ? undefined : scopeOf(scope),
+    id,
     messages: matches.length === 0 ? undefined : matches,
     ...(key === undefined ? {} : { key }),
   }
+}
+
+/** An id that a shell has read from a file of Windows would match nothing, and the report would call that complete. */
+function refuseMisread(text = ''): void {
+  if (text === text.trim() && !text.includes('\uFFFD')) return
+  throw new UsageError(
+    'a value begins or ends with white space or a byte order mark, or is not UTF-8. Save the list of ids as UTF-8 with LF',
+  )
 }
 
 function pairOf(flag: string, text: string): readonly [string, string] {
@@ -101,7 +102,7 @@ function printReport(report: EraseReport, { messages }: EraseReference, { dryRun
   if (messages === undefined) io.err('No message was looked at. Name them with --ordering-key, --header or --field')
   const { left, leftCount, complete } = report
   if (leftCount > 0) {
-    const rows = left.map(({ of, id, reason }) => [of, id, reason, NEXT[reason]])
+    const rows = left.map(({ of, id, reason, next = null }) => [of, id, reason, next])
     const title = `Left with their data: ${leftCount}${leftCount > left.length ? `, of which these are the first` : ''}`
     io.out(tableText({ title, columns: ['OF', 'ID', 'REASON', 'NEXT'], rows, next: [['Then run erase again']] }))
   } else if (!complete) {

@@ -118,6 +118,30 @@ export const eraseCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
+    name: 'T1: the search returns the operations with this start of a scope and these ids, in pages, also erased ones',
+    run: (harness) =>
+      withEraser(harness, async (bench, eraser) => {
+        const { search } = eraser
+        if (search === undefined) return
+        const ids = [await finished(bench, ACME), await finished(bench, '["acme","a"]')]
+        await finished(bench, '["acme2"]')
+        await eraser.operations({ scope: ACME, id: ids[0], limit: 2 }, ACT)
+        const states = new Map<string, readonly boolean[]>()
+        let after: string | undefined
+        do {
+          const page = await search.operations({ scopeStart: '["acme"', limit: 1, after })
+          for (const { id, isErased, hasData } of page.found) states.set(id, [isErased, hasData])
+          after = page.after
+        } while (after !== undefined)
+        assert.deepEqual([states.size, ...ids.map((id) => states.get(id))], [2, [true, false], [false, true]])
+        const { found } = await search.operations({ scopeStart: '', first: ids[1], last: ids[1], limit: 2 })
+        assert.deepEqual(
+          found.map(({ id }) => id),
+          [ids[1]],
+        )
+      }),
+  },
+  {
     name: 'T7: the eraser reads unpublished and published messages in pages, and empties only the given ones',
     run: (harness) =>
       withEraser(harness, async (bench, eraser) => {

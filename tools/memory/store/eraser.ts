@@ -7,18 +7,28 @@
 import type {
   ErasePage,
   Eraser,
+  Found,
   MessagePlace,
   OperationLeft,
+  Searched,
   StoredMessage,
 } from '../../../src/contracts/store/eraser.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobOperator } from './job-operator.ts'
 import type { MemoryOutbox } from './outbox.ts'
+import type { MemoryProgress } from './progress.ts'
 import { receivedMessage, sentMessage } from './stored-message.ts'
 import type { Audit } from './unaccounted.ts'
 import { undoLogOf } from './undo-log.ts'
 
-export function memoryEraser(jobs: MemoryJobOperator, outbox: MemoryOutbox, inbox: MemoryInbox, audit: Audit): Eraser {
+interface Parts {
+  readonly jobs: MemoryJobOperator
+  readonly outbox: MemoryOutbox
+  readonly inbox: MemoryInbox
+  readonly progress: MemoryProgress
+}
+
+export function memoryEraser({ jobs, outbox, inbox, progress }: Parts, audit: Audit): Eraser {
   const { records } = jobs.table
   const log = undoLogOf(inbox.database)
 
@@ -46,6 +56,18 @@ export function memoryEraser(jobs: MemoryJobOperator, outbox: MemoryOutbox, inbo
   }
 
   return {
+    search: {
+      operations: async (page) => foundIn(records.stored(), page),
+      // Each run has an id that begins like that of its key.
+      newestRun: async () => undefined,
+      streams: async (page) => foundIn(progress.lines(), page),
+      async eraseStream(id, act) {
+        const isErased = progress.erase(id)
+        if (isErased) audit('stream.erase', id, act)
+        return isErased
+      },
+      forgetActs: async () => log.forgetOver((id) => records.stored().some((record) => record.id === id)),
+    },
     async operations({ scope, id, ...page }, act) {
       const unaccounted = await jobs.unaccounted(Number.POSITIVE_INFINITY)
       const reasonOf = (one: string): OperationLeft | undefined => {
@@ -54,7 +76,7 @@ export function memoryEraser(jobs: MemoryJobOperator, outbox: MemoryOutbox, inbo
           records.unfinished(one)?.state ?? (unaccounted.some((call) => call.id === one) ? 'unaccounted' : undefined)
         )
       }
-      const named = records.unerased().filter((record) => id === undefined || record.id === id)
+      const named = records.stored().filter((record) => !record.isErased && (id === undefined || record.id === id))
       const { taken, after } = pageOf(named, (record) => record.id, page)
       const mine = taken
         .filter((record) => record.scope === scope || record.scope.startsWith(`${scope.slice(0, -1)},`))
@@ -96,6 +118,15 @@ export function memoryEraser(jobs: MemoryJobOperator, outbox: MemoryOutbox, inbo
       return erased
     },
   }
+}
+
+function foundIn<Row extends { readonly id: string; readonly scope: string }>(
+  rows: readonly Row[],
+  { scopeStart, first = '', last, ...page }: Searched & ErasePage,
+): Found<Row> {
+  const named = rows.filter(({ id, scope }) => id >= first && id <= (last ?? id) && scope.startsWith(scopeStart))
+  const { taken, after } = pageOf(named, ({ id }) => id, page)
+  return { found: taken, after }
 }
 
 function pageOf<Row>(rows: readonly Row[], keyOf: (row: Row) => string, { limit, after = '' }: ErasePage) {

@@ -46,6 +46,7 @@ export function memory(): MemoryStore {
   const operations = new MemoryOperations(database, new MemoryRecords(database), (rows) => outbox.insert(rows))
   const jobs = new MemoryJobs(operations, audit)
   const inbox = new MemoryInbox(operations, audit)
+  const progress = new MemoryProgress(database, (tx) => operations.assertTransaction(tx))
   const secret = randomBytes(32)
   const nothingToMigrate: MigrationReport = { schema: 'memory', dryRun: false, before: null, after: null, steps: [] }
   return {
@@ -55,11 +56,11 @@ export function memory(): MemoryStore {
     outbox,
     inbox,
     jobs,
-    progress: new MemoryProgress(database, (tx) => operations.assertTransaction(tx)),
+    progress,
     references: { secret: async () => secret, isOlder: async () => false },
     routes: new MemoryRoutes(),
     inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
-    eraser: async () => memoryEraser(jobs, outbox, inbox, audit),
+    eraser: async () => memoryEraser({ jobs, outbox, inbox, progress }, audit),
     repairs: memoryRepairs(jobs, outbox, inbox, audit),
     nowMs: () => database.now(),
     begin: () => operations.begin(),

@@ -6,9 +6,14 @@
 
 import { isInDoubt } from '../../../src/contracts/store/effect-resolution.ts'
 import type { NewJob } from '../../../src/contracts/store/job.ts'
-import type { EndAnswer, JobReplacing, LatestAnswer, ReplaceAnswer } from '../../../src/contracts/store/job-replace.ts'
+import {
+  type EndAnswer,
+  type JobReplacing,
+  type LatestAnswer,
+  newRunId,
+  type ReplaceAnswer,
+} from '../../../src/contracts/store/job-replace.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation.ts'
-import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'
@@ -87,7 +92,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
       this.#replace(newest, job, delayMs)
       return
     }
-    const own = records.has(job.id) ? randomUUID() : job.id
+    const own = records.has(job.id) ? newRunId(job.id) : job.id
     this.#latest.set(job.id, own)
     this.#table.add({ ...job, id: own }, delayMs, newest !== undefined || records.provisional.has(id) ? id : null)
   }

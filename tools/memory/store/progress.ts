@@ -8,6 +8,7 @@ import type { ProgressIdentity, ProgressRecord, ProgressStore } from '../../../s
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 
 interface Line {
+  readonly scope: string
   readonly number: number
   readonly position: string
   readonly atMs: number
@@ -31,16 +32,31 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
 
   async advanceIn(
     tx: MemoryTx,
-    { id }: ProgressIdentity,
+    { id, scope }: ProgressIdentity,
     from: number,
     position: string,
   ): Promise<'advanced' | 'fenced'> {
     await this.#assertTransaction(tx)
     const line = tx.get(nameOf(id)) as Line | undefined
     if ((line?.number ?? 0) !== from) return 'fenced'
-    const next: Line = { number: from + 1, position, atMs: this.#database.now() }
+    const next: Line = { scope, number: from + 1, position, atMs: this.#database.now() }
     tx.put(nameOf(id), next)
     return 'advanced'
+  }
+
+  /** The lines that are not erased. */
+  lines(): { readonly id: string; readonly scope: string }[] {
+    return [...this.#database.data].flatMap(([name, value]) => {
+      const line = name.startsWith(nameOf('')) ? (value as Line) : undefined
+      return line?.position ? { id: name.slice(nameOf('').length), scope: line.scope } : []
+    })
+  }
+
+  erase(id: string): boolean {
+    const line = this.#database.data.get(nameOf(id)) as Line | undefined
+    if (!line?.position) return false
+    this.#database.data.set(nameOf(id), { ...line, number: line.number + 1, position: '' })
+    return true
   }
 }
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ERASED } from '../../../src/contracts/store/eraser.ts'
+import { ERASED, type StoredOperation } from '../../../src/contracts/store/eraser.ts'
 import type { JobEvent, JobRecord, NewJob, NewStep, StoredEffect } from '../../../src/contracts/store/job.ts'
 import type { NewRecord, OperationRecord, PurgedOperations } from '../../../src/contracts/store/operation.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/retention.ts'
@@ -139,10 +139,24 @@ export class MemoryRecords {
     return { removed: taken.length - erased, erased, after }
   }
 
-  /** All operations that have their data, expired ones too. */
-  unerased(): { readonly id: string; readonly scope: string }[] {
-    const all = [...this.#rows.values()].flatMap(({ finished, job }) => finished ?? job ?? [])
-    return all.filter(({ fingerprint }) => fingerprint.value.byteLength > 0)
+  /** All operations, expired and erased ones too. */
+  stored(): StoredOperation[] {
+    return [...this.#rows].flatMap(([id, { finished, job }]) => {
+      const { scope, fingerprint } = finished ?? job ?? {}
+      if (scope === undefined || fingerprint === undefined) return []
+      const isFinished = finished !== undefined && !this.provisional.has(id)
+      const isErased = fingerprint.value.byteLength === 0
+      const content = (isFinished ? finished.outcome : job?.payload) ?? undefined
+      const hasData =
+        !isFinished ||
+        (content ?? finished.response) !== undefined ||
+        [...(job?.steps.values() ?? [])].some(
+          ({ result, effect }) => result !== null || (effect?.request ?? 'null') !== 'null',
+        ) ||
+        (job?.events ?? []).some(({ event, detail }) => detail !== null && !OWN_DETAIL.includes(event))
+      const named = { id, scope, kind: job?.kind ?? null, digests: fingerprint.memberDigests }
+      return { ...named, isFinished, isErased, hasData, mayBeOldRun: false, content }
+    })
   }
 
   /** Empties a finished operation. States and provider keys stay, so that a late webhook still finds its call decided. */

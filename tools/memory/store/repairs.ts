@@ -25,7 +25,9 @@ export function memoryRepairs(
   const forgetRequests = (id: string): void => {
     const { records } = table
     const isKept = (subject: string) => log.formerJobs(subject).length > 0
-    const isOver = records.isFinal(id) || (records.provisional.has(id) && !isKept(id))
+    // An outcome that can no longer be undone is final.
+    if (!isKept(id)) records.provisional.delete(id)
+    const isOver = records.isFinal(id)
     records.forgetRequests(id, ({ name, state }) => isOver || (state === 'done' && !isKept(`${id}/${name}`)))
   }
   return {

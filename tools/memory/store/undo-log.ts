@@ -57,6 +57,15 @@ export class UndoLog {
     for (const entry of this.#entries) if (entry.former?.job.id === id) this.#entries.delete(entry)
   }
 
+  /** Keeps only the obstacle of each act whose message has moved on, or whose operation is gone. */
+  forgetOver(exists: (id: string) => boolean): void {
+    for (const entry of this.#entries) {
+      const isOver = entry.former === undefined ? entry.act.endsWith('box.redrive') : !exists(entry.former.job.id)
+      const obstacle = isOver ? entry.undoing() : undefined
+      if (typeof obstacle === 'string') Object.assign(entry, { former: undefined, undoing: () => obstacle })
+    }
+  }
+
   formerJobs(subject: string): FormerJob[] {
     return [...this.#entries].flatMap((entry) => (entry.subject === subject && entry.former) || [])
   }

@@ -1,162 +1,120 @@
 /**
  * Erase: empties the stored data of a tenant or a customer, in batches. Unfinished work keeps its data, because money may
- * depend on it, and is reported. A key stays in use until its retention ends, so a late retry never runs again. (I1, I13)
+ * depend on it, and is reported. So is data that may be another customer's. A key stays in use until its retention ends, so a
+ * late retry never runs again. (I1, I13)
  *
  * @module
  */
 
-import type { Act } from '../../../contracts/store/act.ts'
-import type { Eraser, MessagePlace, OperationLeft, StoredMessage } from '../../../contracts/store/eraser.ts'
-import type { KeyRing } from '../../../encryption/key-ring.ts'
+import type { MessagePlace, StoredMessage } from '../../../contracts/store/eraser.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput, scopeParts } from '../../operation/identity.ts'
 import { checkAct } from '../act.ts'
-import { checkMatches, isMatch, type MessageMatch } from './match.ts'
+import { checkId } from '../reference.ts'
+import { type EraseReport, Erasing } from './erasing.ts'
+import { eraseKey } from './key.ts'
+import { leftMessage, leftOperation, leftStream } from './left.ts'
+import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './match.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
-/** Whose data to erase. It needs `scope`, `messages` or both. */
+/** Whose data to erase. It needs `scope` or `id`, `messages`, or both. */
 export interface EraseReference {
   /** The operations, requests and jobs whose scope begins with these parts: `'acme'` includes `['acme', 'POST /orders']`. */
   readonly scope?: ScopeInput | undefined
-  /** Only the operation with this key, in exactly that scope. */
+  /** Only the operation with this key in that scope: all runs of a `latest` job, or one event of a webhook. */
   readonly key?: string | undefined
-  /** The messages that match one of these. Without it, no message is looked at. */
+  /** In place of `scope`: one operation or stream, as a report lists it. */
+  readonly id?: string | undefined
+  /** The messages that match one of these, and their listeners' jobs. Without it, no message is looked at. */
   readonly messages?: MessageMatch | readonly MessageMatch[] | undefined
 }
 
-/** Something that keeps its data. Finish or discard it, and erase again. */
-export interface NotErased {
-  readonly of: 'operation' | 'outbox' | 'inbox'
-  /** As `list` shows it. */
-  readonly id: string
-  /** docs/operate/stored-data.md explains each reason. */
-  readonly reason: OperationLeft | 'unpublished' | 'waiting' | 'quarantined' | 'unreadable'
-}
-
-export interface EraseReport {
-  /** Operations, requests and jobs that this call erased, or would erase with `dryRun`. */
-  readonly operations: number
-  /** Published and discarded messages, and results of consumers. */
-  readonly messages: number
-  /** The first 1_000 that keep their data. */
-  readonly left: readonly NotErased[]
-  readonly leftCount: number
-  /** True if everything was looked at, and nothing is left. */
-  readonly complete: boolean
-}
-
-const LEFT_MAX = 1_000
 /** In the order in which messages move, so that one which moves during the search is met again. */
 const PLACES: readonly MessagePlace[] = ['outbox', 'waiting', 'inboxQuarantine', 'history', 'discarded', 'results']
+const LISTENER_JOBS = '["listener:'
+const STREAMS = '["chunk",'
+/** It holds the subscriptions of listeners. */
+const OWN_STREAM = `${STREAMS}"effectively-once"]`
 
 /** Implements `once.admin.erase`. */
 export async function erase<Tx>(
-  { store, ring }: Engine<Tx>,
+  engine: Engine<Tx>,
   reference: EraseReference,
   options: EraseOptions,
 ): Promise<EraseReport> {
   checkAct(options)
   const { actor, reason, dryRun, batchRows, signal } = ERASE_OPTIONS.read('once.admin.erase', options)
-  const { operations, matches } = checked(reference)
-  const eraser = await store.eraser?.()
+  const { parts, matches } = checked(reference)
+  const { key, id } = reference
+  const eraser = await engine.store.eraser?.()
   if (eraser === undefined) throw new TypeError('this store does not support once.admin.erase')
+  const { search } = eraser
+  if (id !== undefined && search === undefined) throw new TypeError('this store cannot erase by id')
   const erasing = new Erasing(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
-  if (operations !== undefined) await erasing.operations(operations)
-  if (matches !== undefined) for (const place of PLACES) await erasing.messages(place, matches, ring)
+  if (id !== undefined) await eraseId(erasing, id)
+  else if (parts !== undefined && key === undefined) await eraseScope(erasing, JSON.stringify(parts))
+  else if (parts !== undefined && key !== undefined) {
+    if (search === undefined) await erasing.operations(JSON.stringify(parts), identify(parts, key).id)
+    else await eraseKey(erasing, search, parts, key)
+  }
+  if (matches !== undefined) await eraseMessages(erasing, new Matcher(matches, engine))
+  await erasing.forgetActs()
   return erasing.report
 }
 
-interface Operations {
-  readonly scope: string
-  readonly id?: string
-}
-
 function checked(reference: EraseReference): {
-  readonly operations: Operations | undefined
+  readonly parts: readonly string[] | undefined
   readonly matches: readonly MessageMatch[] | undefined
 } {
-  refuseUnknownOptions('once.admin.erase', reference, ['scope', 'key', 'messages'])
-  const { scope, key, messages } = reference
-  if (scope === undefined && (messages === undefined || key !== undefined)) {
-    throw new TypeError('once.admin.erase needs scope, messages or both; key needs scope')
+  refuseUnknownOptions('once.admin.erase', reference, ['scope', 'key', 'id', 'messages'])
+  const { scope, key, id, messages } = reference
+  if (scope === undefined ? key !== undefined || (messages ?? id) === undefined : id !== undefined) {
+    throw new TypeError('once.admin.erase needs scope, messages or both; key needs scope, and id takes its place')
   }
+  if (id !== undefined) checkId(id)
   const matches = messages === undefined ? undefined : checkMatches(messages)
-  if (scope === undefined) return { operations: undefined, matches }
+  if (scope === undefined) return { parts: undefined, matches }
+  const parts = scopeParts(scope)
   // A variable that happens to be undefined must not turn one operation into a whole tenant.
-  const operations = 'key' in reference ? identify(scope, key as string) : { scope: JSON.stringify(scopeParts(scope)) }
-  return { operations, matches }
+  if ('key' in reference) identify(parts, key as string)
+  for (const part of parts) refuseFileMarks('scope', part)
+  refuseFileMarks('key', key)
+  return { parts, matches }
 }
 
-class Erasing {
-  readonly #eraser: Eraser
-  /** Undefined in a dry run. */
-  readonly #act: Act | undefined
-  readonly #limit: number
-  readonly #signal: AbortSignal | undefined
-  readonly #erased = { operations: 0, messages: 0 }
-  readonly #left: NotErased[] = []
-  #leftCount = 0
-  #isStopped = false
-
-  constructor(eraser: Eraser, act: Act | undefined, limit: number, signal: AbortSignal | undefined) {
-    this.#eraser = eraser
-    this.#act = act
-    this.#limit = limit
-    this.#signal = signal
+/** A stream without its position would start again from the beginning, so the operator ends each one by its id. */
+async function eraseScope(erasing: Erasing, scope: string): Promise<void> {
+  await erasing.operations(scope)
+  for await (const stream of erasing.streams({ scopeStart: STREAMS + scope.slice(1, -1) })) {
+    if (stream.scope !== OWN_STREAM) erasing.leave(leftStream(stream.id))
   }
+}
 
-  get report(): EraseReport {
-    const leftCount = this.#leftCount
-    return { ...this.#erased, left: this.#left, leftCount, complete: leftCount === 0 && !this.#isStopped }
+async function eraseId(erasing: Erasing, id: string): Promise<void> {
+  for await (const found of erasing.found({ scopeStart: '', first: id, last: id })) await erasing.operation(found)
+  for await (const stream of erasing.streams({ scopeStart: STREAMS, first: id, last: id })) {
+    if (stream.scope !== OWN_STREAM) await erasing.stream(id)
   }
+}
 
-  operations(named: Operations): Promise<void> {
-    return this.#inBatches(async (after) => {
-      const batch = await this.#eraser.operations({ ...named, limit: this.#limit, after }, this.#act)
-      this.#erased.operations += batch.erased
-      for (const one of batch.left) this.#leave({ of: 'operation', ...one })
-      return batch.after
-    })
-  }
-
-  messages(place: MessagePlace, matches: readonly MessageMatch[], ring: KeyRing | undefined): Promise<void> {
+async function eraseMessages<Tx>(erasing: Erasing, matcher: Matcher<Tx>): Promise<void> {
+  for (const place of PLACES) {
     const isFinished = place === 'history' || place === 'discarded' || place === 'results'
-    return this.#inBatches(async (after) => {
-      const page = await this.#eraser.messages(place, { limit: this.#limit, after })
+    for await (const messages of erasing.messages(place)) {
       const found: StoredMessage[] = []
-      for (const message of page.messages) {
-        const match = isMatch(message, matches, ring)
-        const { id } = message
-        const of = message.of === 'result' ? 'inbox' : message.of
-        if (match === 'unreadable') this.#leave({ of, id, reason: match })
+      for (const message of messages) {
+        const match = matcher.ofMessage(message)
+        if (typeof match === 'string') erasing.leave(leftMessage(place, message, match))
         else if (match && isFinished && !(message.of === 'result' && message.waits)) found.push(message)
-        else if (match) this.#leave({ of, id, reason: whyUnfinished(message) })
+        else if (match) erasing.leave(leftMessage(place, message))
       }
-      if (isFinished && found.length > 0) {
-        const act = this.#act
-        this.#erased.messages += act === undefined ? found.length : await this.#eraser.eraseMessages(place, found, act)
-      }
-      return page.after
-    })
+      if (isFinished) await erasing.eraseMessages(place, found)
+    }
   }
-
-  async #inBatches(batch: (after: string | undefined) => Promise<string | undefined>): Promise<void> {
-    let after: string | undefined
-    do {
-      this.#isStopped ||= this.#signal?.aborted === true
-      if (this.#isStopped) return
-      after = await batch(after)
-    } while (after !== undefined)
+  for await (const job of erasing.found({ scopeStart: LISTENER_JOBS, withContent: true })) {
+    const match = matcher.ofJob(job)
+    if (match === 'unmatched') erasing.leave(leftOperation(job.id, match))
+    else if (match) await erasing.operation(job)
   }
-
-  #leave(one: NotErased): void {
-    this.#leftCount += 1
-    if (this.#left.length < LEFT_MAX) this.#left.push(one)
-  }
-}
-
-function whyUnfinished({ of, isQuarantined }: StoredMessage): NotErased['reason'] {
-  if (isQuarantined) return 'quarantined'
-  return of === 'outbox' ? 'unpublished' : 'waiting'
 }

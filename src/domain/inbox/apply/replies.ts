@@ -10,6 +10,7 @@
 import type { Publisher, PublishResult, Source } from '../../../contracts/broker/contract.ts'
 import type { InboxStore } from '../../../contracts/store/inbox.ts'
 import { isEncrypted, keyMissing } from '../../../encryption/text.ts'
+import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { jsonPayload } from '../../outbox/json-payload.ts'
 import { SHORT_TEXT_BYTES_MAX } from '../../outbox/message.ts'
@@ -21,6 +22,12 @@ import { asUuid } from './already-done.ts'
 
 type ResultStore = Pick<InboxStore<unknown>, 'readResult'>
 
+interface RepliesHost {
+  readonly store: ResultStore
+  readonly outbox: OutboxLimits
+  readonly secrets?: FingerprintSecrets | undefined
+}
+
 /** Stored texts by the id of their mark. */
 export type Results = ReadonlyMap<string, string>
 
@@ -31,6 +38,7 @@ const STOPPED: PublishResult = { kind: 'disconnected', reason: 'the consumer was
 
 export class Replies {
   readonly #store: ResultStore
+  readonly #secrets: FingerprintSecrets | undefined
   readonly #bytesMax: number
   readonly #source: Source
   readonly #isBatch: boolean
@@ -38,7 +46,8 @@ export class Replies {
   #publisher: Publisher | undefined
   #isClosed = false
 
-  constructor(host: { readonly store: ResultStore; readonly outbox: OutboxLimits }, source: Source, isBatch: boolean) {
+  constructor(host: RepliesHost, source: Source, isBatch: boolean) {
+    this.#secrets = host.secrets
     this.#store = host.store
     this.#bytesMax = host.outbox.payloadBytesMax
     this.#source = source
@@ -58,7 +67,7 @@ export class Replies {
     const results = new Map<string, string>()
     for (const [index, envelope] of envelopes.entries()) {
       if (values[index] === undefined) continue
-      results.set(envelope.mark.id, storedResult(envelope, this.#textOf(values[index])))
+      results.set(envelope.mark.id, storedResult(envelope, this.#textOf(values[index]), this.#secrets))
     }
     return results
   }

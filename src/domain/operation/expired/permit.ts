@@ -26,12 +26,14 @@ const GRANTED = { outcome: '"redriven"', outcomeVersion: OUTCOME_VERSION }
 /** Looks at a permit that other callers or an operator change at the same time. */
 const TURNS_MAX = 5
 
+export const permitIdOf = (operationId: string): string => identify('effectively-once.permit', operationId).id
+
 /** Returns if an operator has redriven the key. @throws {OnceError} KEY_EXPIRED, IDEMPOTENCY_KEY_REUSED. */
 export async function requirePermit<Tx>(expired: Expired<Tx>): Promise<void> {
   const { engine, attempt, settings } = expired
   const { store, secrets } = engine
   const keep = park(engine, undefined)
-  const permit = { ...attempt, id: identify('effectively-once.permit', attempt.id).id }
+  const permit = { ...attempt, id: permitIdOf(attempt.id) }
   for (let turn = 0; turn < TURNS_MAX; turn++) {
     const record = await store.operations.lookup(permit.id)
     if (record === undefined) {

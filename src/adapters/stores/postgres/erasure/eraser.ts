@@ -17,11 +17,10 @@ import type { PgClient, PgStatement } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { statements } from './eraser.sql.ts'
+import { eraseSearch, FIRST_ID, LAST_ID } from './search.ts'
 
 type Row = Record<string, unknown>
 
-const FIRST_ID = '00000000-0000-0000-0000-000000000000'
-const LAST_ID = 'ffffffff-ffff-ffff-ffff-ffffffffffff'
 /** A page of messages ends after this many bytes. */
 const BYTES_MAX = 8_388_608
 /** Blocks of the history in one page. */
@@ -58,6 +57,7 @@ export function eraser<C extends PgClient>(connections: Connections<C>, settings
   }
 
   return {
+    search: eraseSearch(runner, settings.schema),
     async operations({ scope, id, limit, after }, act) {
       const ids = { first: after ?? id ?? FIRST_ID, last: id ?? LAST_ID, after: after ?? null }
       const statement = sql.operations({ ...ids, scope, limit, actor: act?.actor ?? null, reason: act?.reason ?? null })

@@ -84,7 +84,7 @@ with discarded as (
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'inbox.discard', consumer || '/' || mark_id, :reason::text, pg_catalog.json_build_object(
-    'quarantine', id, 'was', reason, 'attempts', attempts, 'lastError', last_error,
+    'quarantine', id, 'was', reason, 'attempts', attempts,
     'topic', topic, 'source', source, 'messageId', message_id
   )::text
   from discarded

@@ -28,10 +28,14 @@ import type {
   TakeOver,
   TakeOverAnswer,
 } from '../../../../contracts/store/job.ts'
-import type { EndAnswer, LatestAnswer, ReplaceAnswer } from '../../../../contracts/store/job-replace.ts'
+import {
+  type EndAnswer,
+  type LatestAnswer,
+  newRunId,
+  type ReplaceAnswer,
+} from '../../../../contracts/store/job-replace.ts'
 import { asLegacyStep } from '../../../../contracts/store/legacy.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
-import { randomUUID } from '../../../../shared/crypto.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
@@ -148,11 +152,15 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   latest(job: NewJob, delayMs: number): Promise<LatestAnswer> {
-    return this.#ask(this.#sql.latest, { ...this.#unclaimed(job, delayMs), spareId: randomUUID() }, 'starting a job')
+    return this.#ask(
+      this.#sql.latest,
+      { ...this.#unclaimed(job, delayMs), spareId: newRunId(job.id) },
+      'starting a job',
+    )
   }
 
   latestIn(tx: C, job: NewJob, delayMs: number): Promise<LatestAnswer> {
-    const values = { ...this.#unclaimed(job, delayMs), spareId: randomUUID() }
+    const values = { ...this.#unclaimed(job, delayMs), spareId: newRunId(job.id) }
     return this.#askIn(tx, this.#sql.latest, values, 'starting a job')
   }
 

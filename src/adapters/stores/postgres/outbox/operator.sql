@@ -38,6 +38,7 @@ limit :limit::int;
 -- name: outbox.redrive
 -- Locks the lanes first, so that no statement of their owners runs in between. A quarantined row whose key is stopped
 -- is parked, which keeps the order of the key; any other returns to the outbox. A parked row becomes due.
+-- The audit is never erased, so it gets no error text.
 with chosen as (
   select lane, id from :schema.outbox_quarantine where id = any(:ids::uuid[])
   union all
@@ -80,16 +81,15 @@ with chosen as (
   where parked.lane = lanes.lane and parked.id = any(:ids::uuid[])
     and former.lane = parked.lane and former.seq = parked.seq
     and (parked.reason <> 'redriven' or parked.next_at > pg_catalog.clock_timestamp())
-  returning parked.id, former.attempts, former.reason, former.last_error
+  returning parked.id, former.attempts, former.reason
 ), redriven as (
-  select id, attempts, reason, last_error, history from deleted
+  select id, attempts, reason from deleted
   union all
-  select id, attempts, reason, last_error, '{}' from made_due
+  select id, attempts, reason from made_due
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'outbox.redrive', redriven.id::text, :reason::text,
-    pg_catalog.json_build_object('was', redriven.reason, 'attempts', redriven.attempts,
-      'lastError', redriven.last_error, 'history', redriven.history::json)::text
+    pg_catalog.json_build_object('was', redriven.reason, 'attempts', redriven.attempts)::text
   from redriven
 )
 select redriven.id::text as id from redriven;
@@ -113,8 +113,7 @@ with deleted as (
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'outbox.discard', deleted.id::text, :reason::text,
-    pg_catalog.json_build_object('was', deleted.reason, 'attempts', deleted.attempts,
-      'lastError', deleted.last_error, 'topic', deleted.topic)::text
+    pg_catalog.json_build_object('was', deleted.reason, 'attempts', deleted.attempts, 'topic', deleted.topic)::text
   from deleted
 )
 select deleted.id::text as id from deleted;

@@ -1,23 +1,56 @@
 -- Repairs. The functions are in sql/postgres/0016_undo.sql, which also explains provisional outcomes.
+--
+-- The functions for resolve and redrive copy the operation's error text into the audit, which cannot be erased. So `hidden` takes
+-- the text away before they run, and repair.restore_error puts it back. If that is lost, the history still has it. The words of
+-- this package stay, because statements compare them.
 
 -- name: repair.resolve
 -- prepared: no
 -- Without an undo, no purge would remove the requests of calls.
-with resolved as materialized (
+with held as materialized (
+  select id, fence, reason from :schema.operation
+  where id = :id::uuid and expires_at = 'infinity' and reason !~ '^([A-Z_]+|expired|claims)$'
+    and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  for no key update
+), hidden as (
+  update :schema.operation set reason = null from held where operation.id = held.id returning held.fence, held.reason
+), resolved as materialized (
   select :schema.repair_resolve(
     :id::uuid, :token::uuid, :state:: :schema.operation_state, :notApplied::boolean, :outcomeVersion::integer, :outcome::text,
     :retentionMs::bigint, :despiteCalls::boolean, :final::boolean, :actor::text, :reason::text
-  ) as answer
+  ) as answer, fence::text, hidden.reason as error
+  from (select) one left join hidden on true
 ), forgotten as (
   update :schema.step set request = null
   from resolved
   where :final::boolean and answer = 'resolved' and operation_id = :id::uuid and request is not null
 )
-select answer from resolved;
+select answer, fence, error from resolved;
 
 -- name: repair.redrive
 -- prepared: no
-select :schema.repair_redrive(:id::uuid, :actor::text, :reason::text) as answer;
+with held as materialized (
+  select id, fence, reason from :schema.operation
+  where id = :id::uuid and expires_at = 'infinity' and reason !~ '^([A-Z_]+|expired|claims)$'
+    and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  for no key update
+), hidden as (
+  update :schema.operation set reason = null from held where operation.id = held.id returning held.fence, held.reason
+)
+select :schema.repair_redrive(:id::uuid, :actor::text, :reason::text) as answer, fence::text, hidden.reason as error
+from (select) one left join hidden on true;
+
+-- name: repair.restore_error
+-- prepared: no
+with remembered as (
+  update :schema.undo set former = pg_catalog.jsonb_set(former, '{job,reason}', pg_catalog.to_jsonb(:error::text))
+  where subject = :id::uuid::text and former -> 'job' ->> 'reason' is null and :hasActed::boolean
+    and seq = (select pg_catalog.max(seq) from :schema.undo where subject = :id::uuid::text and act = :act::text)
+    and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+)
+update :schema.operation set reason = :error::text
+where id = :id::uuid and fence = :fence::bigint and expires_at = 'infinity' and reason is null
+  and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null;
 
 -- name: repair.undo
 -- prepared: no

@@ -19,7 +19,8 @@ import {
 } from '../../../../contracts/store/repair.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { PgClient } from '../connection/handle.ts'
+import type { PgClient, PgStatement } from '../connection/handle.ts'
+import { unlessBusy } from '../connection/lock-limit.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { PostgresRetention } from '../retention/batch.ts'
@@ -38,11 +39,25 @@ export class PostgresRepairs<C extends PgClient> implements RepairStore {
 
   async resolveOperation(record: NewRecord, options: OperationResolving): Promise<ResolveAnswer> {
     const statement = this.#sql.resolve({ ...record, ...options, notApplied: record.notApplied === true })
-    return (await this.#runner.act(statement, 'resolving an operation')) as ResolveAnswer
+    return (await this.#act('resolve', record.id, statement)) as ResolveAnswer
   }
 
   async redrive(id: string, { actor, reason }: Act): Promise<RedriveAnswer> {
-    return (await this.#runner.act(this.#sql.redrive({ id, actor, reason }), 'redriving an operation')) as RedriveAnswer
+    return (await this.#act('redrive', id, this.#sql.redrive({ id, actor, reason }))) as RedriveAnswer
+  }
+
+  async #act(verb: 'resolve' | 'redrive', id: string, statement: PgStatement): Promise<string> {
+    const doing = `${verb === 'resolve' ? 'resolving' : 'redriving'} an operation`
+    const result = await unlessBusy(this.#runner.change(statement, doing))
+    if (result === 'busy') return result
+    const { answer, fence, error } = result.rows[0] as { answer: string; fence: string; error: string | null }
+    if (error !== null) {
+      const hasActed = answer === 'resolved' || answer === 'redriven'
+      const restore = this.#sql.restoreError({ id, fence, error, hasActed, act: `operation.${verb}` })
+      // The act has committed, so its answer must not be lost over a text that is only shown.
+      await this.#runner.change(restore, doing).catch(() => {})
+    }
+    return answer
   }
 
   async futile(box: Box, ids: readonly string[]): Promise<ReadonlyMap<string, Futility>> {

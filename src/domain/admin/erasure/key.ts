@@ -1,0 +1,69 @@
+/**
+ * Key: the records that belong to one scope and key. Besides the operation itself, these are the later runs of a `latest` job, the
+ * permit of an expired key, and a webhook's records under the parts that the route adds to its scope.
+ *
+ * Two customers may use the same key. So a record in a longer scope is only erased if it is the one webhook event with this id.
+ *
+ * @module
+ */
+
+import type { EraseSearch, StoredOperation } from '../../../contracts/store/eraser.ts'
+import { isRunOf, runIdsOf } from '../../../contracts/store/job-replace.ts'
+import { permitIdOf } from '../../operation/expired/permit.ts'
+import { identify } from '../../operation/identity.ts'
+import type { Erasing } from './erasing.ts'
+import { leftOperation } from './left.ts'
+
+/** The parts after `webhook:NAME` (src/http/webhook/apply.ts). A long one is replaced by its hash. */
+const SENDER = /^(endpoint|account|sha256):/
+const PARKED = 'parked'
+
+export async function eraseKey(
+  erasing: Erasing,
+  search: EraseSearch,
+  parts: readonly string[],
+  key: string,
+): Promise<void> {
+  const { id, scope } = identify(parts, key)
+  const routeEnd = parts.findLastIndex((part) => !SENDER.test(part)) + 1
+  const isWebhook = parts[routeEnd - 1]?.startsWith('webhook:') === true
+  const newestId = await search.newestRun(id)
+  const own = new Map<string, StoredOperation>()
+  for (const [first, last] of [runIdsOf(id), ...[permitIdOf(id), newestId ?? id].map((one) => [one, one])]) {
+    for await (const found of erasing.found({ scopeStart: scope, first, last })) {
+      if (found.id === newestId || isOfKey(found.id, id)) own.set(found.id, found)
+    }
+  }
+  const longer: StoredOperation[] = []
+  const needsLonger = isWebhook || own.size === 0
+  if (needsLonger || newestId !== undefined) {
+    const scopeStart = JSON.stringify(isWebhook ? parts.slice(0, routeEnd) : parts).slice(0, -1)
+    for await (const found of erasing.found({ scopeStart })) {
+      if (found.scope !== scope) {
+        const its = partsOf(found)
+        const isNamed = needsLonger && parts.every((part) => its.includes(part))
+        if (isNamed && isOfKey(found.id, identify(its, key).id)) longer.push(found)
+      } else if (found.mayBeOldRun && found.hasData && !own.has(found.id)) {
+        if (found.kind === own.get(newestId ?? '')?.kind) erasing.leave(leftOperation(found.id, 'unmatched'))
+      }
+    }
+  }
+  const events = isWebhook ? longer.filter((found) => senderOf(found).slice(routeEnd).every(isSender)) : []
+  const senders = new Set([...own.values(), ...events].map((found) => JSON.stringify(senderOf(found))))
+  for (const found of own.values()) await erasing.operation(found)
+  for (const found of longer) {
+    const isMeant = events.includes(found) && (senders.size === 1 || JSON.stringify(senderOf(found)) === scope)
+    if (isMeant) await erasing.operation(found)
+    else if (!found.isErased) erasing.leave(leftOperation(found.id, 'ambiguous'))
+  }
+}
+
+const isOfKey = (id: string, keyId: string): boolean => isRunOf(id, keyId) || id === permitIdOf(keyId)
+const isSender = (part: string): boolean => SENDER.test(part)
+const partsOf = ({ scope }: StoredOperation): string[] => JSON.parse(scope) as string[]
+
+/** The scope of an event, also for its parked job. */
+function senderOf(found: StoredOperation): string[] {
+  const parts = partsOf(found)
+  return parts.at(-1) === PARKED ? parts.slice(0, -1) : parts
+}

@@ -1,0 +1,145 @@
+/** A customer for tests of erasing: a process that stores a marker, and the parts that work on it. */
+import { randomUUID } from 'node:crypto'
+import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { stripe } from '../../../src/adapters/webhooks/index.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
+import type { WebhookEndpoint } from '../../../src/http/webhook/route.ts'
+import {
+  createOnce,
+  type EncryptionKeys,
+  type JobMessage,
+  type Kind,
+  type Message,
+  type Once,
+  type Op,
+  unprocessable,
+} from '../../../src/index.ts'
+import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
+import { SECRET, stripePost } from '../../support/http/signers.ts'
+import { keyOf } from '../../support/scenes/card.ts'
+import { drained } from '../../support/scenes/encrypted-shop.ts'
+
+export interface Data {
+  readonly customer: string
+  readonly card: string
+  /** Its handler fails until the customer `isMended`. */
+  readonly fails?: boolean
+}
+
+export interface Setting {
+  readonly store: Store<unknown>
+  readonly encryption?: EncryptionKeys | undefined
+  readonly hasSecrets?: boolean
+  readonly history?: boolean
+}
+
+type Paying<Payload> = Kind<unknown, Payload, unknown>
+
+const SECRETS = { current: 's', keys: { s: keyOf(9) } }
+const FAST = { pollMs: 20 }
+
+export class Customer {
+  readonly id: string
+  readonly data: Data
+  readonly scope: readonly string[]
+  readonly once: Once<unknown>
+  readonly messageIds: string[] = []
+  readonly kinds: { readonly pay: Paying<Data>; readonly index: Paying<Data>; readonly mail: Paying<JobMessage<Data>> }
+  readonly route: WebhookEndpoint<(request: Request) => Promise<Response>, unknown>
+  /** The cause of all failures is corrected. */
+  isMended = false
+  /** Of all handlers. */
+  runs = 0
+  readonly #history: boolean
+  readonly #broker: MemoryBroker = memoryBroker({ messageBytesMax: 2_000 })
+
+  constructor(id: string, card: string, { store, encryption, hasSecrets, history = false }: Setting) {
+    this.id = id
+    this.data = { customer: id, card }
+    this.scope = ['shop', id]
+    this.#history = history
+    const once = createOnce({ store, encryption, secrets: hasSecrets ? SECRETS : undefined, quiet: true })
+    this.once = once
+    this.kinds = {
+      pay: once.define('pay', { failuresMax: 1, handler: (op, data: Data) => this.pay(op, data) }),
+      index: once.define('index', { handler: (op, data: Data) => this.pay(op, data) }),
+      mail: once.define('mail', {
+        failuresMax: 1,
+        handler: (op, { body }: JobMessage<Data>) => this.pay(op, body),
+      }),
+    }
+    const options = { from: stripe({ secrets: SECRET }), scope: () => this.scope, failuresMax: 1 }
+    this.route = webhook(once, { ...options, whenExpired: 'keep' }, ({ payload }) => ({
+      status: 200,
+      body: this.work(payload as unknown as Data),
+    }))
+    this.#broker.queue('billing', { topics: ['billed', 'asked', 'unheard'] })
+    this.#broker.queue('archive', { topics: ['paid'] })
+    this.#broker.queue('replies', { topics: [] })
+  }
+
+  /** Name and code of an error are stored, and so are its fields if a handler catches it. */
+  failure(): Error {
+    const { card } = this.data
+    return Object.assign(new Error(`card ${card}`), { name: `Declined${card}`, code: card })
+  }
+
+  /** Its result does not name the customer. */
+  work({ card, fails }: Data): { readonly card: string } {
+    this.runs += 1
+    if (fails && !this.isMended) throw this.failure()
+    return { card }
+  }
+
+  /** One step of each type. */
+  async pay(op: Op<unknown>, data: Data): Promise<{ readonly card: string }> {
+    await op.memo('token', () => data)
+    await op.transaction('reserve', () => data)
+    await op.effect('charge', { request: data, delivery: 'keyed', call: () => data })
+    return this.work(data)
+  }
+
+  /** A message that names the customer in each way. */
+  message(topic: string, more: object = {}): Message & { readonly id: string } {
+    const id = randomUUID()
+    this.messageIds.push(id)
+    const headers = { customer: this.id, pan: this.data.card }
+    return { id, topic, orderingKey: this.id, headers, payload: { ...this.data, ...more } }
+  }
+
+  async post(event: object): Promise<number> {
+    const request = new Request('http://localhost/', { method: 'POST', ...stripePost({ ...this.data, ...event }) })
+    return (await this.route(request)).status
+  }
+
+  /** Runs the relay, the listeners, the consumer and the worker until they have nothing to do. */
+  async pump(): Promise<void> {
+    const { once, kinds } = this
+    const handle = ({ message }: { message: { body: unknown } }) => {
+      try {
+        return this.work(message.body as Data)
+      } catch (cause) {
+        throw Object.assign(unprocessable(this.data.card, { cause }), { code: this.data.card })
+      }
+    }
+    const listeners = await once.listen(
+      { mail: { topics: ['mailed'], job: kinds.mail, ...FAST }, sales: { topics: ['sold'], handle, ...FAST } },
+      { broker: this.#broker, relay: { history: this.#history, ...FAST } },
+    )
+    try {
+      await listeners.drain()
+    } finally {
+      await listeners.stop()
+    }
+    const handlers = { billed: handle, asked: handle, ...(this.isMended ? { unheard: handle } : {}) }
+    const consumer = once.consumer({
+      name: `billing-${this.id}`,
+      source: this.#broker.source('billing'),
+      replies: true,
+      handlers,
+      ...FAST,
+    })
+    const worker = once.worker({ kinds: [kinds.pay, kinds.index, this.route.parked], ...FAST })
+    await Promise.all([drained(consumer), drained(worker)])
+  }
+}

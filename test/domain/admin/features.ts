@@ -1,0 +1,155 @@
+/**
+ * The ways in which a customer's marker reaches the store, for ./nothing-is-left.test.ts. A new feature is one more entry.
+ *
+ * All customers use the same keys, so that erasing by a key alone would take another customer's data.
+ */
+import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { found, notApplied, type Op } from '../../../src/index.ts'
+import { ACT, drained, post } from '../../support/scenes/encrypted-shop.ts'
+import type { Customer } from './customer.ts'
+
+export interface Stored {
+  /** The scope that an operator gives together with the key. Default: the customer's. */
+  readonly scope?: readonly string[]
+  /** Sends the same again. After the erasure it must not run. */
+  readonly retry?: () => Promise<unknown>
+  /** Acts of an operator, after the parts have run. */
+  readonly later?: () => Promise<unknown>
+  /** Only a scope without a key selects it. */
+  readonly hasNoKey?: true
+}
+
+type Feature = (customer: Customer, key: string) => Promise<Stored>
+
+/** An expired key is a ULID of 2020. */
+export const keyFor = (feature: string, index: number): string =>
+  feature.includes('expired') ? `01DXF6DT00000000000000000${index}` : `key-${index}`
+
+const ignore = () => {}
+const named = ({ scope, data }: Customer, key: string, more = {}) => ({ scope, key, payload: { ...data, ...more } })
+
+async function sent(retry: () => Promise<unknown>, more: Stored = {}): Promise<Stored> {
+  await retry().catch(ignore)
+  return { retry, ...more }
+}
+
+const inDoubt = (customer: Customer, key: string) => () =>
+  customer.once.run(named(customer, key), async (op: Op<unknown>) => {
+    const call = () => Promise.reject(customer.failure())
+    return customer.work(await op.effect('charge', { request: customer.data, delivery: 'at-most-once', call }))
+  })
+
+const route =
+  (mode: 'atomic' | 'run'): Feature =>
+  (customer, key) => {
+    const options = { scope: () => customer.scope, operation: 'POST /pay', mode: mode as 'run' }
+    const headers = { location: `/cards/${customer.data.card}` }
+    const handle = idempotency(customer.once, options, () => Response.json(customer.work(customer.data), { headers }))
+    return sent(() => handle(post(key, customer.data)), { scope: [...customer.scope, 'POST /pay'] })
+  }
+
+const event =
+  (more: object): Feature =>
+  (customer, id) =>
+    sent(
+      async () => {
+        const status = await customer.post({ id, ...more })
+        if (status >= 300) throw new Error(`the provider gets ${status}, and never stops`)
+      },
+      { scope: [...customer.scope, 'webhook:stripe'] },
+    )
+
+const message =
+  (topic: string, more = {}, act?: 'redriveMessages' | 'discardMessages'): Feature =>
+  async (customer, key) => {
+    const { once } = customer
+    const made = { ...customer.message(topic, more), ...(topic === 'asked' ? { replyTo: 'replies' } : {}) }
+    await once.transaction(named(customer, key), ({ outbox }) => outbox.add(made))
+    const later = async () => {
+      const { inbox, outbox } = await once.admin.quarantined()
+      const entries = inbox.filter(({ messageId }) => messageId === made.id).map(({ id }) => id)
+      const isUnsent = outbox.some(({ id }) => id === made.id)
+      if (act !== undefined) await once.admin[act](isUnsent ? { outbox: [made.id] } : { inbox: entries }, ACT)
+    }
+    return { later }
+  }
+
+const FAILS = { fails: true }
+const TOO_LARGE = { filling: 'x'.repeat(2_000) }
+
+export const FEATURES: Readonly<Record<string, Feature>> = {
+  transaction: (customer, key) => sent(() => customer.once.transaction(named(customer, key), () => customer.data)),
+  route: route('atomic'),
+  'route in steps': route('run'),
+  run: (customer, key) => sent(() => customer.once.run(named(customer, key), (op) => customer.pay(op, customer.data))),
+  'abandoned run': (customer, key) =>
+    sent(() => customer.once.run(named(customer, key), (op) => customer.pay(op, { ...customer.data, ...FAILS }))),
+  'caught step': (customer, key) =>
+    sent(() =>
+      customer.once.run(named(customer, key), async (op) => {
+        await op.transaction('seat', () => Promise.reject(customer.failure())).catch(ignore)
+        return await customer.pay(op, customer.data)
+      }),
+    ),
+  'call in doubt': (customer, key) => sent(inDoubt(customer, key)),
+  async 'provisional outcome'(customer, key) {
+    const stored = await sent(inDoubt(customer, key))
+    await customer.once.admin.resolve({ scope: customer.scope, key, wholeOperation: true }, found(customer.data), ACT)
+    return stored
+  },
+  async 'unaccounted call'(customer, key) {
+    const { once, scope, data } = customer
+    const stored = await sent(inDoubt(customer, key))
+    const providerKey = (await once.admin.show({ scope, key }))?.steps[0]?.providerKey ?? ''
+    await once.admin.resolve({ scope, key, wholeOperation: true, final: true }, notApplied(), ACT)
+    await once.admin.resolve({ providerKey }, found(data), ACT)
+    return stored
+  },
+  async 'run that a job finishes'(customer, key) {
+    const { once, scope, data } = customer
+    const stored = await sent(() => once.run(named(customer, key), (op) => customer.pay(op, { ...data, ...FAILS })))
+    await once.admin.finish({ scope, key }, { job: 'index', payload: data }, ACT)
+    return stored
+  },
+  'expired key': (customer, key) =>
+    sent(() => customer.once.transaction(named(customer, key), () => customer.data, { whenExpired: 'keep' })),
+  job: (customer, key) => sent(() => customer.kinds.pay.start(named(customer, key))),
+  'delayed job': (customer, key) =>
+    sent(() => customer.kinds.pay.start(named(customer, key), { delayMs: 100 * 86_400_000 })),
+  'parked job': (customer, key) => sent(() => customer.kinds.pay.run(named(customer, key, FAILS))),
+  async 'job that guarded work starts'(customer, key) {
+    const start = () => customer.kinds.pay.start(named(customer, key))
+    await customer.once.transaction({ scope: [...customer.scope, 'cart'], key, payload: null }, start)
+    return { retry: start, hasNoKey: true }
+  },
+  async 'runs of a latest job'(customer, key) {
+    const { index } = customer.kinds
+    for (let run = 1; run <= 4; run++) {
+      await index.start(named(customer, key, { run }), { whenExists: 'latest' })
+      if (run < 4) await drained(customer.once.worker({ kinds: [index], pollMs: 20 }))
+    }
+    return {}
+  },
+  async stream({ once, scope, data }, name) {
+    await once.chunk({ scope, name }, () => data)
+    return { hasNoKey: true, retry: () => once.chunk({ scope, name }, () => data) }
+  },
+  webhook: event({}),
+  'webhook of an account': event({ account: 'acct_1' }),
+  'parked webhook': event(FAILS),
+  'parked webhook of an account': event({ ...FAILS, account: 'acct_1' }),
+  'old webhook': event({ created: 1_600_000_000 }),
+  message: message('paid'),
+  'message that cannot be published': message('paid', TOO_LARGE),
+  'unpublished message, redriven': message('paid', TOO_LARGE, 'redriveMessages'),
+  'unpublished message, discarded': message('paid', TOO_LARGE, 'discardMessages'),
+  'message without a handler': message('unheard'),
+  'quarantined message': message('billed', FAILS),
+  'quarantined message, redriven': message('billed', FAILS, 'redriveMessages'),
+  'quarantined message, discarded': message('billed', FAILS, 'discardMessages'),
+  'result of a consumer': message('asked'),
+  listener: message('sold'),
+  'failing listener': message('sold', FAILS),
+  'job of a listener': message('mailed'),
+  'parked job of a listener': message('mailed', FAILS),
+}

@@ -1,0 +1,183 @@
+/**
+ * Two customers go through the same random features (./features.ts), and one is erased. An operator takes each step that the report
+ * names until it says `complete`. Then no column holds that customer's marker, and a retry does not run.
+ *
+ * With encryption each customer's process writes with a key whose id is the marker. Every encrypted value has that id in its head, so
+ * the same search finds it.
+ */
+import { expect, test } from 'vitest'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
+import { type EraseReference, found, isOnceError, type NotErased, notApplied } from '../../../src/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
+import { type Cell, cellsWith, memoryCellsWith } from '../../support/dump.ts'
+import { keyOf } from '../../support/scenes/card.ts'
+import { ACT, useShop } from '../../support/scenes/encrypted-shop.ts'
+import { fc } from '../../support/seeded-fast-check.ts'
+import { sized } from '../../support/sized.ts'
+import { advance, empty } from '../../support/tables.ts'
+import { Customer } from './customer.ts'
+import { FEATURES, keyFor, type Stored } from './features.ts'
+
+const HOUR_MS = 3_600_000
+const ROUNDS_MAX = 6
+
+const cases = fc.record({
+  features: fc.uniqueArray(fc.noBias(fc.constantFrom(...Object.keys(FEATURES))), {
+    minLength: 1,
+    maxLength: 9,
+    size: 'max',
+  }),
+  isInMemory: fc.boolean(),
+  isEncrypted: fc.boolean(),
+  hasSecrets: fc.boolean(),
+  history: fc.boolean(),
+  /** The erasure comes before relay, consumer and workers have run. */
+  isEarly: fc.boolean(),
+  byKey: fc.boolean(),
+  match: fc.noBias(fc.constantFrom('header', 'field', 'orderingKey', 'messageId')),
+  /** The operator corrects the cause and redrives, instead of ending the work. */
+  redrives: fc.boolean(),
+  batchRows: fc.constantFrom(1_000, 7),
+})
+type Case = typeof cases extends fc.Arbitrary<infer Drawn> ? Drawn : never
+
+interface Place {
+  readonly store: Store<unknown>
+  cellsWith(marker: string): Promise<Cell[]>
+  advance(ms: number): Promise<void>
+}
+
+const shop = useShop()
+/** The audit cannot be emptied, so each case has markers of its own. */
+let count = 0
+
+test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
+  await fc.assert(fc.asyncProperty(cases, check), { numRuns: sized(8, 32, 300) })
+}, 1_200_000)
+
+async function check(drawn: Case): Promise<void> {
+  const place = await placeOf(drawn)
+  count += 1
+  const cards = { ann: `card-of-ann-${count}-end`, bob: `card-of-bob-${count}-end` }
+  const keys = { [cards.ann]: keyOf(1), [cards.bob]: keyOf(2) }
+  const [ann, bob] = Object.entries(cards).map(([id, current]) => {
+    const encryption = drawn.isEncrypted ? { current, keys } : undefined
+    return new Customer(id, current, { ...drawn, store: place.store, encryption })
+  }) as [Customer, Customer]
+
+  await store(bob, drawn.features, false)
+  // Otherwise Ann's parts would work on Bob's messages and jobs, with her key.
+  await bob.pump()
+  const stored = await store(ann, drawn.features, drawn.isEarly)
+  expect(await place.cellsWith(cards.ann), 'the search sees the marker').not.toEqual([])
+
+  const references = referencesTo(ann, stored, drawn)
+  let hasExpired = false
+  for (let round = 1; ; round++) {
+    const left = await eraseWithout(bob, place, () => erase(ann, references, drawn))
+    if (left.length === 0) break
+    expect(round, `the steps lead nowhere: ${JSON.stringify(left)}`).toBeLessThan(ROUNDS_MAX)
+    hasExpired = (await follow(ann, left, place, drawn)) || hasExpired
+  }
+  const kept = async () => (await place.cellsWith(cards.ann)).map(({ column }) => column)
+  expect(await kept(), 'left after a complete erasure').toEqual([])
+  if (hasExpired) return
+
+  const { runs } = ann
+  for (const { retry } of stored) await retry?.().catch(refusedForGood)
+  expect({ runs: ann.runs, kept: await kept() }, 'after the retries').toEqual({ runs, kept: [] })
+}
+
+async function placeOf({ isInMemory }: Case): Promise<Place> {
+  if (isInMemory) {
+    const store = memory()
+    return {
+      store,
+      cellsWith: (marker) => memoryCellsWith(store, marker),
+      advance: async (ms) => store.database.advance(ms),
+    }
+  }
+  const { pool } = shop
+  await empty(pool)
+  return { store: postgres(pool), cellsWith: (marker) => cellsWith(pool, marker), advance: (ms) => advance(pool, ms) }
+}
+
+async function store(customer: Customer, features: readonly string[], isEarly: boolean) {
+  const stored: (Stored & { readonly key: string })[] = []
+  for (const [index, name] of features.entries()) {
+    const key = keyFor(name, index)
+    stored.push({ ...(await FEATURES[name]?.(customer, key)), key })
+  }
+  if (isEarly) return stored
+  await customer.pump()
+  for (const { later } of stored) await later?.()
+  return stored
+}
+
+function referencesTo(
+  { id, scope, messageIds }: Customer,
+  stored: readonly (Stored & { readonly key: string })[],
+  { match, byKey }: Case,
+): EraseReference[] {
+  const messages = {
+    header: { header: 'Customer', value: id },
+    field: { field: 'customer', value: id },
+    orderingKey: { orderingKey: id },
+    messageId: ['none', ...messageIds].map((messageId) => ({ messageId })),
+  }[match]
+  if (!byKey || stored.some(({ hasNoKey }) => hasNoKey)) return [{ scope, messages }]
+  return [...stored.map((one) => ({ scope: one.scope ?? scope, key: one.key })), { messages }]
+}
+
+async function erase({ once }: Customer, references: readonly EraseReference[], { batchRows }: Case) {
+  const left: NotErased[] = []
+  for (const reference of references) {
+    const report = await once.admin.erase(reference, { ...ACT, batchRows })
+    expect(report.complete).toBe(report.left.length === 0)
+    left.push(...report.left)
+  }
+  return left
+}
+
+/** Checks that each value of the other customer stays, apart from the former states of redrives that nothing can read any more. */
+async function eraseWithout<T>(other: Customer, place: Place, erasing: () => Promise<T>): Promise<T> {
+  const isRedrive = ({ column, value }: Cell) => column === 'undo.former' && !/"(body|payload|job)"/.test(value)
+  const cells = async () => (await place.cellsWith(other.data.card)).filter((cell) => !isRedrive(cell))
+  const before = await cells()
+  const result = await erasing()
+  expect(await cells(), "the other customer's data").toEqual(before)
+  return result
+}
+
+/** Takes the next step of each entry. Returns whether it has waited for the end of the retention. */
+async function follow(customer: Customer, left: readonly NotErased[], place: Place, { redrives }: Case) {
+  const { admin } = customer.once
+  const end = (id: string) => admin.resolve({ id, final: true }, notApplied(), ACT)
+  const has = (...reasons: NotErased['reason'][]) => left.some(({ reason }) => reasons.includes(reason))
+  customer.isMended = redrives || has('waiting')
+  for (const { of, id, reason } of left) {
+    const messages = of === 'outbox' ? { outbox: [id] } : { inbox: [id] }
+    if (reason === 'position') await admin.erase({ id }, ACT)
+    if (reason === 'unknown') await admin.resolve({ id, effect: 'charge' }, found(customer.data), ACT)
+    if (reason === 'parked') await (redrives ? admin.redrive({ id }, ACT) : end(id))
+    if (reason === 'quarantined') {
+      await admin[redrives && of === 'inbox' ? 'redriveMessages' : 'discardMessages'](messages, ACT)
+    }
+    const calls = reason === 'unaccounted' ? await admin.unaccounted() : []
+    for (const call of calls) if (call.id === id) await admin.accountFor(call, ACT)
+  }
+  if (has('waiting')) await place.advance(HOUR_MS)
+  if (has('processing', 'unpublished', 'waiting')) await customer.pump()
+  for (const { id, reason } of left) if (reason === 'processing') await end(id)
+  const waitsForExpiry = left.every(({ reason }) => reason === 'unmatched')
+  if (waitsForExpiry || has('provisional')) {
+    await place.advance((waitsForExpiry ? 40 * 24 : 25) * HOUR_MS)
+    await admin.purge({ restMs: 0 })
+  }
+  return waitsForExpiry
+}
+
+function refusedForGood(error: unknown): void {
+  if (!isOnceError(error) || !['ERASED', 'NOT_APPLIED'].includes(error.code)) throw error
+}
