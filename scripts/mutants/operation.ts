@@ -7,6 +7,8 @@ const on = (name: string): string => `postgres, pipelined pool ${name}`
 
 const POOL = 'test/adapters/stores/postgres/guarded/pool.test.ts'
 const LATE = 'test/adapters/stores/postgres/guarded/late.test.ts'
+const SESSIONS = 'test/adapters/stores/postgres/guarded/sessions.test.ts'
+const DEFERRED = 'test/adapters/stores/postgres/guarded/deferred.test.ts'
 const LIBRARIES = 'test/adapters/stores/postgres/libraries/libraries.heavy.test.ts'
 const pool = (name: string): string => `a guarded pool with { max: 1 } ${name}`
 
@@ -49,18 +51,36 @@ export const operationMutants: readonly Mutant[] = [
       pool('a rollback that undoes the commit of another client fails the work; reads are harmless'),
     ],
     'deferred-constraints-checked-too-late': [
-      '`${CHECK_DEFERRED}; release savepoint',
-      '`release savepoint',
-      POOL,
-      pool('deferred constraints are checked at the COMMIT of the application, and stay deferred'),
+      '${CHECK_DEFERRED}; `',
+      '`',
+      DEFERRED,
+      'a constraint that shares its name with an immediate one is still checked at the COMMIT of the application',
+    ],
+    'deferred-triggers-run-too-late': [
+      '`${this.#deferred.take()}${CHECK',
+      '`${CHECK',
+      DEFERRED,
+      'a trigger that was created a moment ago runs once, at the COMMIT of its transaction and under its settings',
+    ],
+    'record-written-under-the-role-of-a-client': [
+      '.then(() => this.enter(undefined))',
+      '',
+      SESSIONS,
+      'clients that keep a role and a tenant until the answer 201 has finished neither starve the pool nor leak',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/guarded/lent-client.ts', {
-    'undone-commit-becomes-a-success': [
-      "return this.#undone(await this.#rollbackOrNothing('COMMIT'))",
-      "return await this.#rollbackOrNothing('COMMIT')",
-      POOL,
-      pool('a failed transaction refuses statements until it is ended, and its COMMIT says ROLLBACK'),
+  ...inFile('src/adapters/stores/postgres/guarded/sessions.ts', {
+    'session-returns-to-the-pool-before-its-clean-up': [
+      "if (session === undefined) return 'free'",
+      "if (session !== null) return 'free'",
+      SESSIONS,
+      'a RESET that is not awaited before the release reaches the connection, also for a setting that no text shows',
+    ],
+    'release-with-an-error-is-ignored': [
+      'this.#mustBeDestroyed = true',
+      'this.#mustBeDestroyed = false',
+      SESSIONS,
+      'two clients and pool.query each have their own tenant, and release(true) leaves none behind',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/guarded/late.ts', {

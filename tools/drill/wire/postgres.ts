@@ -13,6 +13,8 @@ import { formerLabels } from './former-labels.ts'
 import { lasts, ownName, statementLabel } from './statement.ts'
 import { boundValues, statementFacts } from './statement-facts.ts'
 
+/** A guarded pool adds this question to a savepoint from time to time, and a step must be the same in every run. */
+const CATALOG = /; \/\* effectively-once:guarded\.catalog \*\/[\s\S]*/
 const SSL_REQUEST = 80_877_103
 const GSS_REQUEST = 80_877_104
 const CANCEL_REQUEST = 80_877_102
@@ -85,7 +87,7 @@ export function postgresCodec(database: string): Codec {
         group.push(message)
         return
       case 'Q': {
-        const step = stepOf(first)
+        const step = stepOf(first.replace(CATALOG, ''))
         const bytes = send(message)
         owe('query', first, step)
         yield { bytes, asks: step }
@@ -115,7 +117,8 @@ export function postgresCodec(database: string): Codec {
     if (step === undefined) return bytes.length === 0 ? undefined : { bytes }
     const inTransaction = !synced || status !== 'I'
     const durable = failed === undefined && !inTransaction && tags.some((tag) => lasts(tag, text))
-    step.answer = { text: failed ?? tags.join(', '), failed: failed !== undefined, durable, inTransaction }
+    const shown = CATALOG.test(text) ? tags.slice(0, -1) : tags
+    step.answer = { text: failed ?? shown.join(', '), failed: failed !== undefined, durable, inTransaction }
     return { bytes, answers: step }
   }
 

@@ -1,5 +1,6 @@
+import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { inboxCases } from '../../../../tools/conformance/store/inbox.cases.ts'
 import { outboxCases } from '../../../../tools/conformance/store/outbox.cases.ts'
@@ -24,6 +25,25 @@ test('a guarded transaction runs once, and ten callers at once get its outcome',
   const operations = await Promise.all(Array.from({ length: 10 }, () => order('k-1')))
   expect(operations.filter(({ replayed }) => !replayed)).toHaveLength(1)
   expect(new Set(operations.map(({ value }) => JSON.stringify(value))).size).toBe(1)
+})
+
+test('a guarded pool runs deferred constraints in time, and a client cleans its session after the work', async () => {
+  const guarded = guardedPool(pool)
+  await guarded.query('create table twins (n int unique initially deferred)')
+  const tenant = "select coalesce(current_setting('app.tenant', true), '') as tenant"
+  const clients: pg.PoolClient[] = []
+  await once.transaction({ scope: ['orders'], key: 'guarded', payload: null }, async () => {
+    const client = await guarded.connect()
+    clients.push(client)
+    await client.query("set app.tenant = 'north'; set role pg_monitor")
+    await expect(guarded.query('insert into twins values (1), (1)')).rejects.toMatchObject({ code: '23505' })
+    expect((await guarded.query(tenant)).rows).toEqual([{ tenant: '' }])
+  })
+  for (const client of clients) {
+    expect((await client.query(tenant)).rows).toEqual([{ tenant: 'north' }])
+    await client.query('reset role; reset app.tenant').finally(() => client.release())
+  }
+  expect((await guarded.query(tenant)).rows).toEqual([{ tenant: '' }])
 })
 
 test('a statement on the pool does not run inside the open transaction of another client', async () => {

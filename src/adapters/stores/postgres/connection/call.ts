@@ -65,3 +65,45 @@ export function withText(args: readonly unknown[], text: string): readonly unkno
   const name = 'name' in statement && typeof statement.name === 'string' ? { name: `${statement.name}_guarded` } : {}
   return [{ ...statement, text, ...name }, ...rest]
 }
+
+/** With the arguments as the application gave them. */
+export function queryOn(client: object, args: readonly unknown[]): Promise<unknown> {
+  return Reflect.apply(methodOf(client, 'query'), client, args) as Promise<unknown>
+}
+
+/** The methods that the driver calls on a query object. */
+export interface Submittable {
+  handleReadyForQuery(...args: unknown[]): unknown
+  handleError(error: Error, ...args: unknown[]): unknown
+}
+
+/**
+ * Sends a query object, and waits until the driver reports its end.
+ *
+ * @param send - Returns the object itself, or a rejected promise if the query was refused.
+ */
+export function finished(query: Submittable, send: () => unknown): Promise<unknown> {
+  const ready = methodOf(query, 'handleReadyForQuery')
+  const fail = methodOf(query, 'handleError')
+  return new Promise((resolve, reject) => {
+    query.handleReadyForQuery = (...args) => {
+      resolve(undefined)
+      return Reflect.apply(ready, query, args)
+    }
+    query.handleError = (error, ...args) => {
+      reject(error)
+      return Reflect.apply(fail, query, [error, ...args])
+    }
+    const answer = send()
+    if (answer !== query) resolve(answer)
+  })
+}
+
+function methodOf(target: object, name: string): (...args: unknown[]) => unknown {
+  return Reflect.get(target, name) as () => unknown
+}
+
+/** The driver's result for a statement without rows. */
+export function emptyResult(command: string): object {
+  return { command, rowCount: null, oid: null, rows: [], fields: [] }
+}

@@ -101,6 +101,12 @@ export class Connections<C extends PgClient> {
     if (this.failover.refused()) this.tenureOf(client).broken ??= cannotWrite()
   }
 
+  /** The client now belongs to the application, which releases it. Its place among our transactions is free. */
+  giveAway(client: C): void {
+    this.tenureOf(client).holder = undefined
+    this.#leave()
+  }
+
   /** Gives the client up. With `broken` it is destroyed, so that no later caller inherits its state (B105). */
   release(client: C, broken?: Error): void {
     const tenure = this.tenureOf(client)

@@ -5,7 +5,7 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
-import { textOf, valuesOf, withText } from '../connection/call.ts'
+import { textOf, withText } from '../connection/call.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { inCode } from '../transaction/sql-code.ts'
 import { type Statements, statements } from './settings.sql.ts'
@@ -62,48 +62,15 @@ export async function checkIsolation(tx: Queries, text: string): Promise<void> {
   })
 }
 
-const SETS_LOCALLY = /\bset\s+local\s+(time\s+zone|[\w."]+)|\bset_config\s*\(\s*(?:'([\w.]+)'|\$(\d+))/gi
+const DISCARDS_ALL = /^\s*discard\s+all\s*;?\s*$/i
 
-/** Settings of one transaction of the application: they end with it, and not with ours. */
-export class LocalSettings {
-  readonly #before: Map<string, string | null> = new Map()
-
-  /** Reads the settings that a statement is about to change. */
-  async remember(tx: Queries, args: readonly unknown[]): Promise<void> {
-    for (const name of namesIn(args)) {
-      if (this.#before.has(name)) continue
-      const { rows } = await tx.query(settingsSql.readSetting({ name }))
-      this.#before.set(name, rows[0]?.['value'] as string | null)
-    }
-  }
-
-  async putBack(tx: Queries): Promise<void> {
-    const before = [...this.#before]
-    this.#before.clear()
-    for (const [name, value] of before) {
-      // PostgreSQL cannot remove a custom setting, so it is left empty.
-      if (value === null && !name.includes('.')) continue
-      await tx.query(settingsSql.setLocal({ name, value: value ?? '' }))
-    }
-  }
-
-  /** A rollback restores the settings by itself. */
-  forget(): void {
-    this.#before.clear()
-  }
-}
-
-function namesIn(args: readonly unknown[]): readonly string[] {
-  const text = textOf(args)
-  if (!/\bset(?:_config|\s+local)\b/i.test(text)) return []
-  // `set_config(name, value, false)` is for the session.
-  const isLocal = !/\bfalse\b/i.test(text)
-  const names = [...text.matchAll(SETS_LOCALLY)].map(([, set, config, position]) => {
-    if (set !== undefined) return set.replaceAll('"', '')
-    if (!isLocal) return undefined
-    return config ?? valuesOf(args)[Number(position) - 1]
-  })
-  return names
-    .filter((name) => typeof name === 'string')
-    .map((name) => name.toLowerCase().replace(/^time\s+zone$/, 'timezone'))
+/**
+ * PostgreSQL refuses DISCARD ALL in a transaction, but allows these parts of it.
+ *
+ * @returns Undefined for any other statement.
+ */
+export function discardInParts(text: string, hasPrepared: boolean): string | undefined {
+  if (!DISCARDS_ALL.test(text)) return undefined
+  const parts = 'close all; set session authorization default; reset all; discard sequences; discard temp'
+  return hasPrepared ? `${parts}; ${settingsSql.deallocate().text}` : parts
 }

@@ -7,6 +7,8 @@
 import { OnceError } from '../../../../shared/errors.ts'
 
 export interface Borrower {
+  /** Stands for the library's own pool, if it has one. */
+  readonly pool?: object | undefined
   /** The type parsers that the library gives its own connections. */
   readonly types?: object | undefined
   /** The name and value of a setting that the library makes on its own connections. */

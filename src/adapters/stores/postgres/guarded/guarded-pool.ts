@@ -2,16 +2,17 @@
  * Guarded pool: the application's own pool, whose queries belong to the transaction of the work that runs.
  *
  * Reading order: ./current.ts (finds the transaction), ./lent-client.ts (the client that the application gets),
- * ./shared-transaction.ts (savepoints), ./turns.ts (the order on the one connection), ./late.ts (queries after the
- * work).
+ * ./shared-transaction.ts (savepoints), ./turns.ts (the order on the one connection), ./sessions.ts (settings),
+ * ./deferred.ts (deferred triggers), ./late.ts (queries after the work).
  *
  * @module
  */
 
 import { RELEASE } from '../../../../shared/process-wide.ts'
-import { answered } from '../connection/call.ts'
+import { answered, textOf } from '../connection/call.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import type { Borrower } from './borrower.ts'
+import { catalogOf } from './catalog.ts'
 import { currentTransaction } from './current.ts'
 import { watchedClient } from './late.ts'
 import { lentClient } from './lent-client.ts'
@@ -40,6 +41,7 @@ export function guardedPool<P extends PgPool>(pool: P): P {
 
 /** `pool` with a `connect` and a `query` that work in the current transaction. */
 export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: Borrower): P {
+  const catalog = catalogOf(plain)
   const connect = (...args: unknown[]): unknown => {
     const current = currentTransaction(plain)
     if (current === undefined) return plain.connect(...args.map(inOwnContext))
@@ -49,7 +51,10 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: 
   }
   const query = (...args: unknown[]): unknown => {
     const current = currentTransaction(plain)
-    if (current === undefined) return plain.query(...args.map(inOwnContext))
+    if (current === undefined) {
+      catalog.note(textOf(args))
+      return plain.query(...args.map(inOwnContext))
+    }
     // The rest of a transaction that `pool.query` has begun must not commit without its first half.
     const hasBegun = borrower === undefined && current.poolClient?.isInTransaction() === true
     if (current.isOver && !hasBegun) {
@@ -59,9 +64,9 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: 
       }
       return answered(args, (own) => current.late(() => send(own)))
     }
-    if (borrower !== undefined) return lentClient(current, plain, borrower).query(...args)
+    if (borrower !== undefined) return lentClient(current, plain, borrower, 'query').query(...args)
     // BEGIN through `pool.query` only works if the pool reuses one client, so this pool does.
-    current.poolClient ??= lentClient(current, plain)
+    current.poolClient ??= lentClient(current, plain, undefined, 'query')
     return current.poolClient.query(...args)
   }
   return withMembers(pool, { connect, query, [INSIDE]: plain })

@@ -8,28 +8,35 @@
 import { EventEmitter } from 'node:events'
 import { OnceError } from '../../../../shared/errors.ts'
 import { handled } from '../../../../shared/forgotten.ts'
-import { answered, textOf } from '../connection/call.ts'
+import { answered, emptyResult, finished, queryOn, type Submittable, textOf } from '../connection/call.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { isSubmittable } from '../connection/wire/wire.ts'
 import { type TransactionAct, transactionAct } from '../transaction/transaction-control.ts'
-import { refused } from '../transaction/user-handle.ts'
-import { checkIsolation, LocalSettings, refuseListening, setsIsolation, withLocksKept } from './adapted.ts'
+import { checkIsolation, discardInParts, refuseListening, setsIsolation, withLocksKept } from './adapted.ts'
 import { type Borrower, refuseUnjoinedPrisma, withTypes } from './borrower.ts'
+import { LateClient } from './late-client.ts'
 import type { PlainPool } from './plain-pool.ts'
+import { Savepoints, savepointAct } from './savepoints.ts'
+import type { Session } from './session.ts'
 import type { SharedTransaction } from './shared-transaction.ts'
 import type { NestedTransaction } from './turns.ts'
 
-const SAVEPOINT =
-  /^\s*(savepoint|release(?:\s+savepoint)?|rollback(?:\s+(?:work|transaction))?\s+to(?:\s+savepoint)?)\s+([^\s;]+)/i
 const ABORTED_STATE = '25P02'
 
 type LentClient = PgClient & Lent
+/** The method of the pool that the client serves. `query` takes a session for each statement, and needs no release. */
+type Use = 'connect' | 'query'
 
 /** A client for the application. Members that it lacks, such as `escapeLiteral`, come from the real client. */
-export function lentClient(shared: SharedTransaction, plain: PlainPool, borrower?: Borrower): LentClient {
+export function lentClient(
+  shared: SharedTransaction,
+  plain: PlainPool,
+  borrower?: Borrower,
+  use: Use = 'connect',
+): LentClient {
   const tx: object = shared.tx
-  const own = new Lent(shared, plain, borrower)
+  const own = new Lent(shared, plain, borrower, use)
   return new Proxy(own, {
     has: (target, name) => name in target || name in tx,
     get: (target, name) => Reflect.get(name in target ? target : tx, name) as unknown,
@@ -41,7 +48,8 @@ class Lent extends EventEmitter {
   readonly #shared: SharedTransaction
   readonly #plain: PlainPool
   readonly #borrower: Borrower | undefined
-  readonly #settings = new LocalSettings()
+  readonly #use: Use
+  #session: Session
   /** When the application asked for the client. Undefined after the first statement; later ones have their own times. */
   #askedAt: number | undefined
   #open: NestedTransaction | undefined
@@ -52,19 +60,21 @@ class Lent extends EventEmitter {
   /** The application has ended its last transaction with ROLLBACK. */
   #isRolledBack = false
   #isReleased = false
-  /** The application's savepoints in its transaction, each with the count of `keptWrites` when it was set. */
-  readonly #savepoints = new Map<string, number>()
-  /** A client of the plain pool, for statements after the work has ended. */
-  #after: Promise<PgClient> | undefined
+  readonly #savepoints = new Savepoints()
+  #after: LateClient | undefined
   /** Settles with the latest call: an application may release a client without waiting for its COMMIT. */
   #latest: Promise<unknown> = Promise.resolve()
 
-  constructor(shared: SharedTransaction, plain: PlainPool, borrower: Borrower | undefined) {
+  constructor(shared: SharedTransaction, plain: PlainPool, borrower: Borrower | undefined, use: Use) {
     super()
+    this.#use = use
     this.#shared = shared
     this.#plain = plain
     this.#borrower = borrower
     this.#askedAt = shared.turns.now()
+    this.#session = shared.sessions.take(borrower?.pool)
+    if (use === 'query') shared.sessions.giveBack(this.#session, undefined)
+    else if (this.#session.hasState) shared.sessions.use(this.#session)
   }
 
   readonly query = (...args: readonly unknown[]): unknown => {
@@ -73,10 +83,10 @@ class Lent extends EventEmitter {
   }
 
   readonly release = (error?: Error | boolean): void => {
+    if (this.#isReleased) return
     this.#isReleased = true
-    const after = this.#after
-    this.#after = undefined
-    if (after !== undefined) void handled(after.then((client) => client.release(error)))
+    if (this.#after === undefined) this.#shared.sessions.giveBack(this.#session, error)
+    else this.#after.release(error)
     const undo = () => (this.#open === undefined ? undefined : this.#leave(error))
     void handled(this.#latest.then(undo, undo))
   }
@@ -117,25 +127,20 @@ class Lent extends EventEmitter {
       await this.#turn(() => checkIsolation(this.#shared, text))
       return emptyResult('SET')
     }
-    return await this.#turn(() => this.#statement(withLocksKept(args)))
+    return await this.#turn(() => this.#send(withLocksKept(args)))
   }
 
-  async #late(args: readonly unknown[]): Promise<unknown> {
-    const send = (on: object) => {
-      this.#shared.note(args)
-      return queryOn(on, args)
-    }
+  #late(args: readonly unknown[]): Promise<unknown> {
+    if (!this.#isReleased) return this.#lateClient.query(args)
     // No second `release()` would give a client back.
-    if (this.#isReleased) return await this.#shared.late(() => send(this.#plain))
-    return await this.#plainClient().then(send, (error: unknown) => {
-      // A ROLLBACK that throws in a `catch` block would hide the first error.
-      if (transactionAct(textOf(args))?.kind === 'rollback') return emptyResult('ROLLBACK')
-      throw error
+    return this.#shared.late(() => {
+      this.#shared.note(args)
+      return queryOn(this.#plain, args)
     })
   }
 
-  #plainClient(): Promise<PgClient> {
-    this.#after ??= this.#shared.late(() => this.#plain.connect())
+  get #lateClient(): LateClient {
+    this.#after ??= new LateClient(this.#shared, this.#plain, this.#session)
     return this.#after
   }
 
@@ -143,10 +148,26 @@ class Lent extends EventEmitter {
     const setting = this.#askedAt === undefined ? undefined : this.#borrower?.setting
     const askedAt = this.#askedAt ?? this.#shared.turns.now()
     this.#askedAt = undefined
-    const prepared = setting === undefined ? act : () => this.#shared.set(setting).then(act)
+    if (this.#use === 'connect' && !this.#isReleased) this.#shared.sessions.use(this.#session)
+    const inSession = () => this.#shared.enter(this.#session, setting)?.then(act) ?? act()
+    const prepared = this.#use === 'connect' ? inSession : () => this.#withIdleSession(inSession)
     const turn = this.#shared.turns.take(this, askedAt, prepared, isCursor)
     this.#latest = turn
     return turn
+  }
+
+  /** As `pool.query` takes an idle connection, and destroys it after an error. */
+  async #withIdleSession<T>(act: () => Promise<T>): Promise<T> {
+    const { sessions } = this.#shared
+    if (!this.isInTransaction()) this.#session = sessions.take(undefined)
+    try {
+      const result = await act()
+      if (!this.isInTransaction()) sessions.giveBack(this.#session, undefined)
+      return result
+    } catch (error) {
+      if (!this.isInTransaction() && this.#session.hasState) sessions.giveBack(this.#session, true)
+      throw error
+    }
   }
 
   #control({ kind, words }: TransactionAct): Promise<unknown> {
@@ -191,11 +212,11 @@ class Lent extends EventEmitter {
     try {
       await this.#shared.commit(open)
     } catch (error) {
-      this.#settings.forget()
+      this.#session.forget()
       if (sqlState(error) === ABORTED_STATE) return this.#undone(emptyResult('ROLLBACK'))
       throw error
     }
-    await this.#settings.putBack(this.#shared)
+    await this.#session.commit(this.#shared)
     return emptyResult('COMMIT')
   }
 
@@ -212,7 +233,7 @@ class Lent extends EventEmitter {
     const open = this.#open
     if (open === undefined) return await this.#rollbackOrNothing('ROLLBACK')
     this.#open = undefined
-    this.#settings.forget()
+    this.#session.forget()
     await this.#shared.rollback(open)
     return emptyResult('ROLLBACK')
   }
@@ -225,34 +246,40 @@ class Lent extends EventEmitter {
     return emptyResult(hasFailed ? 'ROLLBACK' : command)
   }
 
-  async #statement(args: readonly unknown[]): Promise<unknown> {
-    await this.#settings.remember(this.#shared, args)
-    const result = await this.#within((): Promise<unknown> => {
-      const goesBack = this.#noteSavepoint(textOf(args))
+  async #send(args: readonly unknown[]): Promise<unknown> {
+    const text = textOf(args)
+    const parts = this.#open === undefined ? discardInParts(text, this.#shared.sessions.hasPrepared) : undefined
+    if (parts !== undefined) return await this.#send([parts]).then(() => emptyResult('DISCARD'))
+    const act = savepointAct(text)
+    if (act !== undefined && !this.isInTransaction() && !/;\s*\S/.test(text)) throw outsideTransaction(act.kind)
+    // Read before sending: a statement on `tx` that follows comes after the savepoint.
+    const { keptWrites } = this.#shared
+    const answer = await this.#statement(args, (): Promise<unknown> => {
       this.#shared.note(args)
-      if (!goesBack) return this.#shared.query(...args)
+      if (act?.kind !== 'rollback') return this.#shared.query(...args)
+      this.#shared.checkRollback(this.#savepoints.keptWritesAt(act.name))
       return this.#shared.rollBackBy(...args).then((answer) => answer ?? emptyResult('ROLLBACK'))
     })
-    if (this.#open === undefined) await this.#settings.putBack(this.#shared)
-    return result
+    if (act !== undefined && this.#open !== undefined) this.#savepoints.follow(act, keptWrites, this.#session)
+    return answer
   }
 
-  /** Returns true for a rollback to a savepoint. */
-  #noteSavepoint(text: string): boolean {
-    const [, act, given] = SAVEPOINT.exec(text) ?? []
-    if (act === undefined || given === undefined) return false
-    const name = given.toLowerCase()
-    const before = this.#savepoints.get(name)
-    if (/^savepoint/i.test(act)) {
-      // A second one of that name hides the first only until it is released.
-      this.#savepoints.set(name, before ?? this.#shared.keptWrites)
-    } else if (/^release/i.test(act)) {
-      this.#savepoints.delete(name)
-    } else {
-      this.#shared.checkKeptWrites(before ?? -1)
-      return true
+  /** A statement outside the application's transactions is a transaction of its own. */
+  async #statement<T>(args: readonly unknown[], send: () => Promise<T>, isCursor = false): Promise<T> {
+    const isAlone = this.#open === undefined
+    const whole = async () => {
+      const answer = await (this.#shared.expect(args, this.#session, !isAlone)?.then(send) ?? send())
+      if (isAlone) await this.#shared.commitStatement(isCursor)
+      return answer
     }
-    return false
+    try {
+      const answer = await this.#within(whole, isCursor)
+      if (isAlone && this.#session.needsSwap) await this.#session.commit(this.#shared)
+      return answer
+    } catch (error) {
+      if (isAlone) this.#session.forget()
+      throw error
+    }
   }
 
   /**
@@ -265,7 +292,7 @@ class Lent extends EventEmitter {
     try {
       return await this.#shared.within(send)
     } catch (error) {
-      if (sqlState(error) !== undefined && this.#savepoints.size === 0) {
+      if (sqlState(error) !== undefined && this.#savepoints.isEmpty) {
         await this.#rollback().catch(() => {})
         this.#hasFailed = true
       }
@@ -277,9 +304,7 @@ class Lent extends EventEmitter {
   #submit(args: readonly unknown[]): unknown {
     const [query] = args as readonly [Submittable]
     if (this.#isAfter) {
-      this.#plainClient()
-        .then((client) => queryOn(client, args))
-        .catch((error: OnceError) => refused(args, error))
+      this.#lateClient.submit(args)
       return query
     }
     let isSent = false
@@ -289,52 +314,11 @@ class Lent extends EventEmitter {
         isSent = answer === query
         return answer
       })
-    this.#turn(() => this.#within(send, true), true).catch((error: Error) => {
+    this.#turn(() => this.#statement(args, send, true), true).catch((error: Error) => {
       if (!isSent) query.handleError(error, Reflect.get(this.#shared.tx, 'connection'))
     })
     return query
   }
-}
-
-/** With the arguments as the application gave them. */
-function queryOn(client: object, args: readonly unknown[]): Promise<unknown> {
-  return Reflect.apply(methodOf(client, 'query'), client, args) as Promise<unknown>
-}
-
-/** The methods that the driver calls on a query object. */
-interface Submittable {
-  handleReadyForQuery(...args: unknown[]): unknown
-  handleError(error: Error, ...args: unknown[]): unknown
-}
-
-/**
- * Sends a query object, and waits until the driver reports its end.
- *
- * @param send - Returns the object itself, or a rejected promise if the query was refused.
- */
-function finished(query: Submittable, send: () => unknown): Promise<unknown> {
-  const ready = methodOf(query, 'handleReadyForQuery')
-  const fail = methodOf(query, 'handleError')
-  return new Promise((resolve, reject) => {
-    query.handleReadyForQuery = (...args) => {
-      resolve(undefined)
-      return Reflect.apply(ready, query, args)
-    }
-    query.handleError = (error, ...args) => {
-      reject(error)
-      return Reflect.apply(fail, query, [error, ...args])
-    }
-    const answer = send()
-    if (answer !== query) resolve(answer)
-  })
-}
-
-function methodOf(target: object, name: string): (...args: unknown[]) => unknown {
-  return Reflect.get(target, name) as () => unknown
-}
-
-function emptyResult(command: string): object {
-  return { command, rowCount: null, oid: null, rows: [], fields: [] }
 }
 
 function usedAfterRollback(): OnceError {
@@ -345,6 +329,12 @@ function usedAfterRollback(): OnceError {
       hint: 'Wait for all queries of a transaction before it ends, for instance with Promise.allSettled().',
     },
   )
+}
+
+/** The server's own error. Inside the work's transaction it would accept the statement. */
+function outsideTransaction(command: string): Error {
+  const message = `${command.toUpperCase()} can only be used in transaction blocks`
+  return Object.assign(new Error(message), { severity: 'ERROR', code: '25P01' })
 }
 
 /** The server's own error for a statement in a failed transaction. */

@@ -7,33 +7,42 @@
 
 import type { WorkInTransaction } from '../../../../domain/transaction/running.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
+import { textOf, valuesOf } from '../connection/call.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/handle.ts'
+import { owned } from '../connection/own-types.ts'
 import { isConnectionLoss } from '../transaction/failure.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
 import { settingsSql } from './adapted.ts'
+import { type Catalog, catalogOf, catalogSql } from './catalog.ts'
+import { Deferred } from './deferred.ts'
 import { admitLate, noteLate } from './late.ts'
+import type { Session } from './session.ts'
+import { Sessions } from './sessions.ts'
+import { ALL, settingChanges } from './setting-changes.ts'
 import { type NestedTransaction, Turns } from './turns.ts'
 
 /** Set before each statement outside the application's transactions. Those transactions use the name with a number. */
 const SAVEPOINT = 'effectively_once'
 
-/**
- * Checks deferred constraints at the application's COMMIT, where it expects their errors. The rollback makes the
- * constraints deferred again; only a savepoint can do that.
- */
+/** Tries the deferred constraints that ./deferred.ts has not run. The rollback makes them deferred again. */
 const CHECK_DEFERRED = `savepoint ${SAVEPOINT}; set constraints all immediate; rollback to savepoint ${SAVEPOINT}`
 
 /** The server's refusal of a write, and that of our own functions. */
 const READ_ONLY_STATES: readonly unknown[] = ['25006', 'EO005']
+const ABORTED_STATE = '25P02'
+const DENIED_STATE = '42501'
 
 export class SharedTransaction {
   readonly tx: PgClient
   readonly turns: Turns = new Turns()
+  readonly sessions: Sessions
   /** The client that `pool.query` uses. */
   poolClient: { query(...args: readonly unknown[]): unknown; isInTransaction(): boolean } | undefined
   readonly #work: WorkInTransaction
   readonly #transaction: HandledTransaction
+  readonly #catalog: Catalog
+  readonly #deferred: Deferred
   /** The innermost savepoint: `used` = for a statement that is done, `clean` = nothing has happened since. */
   #last: 'none' | 'used' | 'clean' = 'none'
   /** `keptWrites` when the innermost savepoint was set or rolled back to. */
@@ -50,7 +59,12 @@ export class SharedTransaction {
     this.tx = tx
     this.#work = work
     this.#transaction = transaction
-    work.beforeEnd = () => this.turns.end()
+    this.#catalog = catalogOf(transaction.pool)
+    this.#deferred = new Deferred(this.#catalog)
+    this.sessions = new Sessions(transaction.pool)
+    transaction.sessions = this.sessions
+    // Our record must not be written under the role of a client.
+    work.beforeEnd = () => this.turns.end().then(() => this.enter(undefined))
     work.untilIdle = () => this.turns.idle()
     work.isLeftOpen = () => this.turns.isLeftOpen
   }
@@ -58,6 +72,10 @@ export class SharedTransaction {
   /** The work has ended. Further queries of its code are late (./late.ts). */
   get isOver(): boolean {
     return this.turns.hasEnded || !this.#work.open
+  }
+
+  get ended(): Promise<void> {
+    return this.#transaction.ended
   }
 
   /** Runs `call`, which uses a plain connection, after the transaction has ended; rejects if that is not safe. */
@@ -79,7 +97,7 @@ export class SharedTransaction {
     this.#sent += 1
     // A savepoint gives back neither the snapshot nor the earlier locks, so only a new attempt of the whole work can help.
     this.#transaction.keepConflict()
-    return Reflect.apply(Reflect.get(this.tx, 'query') as () => unknown, undefined, args) as Promise<PgResult>
+    return this.#transaction.query([...args]) as Promise<PgResult>
   }
 
   /**
@@ -106,6 +124,12 @@ export class SharedTransaction {
     )
   }
 
+  /** The same for a rollback of the application, which also undoes the RESET of a client that was let in. */
+  checkRollback(before: number): void {
+    this.checkKeptWrites(before)
+    if (this.turns.open.at(-1)?.letsIn === true) this.sessions.isInDoubt = true
+  }
+
   /** Prevents the work from committing. */
   doom(message: string, hint: string): void {
     this.#transaction.doom(new OnceError('NOT_A_TRANSACTION', message, { hint }))
@@ -125,8 +149,55 @@ export class SharedTransaction {
     return result
   }
 
+  /**
+   * Gives the server the settings of `session`, or those of the work. Returns undefined if nothing had to be sent.
+   *
+   * @param setting - A library makes it on its own connections.
+   */
+  enter(session: Session | undefined, setting?: readonly [string, string]): Promise<void> | undefined {
+    const switching = this.sessions.switchTo(session, this)?.catch((error: unknown) => {
+      // The statement that follows reports a failed transaction or a lost connection itself.
+      if ((sqlState(error) ?? ABORTED_STATE) === ABORTED_STATE) return
+      this.doom('The settings of one client could not be hidden from another', 'Take that client with outside().')
+    })
+    if (switching !== undefined && this.#last === 'clean') this.#last = 'used'
+    if (setting === undefined || session?.has(setting[0]) === true) return switching
+    return switching?.then(() => this.#set(setting)) ?? this.#set(setting)
+  }
+
+  /** Called before each statement of the application. Returns undefined if nothing had to be sent. */
+  expect(args: readonly unknown[], session: Session, isInTransaction: boolean): Promise<void> | undefined {
+    const text = textOf(args)
+    this.#deferred.note(text)
+    this.sessions.note(session, text)
+    const changes = settingChanges(text, valuesOf(args), this.#catalog.setters, isInTransaction)
+    if (changes.some(({ name }) => name === ALL)) this.#settings.clear()
+    if (changes.some(({ name }) => name === 'role')) this.#transaction.underOwnRole = this.#underOwnRole
+    return changes.length === 0 ? undefined : session.remember(this, changes)
+  }
+
+  /** Runs the deferred triggers of a statement outside the application's transactions. */
+  async commitStatement(isCursor: boolean): Promise<void> {
+    // Those of another client's open transaction are not due yet, and neither are those of statements on `tx`.
+    if (this.turns.open.length > 0) return
+    const due = this.#deferred.take()
+    if (due === '' || this.#transaction.isUsedDirectly) return
+    await this.#send(due).catch((error: unknown) => {
+      // The driver has reported the success of a query object already.
+      if (isCursor)
+        this.doom('A deferred constraint failed after a COPY or a cursor', 'Use BEGIN and COMMIT around it.')
+      throw error
+    })
+  }
+
+  /** The role of a client usually has no rights on our tables, which `startIn` and `once.in` write. */
+  readonly #underOwnRole = async (send: () => unknown): Promise<unknown> => {
+    if (this.isOver) return await send()
+    return await this.turns.take(this, this.turns.now(), async () => this.enter(undefined)?.then(send) ?? send())
+  }
+
   /** Makes a setting for the rest of the work. */
-  async set([name, value]: readonly [string, string]): Promise<void> {
+  async #set([name, value]: readonly [string, string]): Promise<void> {
     if (this.#settings.get(name) === value) return
     await this.#saved(() => this.query(settingsSql.setLocal({ name, value })))
     if (this.turns.open.length === 0) this.#settings.set(name, value)
@@ -154,7 +225,9 @@ export class SharedTransaction {
   /** Commits the innermost transaction, as far as the application can see. Rolls it back if a constraint fails. */
   async commit(open: NestedTransaction): Promise<void> {
     try {
-      await this.#send(`${CHECK_DEFERRED}; release savepoint ${open.savepoint}`)
+      // The triggers of another client's open transaction are not due yet, so those of this one wait with them.
+      const due = this.turns.open.length > 1 ? '' : `${this.#deferred.take()}${CHECK_DEFERRED}; `
+      await this.#send(`${due}release savepoint ${open.savepoint}`)
     } catch (error) {
       await this.rollback(open).catch(() => {})
       throw error
@@ -164,8 +237,9 @@ export class SharedTransaction {
   }
 
   async rollback(open: NestedTransaction): Promise<void> {
-    this.checkKeptWrites(open.keptWrites)
+    this.checkRollback(open.keptWrites)
     this.#close(open)
+    if (this.turns.open.length === 0) this.#deferred.forget()
     await this.rollBackBy(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
   }
 
@@ -226,7 +300,18 @@ export class SharedTransaction {
   async #save(savepoint: string, isReadOnly = false): Promise<void> {
     this.#before = this.keptWrites
     const release = this.#last === 'none' ? '' : `release savepoint ${SAVEPOINT}; `
-    await this.#send(`${release}savepoint ${savepoint}${isReadOnly ? '; set transaction read only' : ''}`)
+    const mode = isReadOnly ? '; set transaction read only' : ''
+    const text = `${release}savepoint ${savepoint}${mode}`
+    if (!this.#catalog.takeQuestion()) return await this.#send(text)
+    const askedAtMs = performance.now()
+    try {
+      const answers = await this.query(owned({ text: `${text}; ${catalogSql.catalog().text}` }))
+      this.#catalog.learn([answers].flat().at(-1)?.rows[0], askedAtMs)
+    } catch (error) {
+      if (sqlState(error) !== DENIED_STATE) throw error
+      this.#catalog.learn(undefined, askedAtMs)
+      await this.#send(`rollback to savepoint ${savepoint}${mode}`)
+    }
   }
 
   /** If this fails too, the caller throws the first error. */
@@ -234,6 +319,7 @@ export class SharedTransaction {
     this.checkKeptWrites(this.#before)
     this.#before = this.keptWrites
     this.#last = 'clean'
+    if (this.turns.open.length === 0) this.#deferred.forget()
     await this.rollBackBy(`rollback to savepoint ${SAVEPOINT}`).catch(() => {})
   }
 

@@ -33,7 +33,7 @@ export class Lender {
       if (current.reportsWrites) watchLate((Array.isArray(taken) ? taken[0] : taken) as object)
       return taken
     }
-    const client = lentClient(current, this.#plain, await withoutWork(this.#borrower))
+    const client = lentClient(current, this.#plain, { ...(await withoutWork(this.#borrower)), pool: this })
     this.#lent.add(client)
     return client
   }

@@ -245,7 +245,8 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
   #sendCommit(last: readonly PgStatement[], resolve: (result: CommitResult | Promise<CommitResult>) => void): void {
     const { wire } = this.#tenure
     const { prepare, schema } = this.#settings
-    const pipeline = this.isIntact && this.#connections.hasHeir(this.#tenure) ? wire.pipeline : undefined
+    const isFree = this.handle.sessions?.isFree !== false
+    const pipeline = isFree && this.isIntact && this.#connections.hasHeir(this.#tenure) ? wire.pipeline : undefined
     // A pooler may give the server's connection to another client at COMMIT, so each connection is checked once.
     const asksPid = pipeline !== undefined && pipeline.isDirect === undefined
     const passesOn = pipeline?.isDirect === true
@@ -303,7 +304,11 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
 
   #release(broken?: Error): void {
     this.#lostBy = broken
-    this.#connections.release(this.#client, broken)
+    const { sessions, isCommitted } = this.handle
+    // Unless the gate has passed, no statement of the application has run.
+    const end = broken === undefined && this.passed !== undefined ? sessions?.end(this.#client, isCommitted) : undefined
+    if (end === 'kept') this.#connections.giveAway(this.#client)
+    else this.#connections.release(this.#client, end === 'destroyed' ? new Error('its session may hold state') : broken)
     this.handle.close()
   }
 

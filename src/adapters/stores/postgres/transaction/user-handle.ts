@@ -16,6 +16,14 @@ import { isConnectionLoss } from './failure.ts'
 import { transactionControl } from './transaction-control.ts'
 import { Written } from './written.ts'
 
+/** What the clients of a guarded pool need of the connection when the transaction ends (../guarded/sessions.ts). */
+export interface SessionUse {
+  /** The next caller may have the connection, however the transaction ends. */
+  readonly isFree: boolean
+  /** `kept`: a client of the application has taken the connection, and will release it. */
+  end(client: PgClient, isCommitted: boolean): 'free' | 'kept' | 'destroyed'
+}
+
 /** The transaction of a handle, for a pool that works in it. */
 export interface HandledTransaction {
   /** The pool that its client comes from. */
@@ -23,6 +31,13 @@ export interface HandledTransaction {
   /** Counts the statements in it, including our own. */
   readonly statements: number
   readonly written: Written
+  /** The application has sent a statement of its own on `tx`. */
+  readonly isUsedDirectly: boolean
+  sessions: SessionUse | undefined
+  /** Set once a client of the pool changes its role. Our statements on `tx` then go through it. */
+  underOwnRole: ((send: () => unknown) => Promise<unknown>) | undefined
+  /** As `tx.query`, for the statements of the pool. */
+  query(args: unknown[]): unknown
   /** Set if the work has used a pool that is not part of it (../guarded/unguarded-use.ts). */
   usedBeside: 'unguarded' | 'second' | undefined
   /** If the last statement met a deadlock or a serialization failure, a rollback to a savepoint no longer clears that. */
@@ -39,6 +54,7 @@ export interface HandledTransaction {
   doom(reason: OnceError): void
 }
 
+const OWN_STATEMENT = '/* effectively-once:'
 const DISK_FULL = '53100'
 const ENDED = Promise.resolve()
 
@@ -70,6 +86,9 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   readonly pool: object
   readonly written: Written = new Written()
   statements = 0
+  isUsedDirectly = false
+  sessions: SessionUse | undefined
+  underOwnRole: HandledTransaction['underOwnRole']
   usedBeside: HandledTransaction['usedBeside']
   isCommitted = false
   hasMetLoss = false
@@ -149,6 +168,12 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   }
 
   readonly #query = (...args: unknown[]): unknown => {
+    if (!textOf(args).startsWith(OWN_STATEMENT)) this.isUsedDirectly = true
+    else if (this.underOwnRole !== undefined) return this.underOwnRole(() => this.query(args))
+    return this.query(args)
+  }
+
+  query(args: unknown[]): unknown {
     if (this.#sender.isClosed) return refusedQuery(args)
     const control = controlOf(args)
     if (control !== undefined) return refused(args, control)

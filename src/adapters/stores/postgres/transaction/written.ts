@@ -13,7 +13,8 @@ import { inCode } from './sql-code.ts'
 const TEXTS_MAX = 200
 
 const PLAIN_WRITE = /^\s*(?:insert|update|delete)\b/i
-const READ = /^[\s(_]*(?:$|(?:select|with|values|table|show|set|savepoint|release|rollback|lock)\b)/
+const READ =
+  /^[\s(_]*(?:$|(?:select|with|values|table|show|set|reset|discard|close|prepare|deallocate|savepoint|release|rollback|lock)\b)/
 const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\b/g
 const WRITE = /\b(?:into|update|delete)\b/
 const WORD = /([\w$\u0080-\uffff]+)(\s*\()?/g
@@ -23,9 +24,8 @@ const HARMLESS = new Set(
   `select from join lateral on using where and or not in any all exists as by over filter having distinct union values when then
   else limit offset cast array row coalesce nullif greatest least count sum min max avg round lower upper length now extract
   date_trunc row_number array_agg string_agg json_agg jsonb_agg json_build_array json_build_object jsonb_build_object to_json
-  row_to_json unnest version current_setting set_config clock_timestamp pg_advisory_xact_lock pg_try_advisory_xact_lock`.split(
-    /\s+/,
-  ),
+  row_to_json unnest version current_setting set_config clock_timestamp pg_advisory_xact_lock pg_try_advisory_xact_lock
+  pg_advisory_unlock pg_advisory_unlock_all json_each_text strpos pg_get_function_sqlbody`.split(/\s+/),
 )
 
 export class Written {

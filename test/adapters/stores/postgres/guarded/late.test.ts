@@ -19,7 +19,9 @@ import { QUICK } from '../../../../support/scenes/inbox.ts'
 const database = await migratedDatabase()
 const pool = guardedPool(new pg.Pool({ connectionString: database.url }))
 const once = createOnce({ store: postgres(pool) })
-await pool.query('create table written (name text); create table pair (n int unique deferrable initially deferred)')
+await pool.query(`
+  create table written (name text constraint twin check (true));
+  create table pair (n int constraint twin unique deferrable initially deferred)`)
 afterAll(async () => {
   await pool.end()
   await database.drop()
@@ -31,6 +33,8 @@ const ignore = () => {}
 const operation = () => ({ scope: 'shop', key: randomUUID(), payload: null })
 const insert = (name: string, on: Pick<pg.Pool, 'query'> = pool) => on.query('insert into written values ($1)', [name])
 const written = async () => (await pool.query('select name from written order by name')).rows.map(({ name }) => name)
+/** A deferred constraint that shares its name with an immediate one is checked only at the COMMIT of the work. */
+const failAtCommit = () => pool.query('insert into pair values (1), (1)')
 const loseConnection = () => pool.query('select pg_terminate_backend(pg_backend_pid())')
 
 const signals = new EventEmitter()
@@ -74,7 +78,7 @@ test('late queries of a failed work are refused in every form, except in outside
 
 test.each<[string, () => unknown]>([
   ['rejects', () => rejected('no')],
-  ['fails at COMMIT', () => pool.query('insert into pair values (1), (1)').then(ignore)],
+  ['fails at COMMIT', () => failAtCommit().then(ignore)],
 ])('a late write of a work that %s is refused', async (_, end) => {
   const work = () => {
     leave()
@@ -174,7 +178,7 @@ test.each<[string, number, () => Promise<unknown>, object?]>([
   ['timeoutMs', 400, () => event(signals, 'answer'), { timeoutMs: 100 }],
   ['a lost connection', 400, loseConnection],
   ['a deadlock', 400, () => pool.query("do $$ begin raise using errcode = '40P01'; end $$")],
-  ['a failed COMMIT', 201, () => pool.query('insert into pair values (1), (1)')],
+  ['a failed COMMIT', 201, failAtCommit],
 ])('a handler that is cut off by %s cannot write after its answer', async (_, status, cut, options) => {
   const { post } = await route(async (_req, res) => {
     leave()

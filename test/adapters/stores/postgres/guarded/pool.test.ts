@@ -5,7 +5,7 @@ import http from 'node:http'
 import express from 'express'
 import pg from 'pg'
 import Cursor from 'pg-cursor'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../../../src/adapters/frameworks/express/index.ts'
 import { guardedPool, outside, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../../../../src/index.ts'
@@ -23,15 +23,13 @@ beforeAll(async () => {
   observer = new pg.Pool({ connectionString: database.url, max: 2 })
   await observer.query(`
     create table written (name text not null);
-    create table parent (id int primary key);
-    create table child (parent int references parent deferrable initially deferred);
     create function write(name text) returns void language sql as 'insert into written values (name)'`)
 })
 afterAll(async () => {
   await observer.end()
   await database.drop()
 })
-beforeEach(() => observer.query('truncate written, child, parent'))
+beforeEach(() => observer.query('truncate written'))
 
 const written = async (): Promise<string[]> =>
   (await observer.query('select name from written order by name')).rows.map(({ name }) => name)
@@ -377,6 +375,10 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
   })
 
   test('deferred constraints are checked at the COMMIT of the application, and stay deferred', async () => {
+    await pool.query(`
+      create table parent (id int primary key);
+      create table child (parent int references parent deferrable initially deferred)`)
+    onTestFinished(async () => void (await pool.query('drop table child, parent')))
     const family = (id: number, hasParent: boolean) =>
       inTransaction(async (client) => {
         await client.query('insert into child values ($1)', [id])

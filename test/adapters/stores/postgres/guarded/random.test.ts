@@ -1,7 +1,4 @@
-/**
- * Random programs of nested transactions, on a plain pool and on a guarded one inside a work: both give the same
- * answers and the same rows. If a rollback on the guarded pool would undo a reported commit, the whole work is refused.
- */
+/** Random transactions that run at the same time in one work. ./same-as-plain.test.ts has programs that run in order. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
@@ -24,121 +21,10 @@ afterAll(async () => {
   await database.drop()
 })
 
-interface Frame {
-  readonly client: pg.PoolClient
-  /** Another client has committed a write while this transaction was open. */
-  holds: boolean
-}
-
-/** One program: the same for the same seed. */
-class Program {
-  readonly answers: string[] = []
-  /** A rollback undid the commit of another client, or a COMMIT ended as a rollback. */
-  hasLost = false
-  readonly #name: string
-  readonly #pool: pg.Pool
-  readonly #random: () => number
-  readonly #open: Frame[] = []
-  #steps = 0
-
-  constructor(name: string, pool: pg.Pool, seed: number) {
-    this.#name = name
-    this.#pool = pool
-    this.#random = seededRandom(seed)
-  }
-
-  async run(): Promise<void> {
-    for (let n = 0; n < 4; n++) await this.#step(0)
-  }
-
-  async #step(depth: number): Promise<void> {
-    const choice = this.#random()
-    if (choice < 0.4 && depth < 3) await this.#transaction(depth)
-    else if (choice < 0.5) await this.#ask(this.#pool, 'select 1 / 0')
-    else if (choice < 0.6) await this.#ask(this.#pool, 'select count(*) > 0 from pg_class')
-    else await this.#insert(this.#pool)
-  }
-
-  async #insert(on: Pick<pg.Pool, 'query'>): Promise<void> {
-    this.#steps += 1
-    await this.#ask(on, `insert into written values ('${this.#name}', ${this.#steps})`)
-    if (on === this.#pool) this.#promise()
-  }
-
-  #promise(): void {
-    for (const frame of this.#open) frame.holds = true
-  }
-
-  async #transaction(depth: number): Promise<void> {
-    const client = await this.#pool.connect()
-    const frame: Frame = { client, holds: false }
-    await this.#ask(client, 'begin')
-    this.#open.push(frame)
-    const length = Math.floor(this.#random() * 4)
-    for (let n = 0; n < length; n++) {
-      if (this.#random() < 0.5) await this.#insert(client)
-      else if (this.#random() < 0.3) await this.#savepoint(frame, depth)
-      else await this.#step(depth + 1)
-    }
-    const end = this.#random()
-    if (end < 0.15) await this.#ask(client, 'select 1 / 0')
-    await this.#ask(client, end < 0.6 ? 'commit' : 'rollback')
-    this.#open.pop()
-    if (end < 0.15) this.hasLost = true
-    else if (end >= 0.6) this.hasLost ||= frame.holds
-    else this.#promise()
-    client.release()
-  }
-
-  async #savepoint(frame: Frame, depth: number): Promise<void> {
-    const before = frame.holds
-    frame.holds = false
-    await this.#ask(frame.client, 'savepoint a')
-    await this.#insert(frame.client)
-    if (this.#random() < 0.5) await this.#step(depth + 1)
-    if (this.#random() < 0.5) {
-      await this.#ask(frame.client, 'release savepoint a')
-    } else {
-      await this.#ask(frame.client, 'select 1 / 0')
-      await this.#ask(frame.client, 'rollback to savepoint a')
-      this.hasLost ||= frame.holds
-    }
-    frame.holds ||= before
-  }
-
-  async #ask(on: Pick<pg.Pool, 'query'>, text: string): Promise<void> {
-    const answer = await on.query(text).then(
-      ({ command, rowCount }) => `${command} ${rowCount}`,
-      (error: { readonly code: string }) => error.code,
-    )
-    this.answers.push(`${text.replace(this.#name, '')}: ${answer}`)
-  }
-}
-
 const rowsOf = async (name: string): Promise<number[]> =>
   (await plain.query('select step from written where program = $1 order by step', [name])).rows.map(({ step }) => step)
 
-test.concurrent('random programs give the same answers and rows on a guarded pool, or are refused as a whole', async () => {
-  const once = createOnce({ store: postgres(guarded) })
-  const ends = { same: 0, refused: 0 }
-  for (let seed = 1; seed <= sized(15, 500); seed++) {
-    const model = new Program(`plain ${seed}`, plain, seed)
-    await model.run()
-    const program = new Program(`guarded ${seed}`, guarded, seed)
-    const running = once.transaction({ scope: 'programs', key: `${seed}`, payload: null }, () => program.run())
-    const refusal: unknown = await running.then(
-      () => undefined,
-      (error: { readonly code: string }) => error.code,
-    )
-    expect({ seed, answers: program.answers }).toEqual({ seed, answers: model.answers })
-    expect([seed, refusal]).toEqual([seed, model.hasLost ? 'NOT_A_TRANSACTION' : undefined])
-    expect([seed, await rowsOf(`guarded ${seed}`)]).toEqual([seed, model.hasLost ? [] : await rowsOf(`plain ${seed}`)])
-    ends[model.hasLost ? 'refused' : 'same'] += 1
-  }
-  expect(Math.min(ends.same, ends.refused)).toBeGreaterThan(0)
-}, 120_000)
-
-test.concurrent('random concurrent transactions keep exactly the rows reported as committed, or the whole work is refused', async () => {
+test('random concurrent transactions keep exactly the rows reported as committed, or the whole work is refused', async () => {
   const once = createOnce({ store: postgres(guarded) })
   let kept = 0
   for (let seed = 1; seed <= sized(15, 500); seed++) {

@@ -10,7 +10,7 @@ import { lateCases } from './late.cases.ts'
 import { libraries, NAMES } from './library.ts'
 import { onPoolCases } from './on-pool.cases.ts'
 import { prismaCases } from './prisma.cases.ts'
-import { failed, newOperation, pool, url, written } from './stage.ts'
+import { failed, newOperation, pool, run, url, written } from './stage.ts'
 
 // ./mikro-orm.heavy.test.ts runs these cases for MikroORM.
 describe.each(NAMES.filter((name) => name !== 'MikroORM'))('%s', async (name) => {
@@ -19,6 +19,20 @@ describe.each(NAMES.filter((name) => name !== 'MikroORM'))('%s', async (name) =>
   onPoolCases(library)
   lateCases(library)
   inTransactionCases(library, name)
+})
+test("a tenant that Knex leaves on a connection stays in its work, and never reaches the store's pool", async () => {
+  const knex = await libraries.open.Knex(pool, url)
+  onTestFinished(() => knex.close?.())
+  const tenant = "select coalesce(current_setting('app.tenant', true), '') as tenant"
+  await run(async () => {
+    await knex.rows("set app.tenant = 'north'")
+    expect([await knex.rows(tenant), (await pool.query(tenant)).rows]).toEqual([
+      [{ tenant: 'north' }],
+      [{ tenant: '' }],
+    ])
+  })
+  const answers = await Promise.all(Array.from({ length: 5 }, () => pool.query(tenant)))
+  expect(answers.map(({ rows }) => rows[0].tenant).join('')).toBe('')
 })
 describe('joinPool', joinCases)
 describe('a Prisma client', prismaCases)

@@ -6,7 +6,7 @@ import { outside, uniqueViolation } from '../../../../../src/adapters/stores/pos
 import { rejected } from '../../../../../src/index.ts'
 import { consume } from '../../../../support/scenes/consume.ts'
 import type { Library } from './library.ts'
-import { failed, newOperation, observer, once, run, written } from './stage.ts'
+import { failed, newOperation, observer, once, pool, run, written } from './stage.ts'
 
 export function onPoolCases(library: Library): void {
   const undone = (name: string, on?: Library['db']) =>
@@ -21,6 +21,31 @@ export function onPoolCases(library: Library): void {
     })
     await expect(work).rejects.toBe(failed)
     expect(await written()).toEqual(['outside'])
+  })
+
+  test('a deferred constraint fails its own statement or transaction only', async () => {
+    const orphan = (on?: Library['db']) => library.rows("insert into child values ('none') returning parent", on)
+    await run(async () => {
+      await expect(orphan()).rejects.toThrow(/child/)
+      const refusal = await library
+        .transaction(orphan)
+        .catch((error: Error) => `${error.message} ${inspect(error.cause)}`)
+      expect(refusal).toMatch(/child|foreign ?key/i)
+      await library.insert('after')
+    })
+    expect(await written()).toEqual(['after'])
+  })
+
+  test('a local tenant ends with its transaction, and the pool does not see it meanwhile', async () => {
+    const tenant = "select coalesce(current_setting('app.tenant', true), '') as tenant"
+    await run(async () => {
+      await library.transaction(async (tx) => {
+        await library.rows("select set_config('app.tenant', 'false', true)", tx)
+        expect((await pool.query(tenant)).rows).toEqual([{ tenant: '' }])
+        expect(await library.rows(tenant, tx)).toEqual([{ tenant: 'false' }])
+      })
+      expect(await library.rows(tenant)).toEqual([{ tenant: '' }])
+    })
   })
 
   test('a query that the work returns without await runs in its transaction', async () => {

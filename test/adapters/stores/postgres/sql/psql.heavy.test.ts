@@ -26,6 +26,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   'erase.history after': '(0,0)',
   'erase.history before': '(1,0)',
   'guarded.set_local name': 'application_name',
+  'guarded.swap_settings settings': '{}',
   'ledger.post accounts': '{cash,sales}',
   'ledger.post currencies': '{EUR,EUR}',
   'ledger.post amounts': '{5,-5}',

@@ -1,0 +1,97 @@
+/**
+ * Late client: a lent client after its work has ended. It continues on the work's connection if that was kept for it
+ * (./sessions.ts), and otherwise on another one, which gets its settings first.
+ *
+ * @module
+ */
+
+import type { OnceError } from '../../../../shared/errors.ts'
+import { handled } from '../../../../shared/forgotten.ts'
+import { emptyResult, queryOn, textOf } from '../connection/call.ts'
+import type { PgClient } from '../connection/handle.ts'
+import { transactionAct } from '../transaction/transaction-control.ts'
+import { refused } from '../transaction/user-handle.ts'
+import { discardInParts } from './adapted.ts'
+import type { PlainPool } from './plain-pool.ts'
+import type { Session } from './session.ts'
+import { leavesForeignState } from './sessions.ts'
+import { settingChanges } from './setting-changes.ts'
+import type { SharedTransaction } from './shared-transaction.ts'
+
+const CLEAN_UP = /^\s*(reset|discard|deallocate)\b[^;]*;?\s*$/i
+
+export class LateClient {
+  readonly #shared: SharedTransaction
+  readonly #plain: PlainPool
+  readonly #session: Session
+  #client: Promise<PgClient> | undefined
+  /** Settles when the latest call has reached the driver. An application may release a client without waiting for its RESET. */
+  #latest: Promise<unknown>
+
+  constructor(shared: SharedTransaction, plain: PlainPool, session: Session) {
+    this.#shared = shared
+    this.#plain = plain
+    this.#session = session
+    this.#latest = shared.ended
+  }
+
+  async query(args: readonly unknown[]): Promise<unknown> {
+    const { answer } = await this.#inOrder(() => this.#send(args))
+    return await answer
+  }
+
+  /** A query object, such as a cursor. */
+  submit(args: readonly unknown[]): void {
+    this.#inOrder(async () => void queryOn(await this.#connected(), args)).catch((error: OnceError) =>
+      refused(args, error),
+    )
+  }
+
+  release(error: Error | boolean | undefined): void {
+    const release = async () => {
+      if (this.#client === undefined) this.#shared.sessions.giveBack(this.#session, error)
+      else (await this.#client).release(error || leavesForeignState(this.#session))
+    }
+    void handled(this.#inOrder(release))
+  }
+
+  async #send(args: readonly unknown[]): Promise<{ readonly answer: unknown }> {
+    const text = textOf(args)
+    const cleanUp = CLEAN_UP.exec(text)?.[1]
+    if (cleanUp !== undefined && this.#client === undefined && !this.#shared.sessions.isKeptFor(this.#session)) {
+      // The state has ended with the rollback or with the connection, and another connection may never come.
+      this.#session.reset(settingChanges(discardInParts(text, false) ?? text, [], new Map(), false))
+      return { answer: emptyResult(cleanUp.toUpperCase()) }
+    }
+    try {
+      const client = await this.#connected()
+      this.#shared.note(args)
+      return { answer: handled(queryOn(client, args)) }
+    } catch (error) {
+      // A ROLLBACK that throws in a `catch` block would hide the first error.
+      if (transactionAct(text)?.kind === 'rollback') return { answer: emptyResult('ROLLBACK') }
+      throw error
+    }
+  }
+
+  #connected(): Promise<PgClient> {
+    this.#client ??= this.#shared.late(async () => {
+      const client = this.#shared.sessions.claim(this.#session) ?? (await this.#plain.connect())
+      try {
+        // Also on the work's connection, where the RESET of another client may have removed them.
+        await this.#session.continueOn(client)
+      } catch (error) {
+        client.release(true)
+        throw error
+      }
+      return client
+    })
+    return this.#client
+  }
+
+  #inOrder<T>(call: () => Promise<T>): Promise<T> {
+    const done = this.#latest.then(call, call)
+    this.#latest = done
+    return done
+  }
+}

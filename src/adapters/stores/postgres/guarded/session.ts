@@ -1,0 +1,143 @@
+/**
+ * Session: the settings that one client would have on a connection of its own.
+ *
+ * The server has one set of values for all clients of a work. So the values of a client are swapped out before another
+ * client sends, and in again afterwards (./sessions.ts). A swap sets only local values, which end with the work's
+ * transaction and leave the application's own SET and RESET in force.
+ *
+ * @module
+ */
+
+import type { PgClient } from '../connection/handle.ts'
+import { owned } from '../connection/own-types.ts'
+import { settingsSql } from './adapted.ts'
+import { ALL, type NamedChange } from './setting-changes.ts'
+
+type Queries = Pick<PgClient, 'query'>
+type Values = Map<string, string>
+/** The values to which local settings return at the application's COMMIT. */
+export type Locals = ReadonlyMap<string, string>
+
+const NO_LOCALS: Locals = new Map()
+
+/** In the order in which they must be set. The other settings may need the privileges of the pool's own role. */
+const IDENTITY = ['session_authorization', 'role']
+/** The gate has set them, to end the transaction of a frozen process. They outlast a RESET ALL. */
+const OUR_LIMITS = ['transaction_timeout', 'idle_in_transaction_session_timeout']
+
+export class Session {
+  /** The pool of a library that its connection would come from. Undefined for the guarded pool. */
+  readonly pool: object | undefined
+  /** It has made a temporary table or a prepared statement. */
+  hasObjects = false
+  locals: Locals = NO_LOCALS
+  /** The values that the server does not have now: the work's while this session is swapped in, and otherwise its own. */
+  #other: Values = new Map()
+  /** Its committed settings that differ from those of the work. */
+  readonly #kept: Values = new Map()
+  /** The names that its present transaction has set for the session. */
+  readonly #changed = new Set<string>()
+
+  constructor(pool: object | undefined) {
+    this.pool = pool
+  }
+
+  get needsSwap(): boolean {
+    return this.#other.size > 0
+  }
+
+  get hasSettings(): boolean {
+    return this.#kept.size > 0
+  }
+
+  get hasState(): boolean {
+    return this.hasSettings || this.hasObjects
+  }
+
+  has(name: string): boolean {
+    return this.#other.has(name)
+  }
+
+  async swap(tx: Queries, direction: 'in' | 'out'): Promise<void> {
+    this.#other = await swap(tx, inOrder(this.#other, direction))
+  }
+
+  /** Reads the settings that a statement is about to change. */
+  async remember(tx: Queries, given: readonly NamedChange[]): Promise<void> {
+    const changes = given.flatMap((change) => (change.name === ALL ? this.#allReset() : change))
+    const values = await read(tx, new Set(changes.map(({ name }) => name)))
+    const locals = new Map(this.locals)
+    for (const { name, isLocal } of changes) {
+      const value = values.get(name) ?? ''
+      if (!this.#other.has(name)) this.#other.set(name, value)
+      if (!isLocal) {
+        this.#changed.add(name)
+        locals.delete(name)
+      } else if (!locals.has(name)) locals.set(name, value)
+    }
+    this.locals = locals
+  }
+
+  /** The application's transaction is committed: local settings end, and the others stay. */
+  async commit(tx: Queries): Promise<void> {
+    if (this.locals.size > 0) await swap(tx, inOrder(this.locals, 'out'))
+    for (const [name, value] of this.#changed.size > 0 ? await read(tx, this.#changed) : []) {
+      if (value === this.#other.get(name)) this.#kept.delete(name)
+      else this.#kept.set(name, value)
+    }
+    this.forget()
+  }
+
+  /** The application's transaction has ended. A rollback restores the settings by itself. */
+  forget(): void {
+    if (this.#other.size === 0) return
+    this.locals = NO_LOCALS
+    this.#changed.clear()
+    for (const name of this.#other.keys()) if (!this.#kept.has(name)) this.#other.delete(name)
+  }
+
+  /** Makes its settings on the connection that its client uses after the work. */
+  async continueOn(client: Queries): Promise<void> {
+    if (this.hasSettings) await swap(client, inOrder(this.#kept, 'in'), false)
+  }
+
+  /** Follows a RESET after the work that had no connection to run on. */
+  reset(changes: readonly NamedChange[]): void {
+    for (const { name } of changes.flatMap((change) => (change.name === ALL ? this.#allReset() : change))) {
+      this.#kept.delete(name)
+    }
+  }
+
+  #allReset(): readonly NamedChange[] {
+    const own = [...this.#other.keys()].filter((name) => !IDENTITY.includes(name))
+    return [
+      ...own.map((name) => ({ name, isLocal: false })),
+      ...OUR_LIMITS.filter((name) => !own.includes(name)).map((name) => ({ name, isLocal: true })),
+    ]
+  }
+}
+
+type Entries = readonly (readonly [name: string, value: string | null])[]
+
+function inOrder(values: Locals, direction: 'in' | 'out'): Entries {
+  const rank = (name: string) => {
+    if (IDENTITY.includes(name)) return IDENTITY.indexOf(name)
+    return direction === 'in' ? -1 : IDENTITY.length
+  }
+  return [...values].sort(([a], [b]) => rank(a) - rank(b))
+}
+
+function read(tx: Queries, names: ReadonlySet<string>): Promise<Values> {
+  return swap(
+    tx,
+    [...names].map((name) => [name, null]),
+  )
+}
+
+/** Returns the values from before. */
+async function swap(tx: Queries, entries: Entries, isLocal = true): Promise<Values> {
+  const settings = Object.fromEntries(entries)
+  const { rows } = await tx.query(owned(settingsSql.swapSettings({ settings: JSON.stringify(settings), isLocal })))
+  const before = rows[0]?.['before'] as readonly string[]
+  return new Map(Object.keys(settings).map((name, at) => [name, before[at] ?? '']))
+}

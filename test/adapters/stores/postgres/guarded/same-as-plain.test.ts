@@ -1,0 +1,112 @@
+/**
+ * Random programs run on a plain pool and inside guarded work. Their answers, the tables and the sessions of the pool agree,
+ * or the difference is one from the table in docs/reference/guarded-pool.md (./program.ts).
+ */
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
+import { afterAll, expect, test } from 'vitest'
+import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../../../src/index.ts'
+import { migratedDatabase } from '../../../../support/database.ts'
+import { eventually } from '../../../../support/eventually.ts'
+import { fc } from '../../../../support/seeded-fast-check.ts'
+import { sized } from '../../../../support/sized.ts'
+import { CALLS, Program, type Step } from './program.ts'
+import { NAMES, ROWS, SETTINGS, STATEMENTS, TABLES } from './statements.ts'
+
+const database = await migratedDatabase()
+const newPool = () => new pg.Pool({ connectionString: database.url })
+const [observer, plain, guarded] = [newPool(), newPool(), guardedPool(newPool())]
+// A DISCARD ALL after the work removes prepared statements, and the next work would run twice.
+const once = createOnce({ store: postgres(guarded, { acquireTimeoutMs: 60_000, preparedStatements: false }) })
+await observer.query(TABLES)
+const defaults = Object.entries((await observer.query(SETTINGS)).rows[0]).map((entry) => entry.join(' '))
+afterAll(async () => {
+  await Promise.all([observer.end(), plain.end(), guarded.end()])
+  await database.drop()
+})
+
+const weighted = <T>(weights: readonly (readonly [T, number])[]) =>
+  fc.constantFrom(...weights.flatMap(([value, weight]) => Array.from({ length: weight }, () => value)))
+const what = weighted([
+  ...Object.entries(STATEMENTS).map(([name, { weight = 1 }]) => [name, weight] as const),
+  ...Object.entries(CALLS),
+])
+/** With one actor transactions grow long, and with several they meet. */
+const steps = (maxLength: number, ...actors: readonly Step[0][]) =>
+  fc.array(fc.tuple(fc.constantFrom(...actors), what), { maxLength, size: 'max' })
+const cases = fc.record({
+  during: fc.oneof(steps(30, 'a'), steps(40, 'a', 'a', 'a', 'b', 'pool'), steps(40, 'a', 'b', 'c', 'pool')),
+  throws: weighted([
+    [false, 4],
+    [true, 1],
+  ]),
+  after: steps(6, 'a', 'a', 'b'),
+  cleans: fc.boolean(),
+})
+
+/** Empties the tables. */
+async function takeRows(): Promise<{ readonly rows: object; readonly firings: number }> {
+  const texts = [ROWS, "select nextval('firings')::int - 2 as n", "select setval('firings', 1)"]
+  const deletes = NAMES.map((name) => `delete from ${name}`)
+  const [rows, firings] = (await observer.query([...texts, ...deletes].join(';'))) as unknown as pg.QueryResult[]
+  return { rows: rows?.rows[0], firings: firings?.rows[0].n }
+}
+
+/** What the next requests would find on the connections of the pool. Connections with any of it are destroyed. */
+async function takeState(pool: pg.Pool): Promise<readonly string[]> {
+  await eventually('all clients are back', () => pool.idleCount === pool.totalCount)
+  const clients = await Promise.all(Array.from({ length: pool.totalCount }, () => pool.connect()))
+  const states = clients.map(async (client) => {
+    const { rows } = await client.query(`${SETTINGS}, array(
+      select 'table ' || relname from pg_class where relnamespace = pg_my_temp_schema()
+      union all select 'prepared ' || name from pg_prepared_statements where from_sql) as objects`)
+    const { objects, ...settings } = rows[0]
+    const found = Object.entries(settings).map((entry) => entry.join(' '))
+    const state = [...found.filter((entry) => !defaults.includes(entry)), ...(objects as string[])]
+    client.release(state.length > 0)
+    return state
+  })
+  return (await Promise.all(states)).flat()
+}
+
+const failed = new Error('the work failed')
+
+test('a program gives the same answers, rows and sessions inside guarded work, or is refused as the guide says', async () => {
+  const { rows: empty } = await takeRows()
+  const ends = new Set<string>()
+  const property = fc.asyncProperty(cases, async ({ during, throws, after, cleans }) => {
+    const model = new Program(plain)
+    await model.run(during)
+    const goesOn = !throws && !model.mayBeRefused
+    if (goesOn) await model.run(after)
+    await model.releaseAll(cleans)
+    const expected = { state: await takeState(plain), ...(await takeRows()) }
+
+    const program = new Program(guarded)
+    const work = async () => {
+      await program.run(during)
+      if (throws) throw failed
+    }
+    const end = await once
+      .transaction({ scope: 'programs', key: randomUUID(), payload: null }, work, { timeoutMs: 120_000 })
+      .then(
+        () => 'committed',
+        (error: { readonly code: string }) => (error === (failed as object) ? 'thrown' : error.code),
+      )
+    if (goesOn) await program.run(after)
+    await program.releaseAll(cleans)
+    const found = { state: await takeState(guarded), ...(await takeRows()) }
+
+    ends.add(end)
+    expect(program.answers).toEqual(model.answers)
+    expect(throws ? ['thrown'] : ['committed', ...(goesOn ? [] : ['NOT_A_TRANSACTION'])]).toContain(end)
+    expect(found.rows).toEqual(end === 'committed' ? expected.rows : empty)
+    // The guarded pool may destroy a connection that the plain pool keeps.
+    expect(end === 'committed' ? expected.state : []).toEqual(expect.arrayContaining([...found.state]))
+    // The order decides how many triggers run before a constraint fails.
+    if (!model.answers.some((answer) => answer.endsWith('constraint'))) expect(found.firings).toBe(expected.firings)
+  })
+  await fc.assert(property, { numRuns: sized(60, 240, 2_200), includeErrorInReport: true })
+  expect([...ends]).toEqual(expect.arrayContaining(['committed', 'thrown', 'NOT_A_TRANSACTION']))
+}, 1_800_000)
