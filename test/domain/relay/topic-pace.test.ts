@@ -33,7 +33,7 @@ async function relayOn(
     openPublisher: () => ({
       state: { kind: 'open' },
       publish({ topic, payload }, settled) {
-        sent.push(`${topic} ${payload}`)
+        sent.push(`${topic} ${String(payload)}`)
         if (topic === 'silent' && unanswered !== undefined) unanswered.push(settled)
         else setImmediate(settled, CONFIRMED)
       },
@@ -46,7 +46,7 @@ async function relayOn(
   await relay.start()
   return {
     sent,
-    async resume() {
+    resume: async () => {
       for (const settled of unanswered ?? []) settled(CONFIRMED)
       unanswered = undefined
       await relay.drain(AbortSignal.timeout(60_000))
@@ -68,7 +68,9 @@ test.each([
     expect(sent).toHaveLength(unconfirmed + 1)
     expect((await store.outbox.pending()).oldestParkedMs).toBeNull()
     await resume()
-    expect(sent.filter((one) => one !== 'healthy 0')).toEqual(silent(count).map(({ payload }) => `silent ${payload}`))
+    expect(sent.filter((one) => one !== 'healthy 0')).toEqual(
+      silent(count).map(({ payload }) => `silent ${String(payload)}`),
+    )
   },
 )
 
