@@ -17,7 +17,7 @@ export const finishMutants: readonly Mutant[] = [
       'this.#history.isShared && isOnceError(error)',
       'false',
       FINISH,
-      'a fallback after the error',
+      'a result after the error',
     ],
   }),
   ...inFile('src/domain/job/owner/attempt.ts', {

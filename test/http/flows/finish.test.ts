@@ -169,6 +169,7 @@ describe('the job of a route', () => {
     ['another request', (op) => whole(op, chargeOf('other')), false],
     ['a booking first', (op) => op.transaction('book', () => 1), true],
     ['no steps', async () => 'done', false],
+    ['a result after the error', (op) => op.memo('charge', () => 1).catch(() => 'done'), false],
     [
       'a fallback after the error',
       (op, charge) => op.memo('charge', () => 1).catch(() => pay('pay')(op, charge)),

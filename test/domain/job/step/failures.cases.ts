@@ -2,7 +2,15 @@
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { createOnce, type Delivery, type Op, type RunOptions, rejected, type Warning } from '../../../../src/index.ts'
+import {
+  createOnce,
+  type Delivery,
+  type Once,
+  type Op,
+  type RunOptions,
+  rejected,
+  type Warning,
+} from '../../../../src/index.ts'
 import { OnceError } from '../../../../src/shared/errors.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
 
@@ -15,11 +23,15 @@ class Taken extends Error {
 
 /** One booking, whose seat is taken until `free` is called. */
 export class Booking {
-  readonly operation = { scope: 'shop', key: randomUUID(), payload: null }
+  readonly operation: { scope: string; key: string; payload: null } = {
+    scope: 'shop',
+    key: randomUUID(),
+    payload: null,
+  }
   readonly warnings: Warning[] = []
   /** The calls that were made, and the seat if its step succeeded. */
   readonly done: string[] = []
-  readonly once
+  readonly once: Once<unknown>
   failure: Error | undefined = new Taken(`seat of ${SECRET}`)
 
   constructor(store: Store<unknown>, isEncrypted = false) {
@@ -39,12 +51,21 @@ export class Booking {
     })
   }
 
-  async call(op: Op<unknown>, name: string, delivery: Delivery = 'keyed', then = () => {}): Promise<void> {
+  async call(op: Op<unknown>, name: string, delivery: Delivery = 'keyed', then?: () => void): Promise<void> {
     const call = () => {
       this.done.push(name)
-      then()
+      then?.()
     }
-    await op.effect(name, { request: {}, delivery: delivery as 'keyed', patienceMs: 0, call })
+    await op.effect(name, { request: {}, delivery, patienceMs: 0, call })
+  }
+
+  async seatAndUnlock(op: Op<unknown>, crashes = false): Promise<void> {
+    try {
+      await this.seat(op)
+    } finally {
+      await this.call(op, 'unlock')
+      if (crashes) await Promise.reject(CRASH)
+    }
   }
 
   /** Refunds if the seat fails with an error that `isExpected`. The first refund is followed by a crash. */
@@ -105,7 +126,7 @@ export function failureCases(booking: () => Booking): void {
     'a failure that leaves the handler after `finally` is forgotten, with options %j',
     async (options) => {
       const b = booking()
-      const handler = (op: Op<unknown>) => b.seat(op).finally(() => b.call(op, 'unlock'))
+      const handler = (op: Op<unknown>) => b.seatAndUnlock(op)
       expect([await b.attempt(handler, options), await b.attempt(handler, options)]).toEqual(['TAKEN', 'TAKEN'])
       b.free()
       expect(await b.attempt(handler, options)).toBeUndefined()
@@ -120,11 +141,7 @@ export function failureCases(booking: () => Booking): void {
   ])('a %s failure is also forgotten if a crash ended its `finally`', async (_what, failure) => {
     const b = booking()
     b.failure = failure
-    const handler = (op: Op<unknown>) =>
-      b.seat(op).finally(async () => {
-        await b.call(op, 'unlock')
-        if (op.fence === 1n) throw CRASH
-      })
+    const handler = (op: Op<unknown>) => b.seatAndUnlock(op, op.fence === 1n)
     await b.attempt(handler)
     b.free()
     expect(await b.attempt(handler)).toBe(failure.code)
@@ -141,7 +158,7 @@ export function failureCases(booking: () => Booking): void {
       const b = booking()
       const handler = async (op: Op<unknown>) => {
         try {
-          await b.seat(op).finally(() => b.call(op, 'unlock'))
+          await b.seatAndUnlock(op)
           return 'booked'
         } catch (error) {
           if (op.fence === 1n) throw error
@@ -179,11 +196,18 @@ export function failureCases(booking: () => Booking): void {
   test('a retryable error is not stored, and its step is refused while the refund after it has not been reached', async () => {
     const b = booking()
     b.failure = new OnceError('TOO_BUSY', 'slow')
-    const choosy = b.refunding((error) => error === b.failure)
-    await b.attempt(choosy)
+    const catching = (code: string) => (op: Op<unknown>) =>
+      b.seatAndUnlock(op).catch(async (error: OnceError) => {
+        if (error.code !== code) throw error
+        await b.call(op, 'refund')
+        if (op.fence === 1n) throw CRASH
+        return 'refunded'
+      })
+    const handler = catching('TOO_BUSY')
+    await b.attempt(handler)
     b.free()
-    expect([await b.attempt(choosy), await b.attempt(choosy)]).toEqual(['STEP_CHANGED', 'STEP_CHANGED'])
-    expect([await b.attempt(b.refunding(() => true)), b.done]).toEqual(['refunded', ['refund']])
+    expect([await b.attempt(handler), await b.attempt(handler)]).toEqual(['STEP_CHANGED', 'STEP_CHANGED'])
+    expect([await b.attempt(catching('STEP_CHANGED')), b.done]).toEqual(['refunded', ['unlock', 'refund']])
   })
 
   test('without an order, no step follows a retryable error', async () => {

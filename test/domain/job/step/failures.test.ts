@@ -65,11 +65,7 @@ test('a job that finishes an operation gets its stored failure', async () => {
 
 test('a stored failure that parks its operation shows its message in no warning and no history', async () => {
   const b = new Booking(inMemory())
-  const handler = (op: Op<unknown>) =>
-    b.seat(op).finally(async () => {
-      await b.call(op, 'unlock')
-      if (op.fence === 1n) throw new Error('stands for a crash')
-    })
+  const handler = (op: Op<unknown>) => b.seatAndUnlock(op, op.fence === 1n)
   await b.attempt(handler, { failuresMax: 2 })
   expect(await b.attempt(handler, { failuresMax: 2 })).toBe('TAKEN')
   const { scope, key } = b.operation

@@ -39,7 +39,11 @@ export const endingScenarios: readonly RunScenario[] = [
               if (stage.started === 1) throw new Error(name)
             })
           const caught = await failsFirst('caught').catch((error: Error) => error.message)
-          await failsFirst('thrown').finally(() => stage.charge(call))
+          try {
+            await failsFirst('thrown')
+          } finally {
+            await stage.charge(call)
+          }
           return { status: 201, body: String(caught) }
         },
         async (stage) => {
