@@ -148,7 +148,7 @@ export const messageMutants: readonly Mutant[] = [
       'row.orderingKey === null || row.seq < unread.seq',
       'true',
       'test/domain/relay/relay-order.test.ts',
-      'I8: followers that return in portions keep their order',
+      'I8: a new owner sends the followers that have returned',
     ],
   }),
   ...inFile('src/domain/relay/sender.ts', {

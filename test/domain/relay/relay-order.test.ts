@@ -187,3 +187,19 @@ test.each([true, false])(
     expect(broker.arrived.join('')).toBe('00123456789')
   },
 )
+
+test('I8: a new owner sends the followers that have returned before the next parked row of their key', async () => {
+  const store = memory()
+  const { outbox } = store
+  commit(store, 0, 1, 2, 3)
+  const acquired = await outbox.acquire(0, crypto.randomUUID(), 30_000)
+  if (acquired.kind !== 'acquired') throw new Error(acquired.kind)
+  const seqs = (await outbox.read(0, [], 10, 1_000)).rows.map(({ seq }) => seq)
+  await outbox.parkBehind(acquired.lease, 30_000, seqs)
+  await outbox.settleParked(acquired.lease, 30_000, seqs.slice(0, 1), { history: false, progress: true, limit: 2 })
+  await outbox.release(acquired.lease)
+  const broker = scripted()
+  await start(outbox, { broker: broker.broker })
+  await until('all arrive', () => broker.arrived.length >= 3)
+  expect(broker.arrived).toEqual(['1', '2', '3'])
+})
