@@ -1,0 +1,44 @@
+/**
+ * Any order of answers: the real relay, consumer, listeners and worker against a store and a broker whose answers the seed
+ * delays, refuses or loses. The clock is simulated, so a seed always takes the same course.
+ *
+ * To add a feature, draw it in case.ts, use it in application.ts and state its promise in guarantees.ts. To follow a failure,
+ * give the printed case to `play` and read its `trace`.
+ */
+import { beforeAll, describe, expect, test } from 'vitest'
+import { drawCase } from '../support/any-order/case.ts'
+import { play } from '../support/any-order/play.ts'
+import { shrink } from '../support/any-order/shrink.ts'
+import { SEED } from '../support/seeded-random.ts'
+import { sized } from '../support/sized.ts'
+import { resetWatches } from '../support/watches.ts'
+
+const CASES = sized(120, 600, 6_000)
+const TRACE_LINES_MAX = 300
+/** The cases of two seeds do not overlap. */
+const seeds = Array.from({ length: CASES }, (_, index) => (SEED - 1) * 100_000 + index + 1)
+
+// Watches only warn, and share one real timer with other tests.
+beforeAll(() => resetWatches({ mayStart: false }))
+
+describe(`any order of answers (SEED=${SEED})`, () => {
+  test('I1, I6 to I12: nothing is lost, nothing happens twice, and each key keeps its order', async () => {
+    for (const seed of seeds) {
+      const drawn = drawCase(seed)
+      const first = await play(drawn)
+      if (first.broken === undefined) continue
+      const { shortest, played } = await shrink(drawn, first)
+      const trace = played.trace.slice(0, TRACE_LINES_MAX)
+      expect.fail([`${played.broken} (SEED=${SEED})`, JSON.stringify(shortest), ...trace].join('\n'))
+    }
+  }, 3_600_000)
+
+  test('a case takes the same course again, with its faults drawn or given', async () => {
+    for (const drawn of seeds.slice(0, 3).map(drawCase)) {
+      // The first play may have to load files.
+      await play(drawn)
+      const { trace, faults } = await play(drawn)
+      expect((await play({ ...drawn, faults })).trace).toEqual(trace)
+    }
+  })
+})

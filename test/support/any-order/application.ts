@@ -1,0 +1,181 @@
+/** The application of a case, written as a user would write it. Its handlers write facts into the history. */
+import type { HandlerContext } from '../../../src/domain/inbox/options.ts'
+import type { JobMessage } from '../../../src/domain/listener/options.ts'
+import { createOnce, found, isOnceError, notApplied, type Once } from '../../../src/index.ts'
+import type { MemoryBroker } from '../../../tools/memory/broker/index.ts'
+import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
+import { remoteBroker, remoteSource } from './broker.ts'
+import type { Case, Planned, Step } from './case.ts'
+import type { Body, History } from './history.ts'
+import type { Life } from './network.ts'
+import { remoteStore } from './store.ts'
+
+/** The servers and records that outlive a process. */
+export interface World {
+  readonly played: Case
+  readonly store: MemoryStore
+  readonly broker: MemoryBroker
+  readonly history: History
+  /** Runs of each handler for each message or job. */
+  readonly runs: Map<string, number>
+}
+
+export interface Part {
+  start(): Promise<unknown>
+  stop(): Promise<unknown>
+}
+
+export const QUEUE = 'billing'
+const KEYS = { current: 'k', keys: { k: new Uint8Array(32).fill(7) } }
+const RETRY_MS = 100
+/** A longer call may outlast its lease. Its answer then continues a job that seemed to wait for a person. */
+const SLOW_CALL_MS = 300
+/** Longer than the slowest call of the network. */
+const SETTLE_AFTER_MS = 5_000
+
+export class Application {
+  readonly #world: World
+  readonly #life: Life
+  readonly #once: Once<MemoryTx>
+  readonly #kind
+
+  constructor(world: World, life: Life) {
+    const { lanes, encryption } = world.played
+    this.#world = world
+    this.#life = life
+    this.#once = createOnce({
+      store: remoteStore(world.store, life),
+      outbox: { lanes },
+      quiet: true,
+      ...(encryption && { encryption: KEYS, secrets: KEYS }),
+    })
+    this.#kind = this.#defineKind()
+  }
+
+  /** The loops of one process. */
+  parts(isFirst: boolean): Part[] {
+    const { consumer, listeners, jobs, relay } = this.#world.played
+    const broker = remoteBroker(this.#world.broker, this.#life, this.#world.history)
+    const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
+    if (consumer !== undefined && (isFirst || consumer.competes)) parts.push(this.#consumer(consumer))
+    if (jobs !== undefined) parts.push(this.#once.worker({ kinds: [this.#kind], concurrency: jobs.concurrency }))
+    return parts
+  }
+
+  /** A caller that repeats its request until it has an outcome. */
+  async send(key: string, { messages, job }: Extract<Step, { act: 'send' }>): Promise<void> {
+    const { history, played } = this.#world
+    for (;;) {
+      try {
+        await this.#once.transaction({ scope: 'orders', key, payload: null }, async (context) => {
+          history.write(context.tx, { kind: 'operation', key })
+          for (const message of messages) await history.add(context, message)
+          if (job === undefined || played.jobs === undefined) return
+          history.write(context.tx, { kind: 'started', job: key })
+          await this.#kind.startIn(context.tx, { scope: 'jobs', key, payload: { id: key, topic: 'job', body: job } })
+        })
+        history.confirmed.push(key)
+        return
+      } catch (error) {
+        if (!isOnceError(error) || !error.retryable) throw error
+        await this.#life.network.clock.sleep(RETRY_MS)
+      }
+    }
+  }
+
+  #consumer({ competes: _, batchMax, ...options }: NonNullable<Case['consumer']>): Part {
+    const source = remoteSource(this.#world.broker.source(QUEUE), this.#life)
+    const common = { ...options, name: QUEUE, source }
+    if (batchMax === undefined) return this.#once.consumer({ ...common, handle: (one) => this.#apply(QUEUE, one) })
+    return this.#once.consumer({
+      ...common,
+      batchMax,
+      handleBatch: async ({ messages, ...context }) => {
+        for (const message of messages) await this.#apply(QUEUE, { tx: context.tx, outbox: context.outbox, message })
+      },
+    })
+  }
+
+  #listeners(broker: ReturnType<typeof remoteBroker>): Part {
+    const { listeners, relay, jobs } = this.#world.played
+    const { withoutBroker, ...options } = listeners ?? {}
+    const listening = () =>
+      this.#once.listen(
+        {
+          audit: { ...options, topics: ['order', 'mail'], handle: (one) => this.#apply('listener:audit', one) },
+          ...(jobs && { mail: { ...options, topics: ['mail'], job: this.#kind } }),
+        },
+        { relay, broker: withoutBroker ? null : broker },
+      )
+    let started: ReturnType<typeof listening> | undefined
+    return {
+      start() {
+        started = listening()
+        return started
+      },
+      stop: async () => await (await started?.catch(() => undefined))?.stop(),
+    }
+  }
+
+  async #apply(by: string, context: Pick<HandlerContext<MemoryTx>, 'tx' | 'outbox' | 'message'>): Promise<void> {
+    const { history } = this.#world
+    const body = context.message.body as Body
+    history.write(context.tx, { kind: 'applied', by, body })
+    this.#life.network.note(`${this.#life.name} ${by} handles m${body.number}`)
+    if (by === QUEUE && body.leadsTo !== undefined) await history.add(context, { key: body.leadsTo })
+    await this.#behave(`${by} ${body.number}`, body)
+  }
+
+  #defineKind() {
+    const { history, played } = this.#world
+    const { leaseMs, delivery = 'keyed' } = played.jobs ?? {}
+    return this.#once.define('charge', {
+      leaseMs,
+      handler: async (op, { id: job, body }: JobMessage) => {
+        await op.transaction('reserve', ({ tx }) => history.write(tx, { kind: 'step', job, step: 'reserve' }))
+        await op.effect('charge', {
+          delivery,
+          request: await op.memo('amount', () => history.next()),
+          call: (request, { idempotencyKey }) => this.#callProvider(job, idempotencyKey, request),
+          ...(delivery === 'keyed' && { keyLifetimeMs: null }),
+          ...(delivery === 'reconciled' && {
+            settleAfterMs: SETTLE_AFTER_MS,
+            reconcile: () => (history.calls.some((call) => call.job === job) ? found(true) : notApplied()),
+          }),
+        })
+        await op.transaction('book', async (context) => {
+          history.write(context.tx, { kind: 'step', job, step: 'book' })
+          await history.add(context, { key: (body as Planned).key })
+          await this.#behave(job, body as Planned)
+        })
+      },
+    })
+  }
+
+  async #callProvider(job: string, key: string, request: number): Promise<boolean> {
+    const { network, isDead } = this.#life
+    if (isDead) await new Promise(() => {})
+    const { call, fault, thereMs, backMs } = network.fate(this.#life, 'provider', [
+      'slowCall',
+      'slowAnswer',
+      'lostCall',
+      'lostAnswer',
+      'crash',
+    ])
+    if (thereMs + backMs > SLOW_CALL_MS) network.expectWork(thereMs + backMs + SETTLE_AFTER_MS)
+    await network.clock.sleep(thereMs)
+    network.note(`${call} ${job} ${fault ?? ''}`)
+    if (fault !== 'lostCall') this.#world.history.calls.push({ job, key, request })
+    await network.clock.sleep(backMs)
+    if (fault === 'lostCall' || fault === 'lostAnswer') throw Object.assign(new Error('reset'), { code: 'ECONNRESET' })
+    return true
+  }
+
+  async #behave(subject: string, { failures = 0, takesMs, crashes }: Planned): Promise<void> {
+    const run = (this.#world.runs.get(subject) ?? 0) + 1
+    this.#world.runs.set(subject, run)
+    if (run === 1 && takesMs !== undefined) await this.#life.network.clock.sleep(takesMs)
+    if (run === 1 && crashes) this.#life.onCrash?.()
+    if (run <= failures) throw new Error('the handler fails')
+  }
+}

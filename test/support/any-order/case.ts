@@ -1,0 +1,160 @@
+/** A case: the options of an application and the events of its day, as plain data. The shrinker may remove every optional member. */
+import type { Delivery } from '../../../src/domain/effect/options.ts'
+import type { ConsumerOptions } from '../../../src/domain/inbox/options.ts'
+import type { RelayOptions } from '../../../src/domain/relay/options.ts'
+import { seededRandom } from '../seeded-random.ts'
+import type { Area, Fault } from './network.ts'
+
+/** A message, and the behaviour of its handlers. */
+export interface Planned {
+  readonly topic?: 'order' | 'mail' | undefined
+  readonly key?: string | undefined
+  readonly delivery?: 'at-most-once' | undefined
+  /** Each handler throws this often, after its writes. */
+  readonly failures?: number | undefined
+  /** The duration of each handler's first run. */
+  readonly takesMs?: number | undefined
+  /** The first run of each handler ends its process. */
+  readonly crashes?: true | undefined
+  /** The consumer adds a message with this key. */
+  readonly leadsTo?: string | undefined
+}
+
+export type Step = { readonly afterMs?: number | undefined } & (
+  | { readonly act: 'send'; readonly messages: readonly Planned[]; readonly job?: Planned | undefined }
+  | { readonly act: 'stop' | 'kill'; readonly process: number; readonly forMs: number }
+  | { readonly act: 'outage'; readonly of: 'store' | 'broker'; readonly forMs: number }
+)
+
+type Handling = Pick<
+  ConsumerOptions<never>,
+  'concurrency' | 'attemptsMax' | 'handlerTimeoutMs' | 'leaseMs' | 'pollMs' | 'backoff'
+>
+
+export interface Case {
+  readonly seed: number
+  readonly latencyMs: number
+  readonly faultRate: number
+  /** The database ends the transaction of a lost connection after this time. */
+  readonly noticedMs?: number | undefined
+  /** No faults are drawn here. A part only gets a backlog if those before it work. */
+  readonly spared?: readonly Area[] | undefined
+  /** If given, these calls fail and no others. */
+  readonly faults?: readonly (readonly [call: string, fault: Fault])[] | undefined
+  readonly twoProcesses?: true | undefined
+  readonly encryption?: true | undefined
+  readonly lanes?: number | undefined
+  readonly relay: Omit<RelayOptions, 'broker' | 'onEvent'>
+  readonly consumer?:
+    | (Handling &
+        Pick<ConsumerOptions<never>, 'batchMax' | 'prefetch' | 'eager' | 'stopTimeoutMs'> & {
+          readonly orderBy?: true | undefined
+          /** Both processes read the queue, so it promises no order. */
+          readonly competes?: true | undefined
+        })
+    | undefined
+  readonly listeners?: (Handling & { readonly withoutBroker?: true | undefined }) | undefined
+  readonly jobs?:
+    | {
+        readonly delivery?: Exclude<Delivery, 'at-least-once'> | undefined
+        readonly concurrency?: number | undefined
+        readonly leaseMs?: number | undefined
+      }
+    | undefined
+  readonly steps: readonly Step[]
+}
+
+const BACKOFFS = [
+  { minMs: 5, maxMs: 20 },
+  { minMs: 20, maxMs: 200 },
+  { minMs: 200, maxMs: 2_000 },
+]
+
+export function drawCase(seed: number): Case {
+  const random = seededRandom(seed)
+  const oneOf = <const T>(...values: readonly T[]): T => values[Math.floor(random() * values.length)] as T
+  const maybe = <const T>(chance: number, ...values: readonly T[]) => (random() < chance ? oneOf(...values) : undefined)
+  const several = <T>(count: number, draw: () => T): T[] => Array.from({ length: count }, draw)
+
+  const keys = oneOf(['a'], ['a', 'b'], ['a', 'b', 'c', 'd'])
+  const gapsMs = oneOf([1, 3, 10], [1, 10, 30, 100], [10, 100, 600])
+  const upsets = oneOf(0, 0.2, 0.4)
+  const failing = oneOf(0, 0.1, 0.3)
+  const crashing = oneOf(0, 0, 0.15)
+  const slowness = oneOf(0, 0.2, 0.6)
+  const twoProcesses = maybe(0.5, true)
+  const planned = (): Planned => ({
+    topic: maybe(0.3, 'mail'),
+    ...(random() < 0.1 ? { delivery: 'at-most-once' } : { key: maybe(0.9, ...keys) }),
+    failures: maybe(failing, 1, 1, 2, 4),
+    takesMs: maybe(slowness, 3, 20, 20, 100, 100, 1_500),
+    crashes: maybe(crashing, true),
+    leadsTo: maybe(0.1, ...keys),
+  })
+  const handling = (): Handling => ({
+    concurrency: maybe(0.7, 1, 2, 4),
+    attemptsMax: maybe(0.3, 1, 3),
+    handlerTimeoutMs: maybe(0.3, 50, 1_000),
+    leaseMs: oneOf(1_000, 3_000),
+    pollMs: oneOf(100, 400, 1_000),
+    backoff: oneOf(...BACKOFFS),
+  })
+  const jobs = maybe(0.35, {
+    delivery: maybe(0.6, 'reconciled', 'at-most-once'),
+    concurrency: maybe(0.5, 1, 2),
+    leaseMs: oneOf(1_000, 3_000),
+  })
+  const step = (): Step => {
+    if (random() >= upsets) {
+      return {
+        afterMs: maybe(0.8, ...gapsMs),
+        act: 'send',
+        messages: several(oneOf(1, 1, 2, 4), planned),
+        job: jobs && maybe(0.4, planned()),
+      }
+    }
+    // Long enough for earlier messages to reach their handlers.
+    const afterMs = oneOf(10, 40, 150, 400)
+    const forMs = oneOf(1, 1, 50, 500, 2_500)
+    if (random() < 0.3) return { afterMs, act: 'outage', of: oneOf('store', 'broker'), forMs }
+    return { afterMs, act: oneOf('stop', 'kill'), process: twoProcesses ? oneOf(0, 1) : 0, forMs }
+  }
+  const listeners = maybe(0.35, { ...handling(), withoutBroker: maybe(0.4, true) })
+  const consumer = maybe(listeners?.withoutBroker ? 0 : 0.6, {
+    ...handling(),
+    batchMax: maybe(0.4, 2, 5, 50),
+    prefetch: maybe(0.5, 1, 3, 10),
+    eager: maybe(0.2, true),
+    stopTimeoutMs: maybe(0.5, 0, 50),
+    orderBy: maybe(0.7, true),
+    competes: twoProcesses && maybe(0.5, true),
+  })
+  const drawn: Case = {
+    seed,
+    latencyMs: oneOf(2, 10, 40),
+    faultRate: oneOf(0.05, 0.15, 0.3, 0.5),
+    noticedMs: maybe(0.8, 50, 400, 400, 2_000),
+    spared: oneOf<readonly Area[]>([], ['caller'], ['caller', consumer || listeners || jobs ? 'relay' : 'jobs']),
+    twoProcesses,
+    encryption: maybe(0.25, true),
+    lanes: maybe(0.3, 2, 3),
+    relay: {
+      strictOrder: maybe(0.6, true),
+      history: maybe(0.3, true),
+      stopKeyOnQuarantine: maybe(0.5, true),
+      batchMax: maybe(0.7, 1, 2, 5),
+      windowMax: maybe(0.4, 1, 2, 8),
+      bytesMax: maybe(0.15, 1, 200),
+      stopTimeoutMs: maybe(0.3, 0, 20),
+      leaseMs: oneOf(600, 1_500, 3_000),
+      pollMs: oneOf(100, 400, 1_000),
+      backoff: oneOf(...BACKOFFS),
+    },
+    consumer,
+    listeners,
+    jobs,
+    steps: several(oneOf(3, 6, 12), step),
+  }
+  // Without the members that are undefined.
+  return JSON.parse(JSON.stringify(drawn)) as Case
+}
