@@ -190,6 +190,12 @@ export const messageMutants: readonly Mutant[] = [
       'test/domain/inbox/local-queue.test.ts',
       'R31: a message whose channel is lost while it waits for another try holds up no later delivery of it',
     ],
+    'redelivery-overtakes-paused-message': [
+      'this.#isHeldByOther(envelope) && this.#waitsForKey(envelope)',
+      'false',
+      'test/domain/inbox/local-queue.test.ts',
+      'I8: redelivered messages wait for a paused one of their key',
+    ],
     'claimed-messages-in-batches': [
       'const alone = envelope.claim !== undefined',
       'const alone = false',

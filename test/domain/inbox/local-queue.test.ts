@@ -112,3 +112,32 @@ test('I8: a message does not wait for a running message of another key', () => {
   queue.settle(running)
   expect(queue.take(2)).toEqual([second])
 })
+
+test('I8: redelivered messages wait for a paused one of their key, and then go before new ones', () => {
+  const queue = new LocalQueue()
+  const [first, second, other] = ['a', 'a', 'b'].map((orderingKey, no) =>
+    add(queue, { messageId: `m${no}`, orderingKey, redelivered: true }),
+  ) as [Envelope, Envelope, Envelope]
+  queue.pause(queue.takeSuspect() as Envelope)
+  expect([queue.takeSuspect(), queue.takeSuspect()]).toEqual([other, undefined])
+  const fresh = add(queue, { messageId: 'm3', orderingKey: 'a' })
+  expect(queue.take(1)).toEqual([])
+  queue.resume(first)
+  expect(queue.takeSuspect()).toBe(first)
+  queue.settle([first])
+  expect(queue.takeSuspect()).toBe(second)
+  queue.settle([second])
+  expect(queue.take(1)).toEqual([fresh])
+})
+
+test('I8: a suspect from the store does not free the key of a paused message', () => {
+  const queue = new LocalQueue()
+  const stored = add(new LocalQueue(), { messageId: 'm0', orderingKey: 'a' }, true)
+  const [first, second] = [1, 2].map((no) => add(queue, { messageId: `m${no}`, orderingKey: 'a' }))
+  queue.pause(queue.take(1)[0] as Envelope)
+  queue.settle([queue.startSuspect(stored)])
+  expect(queue.take(1)).toEqual([])
+  queue.resume(first as Envelope)
+  queue.settle(queue.takeResumed())
+  expect(queue.take(1)).toEqual([second])
+})

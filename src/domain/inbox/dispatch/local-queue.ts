@@ -29,6 +29,8 @@ export class LocalQueue {
   /** Ordering keys of started messages, and the messages that wait for each. */
   readonly #keys = new Map<string, Envelope[]>()
   #waitingForKey = 0
+  /** Messages that have held their key over a pause. Only their own release frees it. */
+  readonly #holders = new Map<string, Envelope>()
   /** Mark ids of started messages, and later deliveries of the same message. */
   readonly #started = new Map<string, readonly Envelope[]>()
   /** Deliveries that can still be acknowledged. */
@@ -111,17 +113,17 @@ export class LocalQueue {
   /** Puts started messages first in line again, in their order. */
   putBack(envelopes: readonly Envelope[]): void {
     for (const envelope of envelopes) this.#release(envelope)
-    for (const envelope of envelopes.toReversed()) {
-      if (envelope.suspect) this.#suspects.unshift(envelope)
-      else this.#front.push(envelope)
-    }
+    this.#putFirst(envelopes)
   }
 
   /** The message keeps its key and its id during the pause. */
   pause(envelope: Envelope): void {
     this.#paused.add(envelope)
-    // Another message of its batch may have released the key.
-    if (envelope.key !== undefined && !this.#keys.has(envelope.key)) this.#keys.set(envelope.key, [])
+    const { key } = envelope
+    if (key === undefined || this.#holders.has(key)) return
+    this.#holders.set(key, envelope)
+    // A suspect starts without the key, and another message of a batch may have released it.
+    if (!this.#keys.has(key)) this.#keys.set(key, [])
   }
 
   resume(envelope: Envelope): void {
@@ -137,8 +139,10 @@ export class LocalQueue {
 
   // ---- suspects
 
+  /** A suspect waits for a paused message of its key. That one is only in memory, so the gate cannot see it. (I8) */
   takeSuspect(): Envelope | undefined {
     for (let envelope = this.#suspects.shift(); envelope !== undefined; envelope = this.#suspects.shift()) {
+      if (this.#isHeldByOther(envelope) && this.#waitsForKey(envelope)) continue
       if (this.#isOurs(envelope)) return this.startSuspect(envelope)
       // It may have started before a pause, and then others are waiting for it.
       this.#release(envelope)
@@ -218,6 +222,11 @@ export class LocalQueue {
     return true
   }
 
+  #isHeldByOther(envelope: Envelope): boolean {
+    const holder = envelope.key === undefined ? undefined : this.#holders.get(envelope.key)
+    return holder !== undefined && holder !== envelope
+  }
+
   /** False if the message is no longer ours, has become a suspect, or must wait for an earlier delivery of itself. */
   #start(envelope: Envelope): boolean {
     if (!this.#isOurs(envelope)) return false
@@ -241,13 +250,22 @@ export class LocalQueue {
   }
 
   /** Frees the id and the key. Messages that waited for the key go first, so later ones cannot overtake them. */
-  #release({ mark, key }: Envelope): void {
+  #release(released: Envelope): void {
+    const { mark, key } = released
     for (const copy of this.#started.get(mark.id) ?? NO_COPIES) this.#enqueue(copy)
     this.#started.delete(mark.id)
-    if (key === undefined) return
+    if (key === undefined || this.#isHeldByOther(released)) return
     const waiting = this.#keys.get(key) ?? []
+    this.#holders.delete(key)
     this.#keys.delete(key)
     this.#waitingForKey -= waiting.length
-    for (const envelope of waiting.reverse()) this.#front.push(envelope)
+    this.#putFirst(waiting)
+  }
+
+  #putFirst(envelopes: readonly Envelope[]): void {
+    for (const envelope of envelopes.toReversed()) {
+      if (envelope.suspect) this.#suspects.unshift(envelope)
+      else this.#front.push(envelope)
+    }
   }
 }
