@@ -17,6 +17,12 @@ export const listenerMutants: readonly Mutant[] = [
       LISTEN,
       'with a broker a message of brokerTopics waits for its queue',
     ],
+    'listener-withheld-message-overtaken': [
+      'this.#losses += 1\n      return settled(',
+      'return settled(',
+      'test/domain/listener/lost-messages.test.ts',
+      'I8: no message overtakes one that was withheld after a lost message',
+    ],
     'listener-confirmed-without-row': [
       'settled?.(withheld(reason))',
       'settled?.(CONFIRMED)',

@@ -139,7 +139,11 @@ export class FanOut<Tx> implements Publisher {
   #passOn({ message, settled, losses, rows }: Batch['messages'][number], storedTopics: readonly string[] = []): void {
     if (settled === undefined) return this.#served.add(rows)
     // The broker may have connected again while this message waited here. It must not overtake a message that was lost.
-    if (losses !== this.#losses) return settled(withheld('an earlier message was not confirmed'))
+    if (losses !== this.#losses) {
+      // This one is lost too, for the messages that were queued since.
+      this.#losses += 1
+      return settled(withheld('an earlier message was not confirmed'))
+    }
     const { engine, hasBroker, retired, brokerTopics } = this.#host
     const { id, topic } = message
     const failures = this.#failures
