@@ -84,7 +84,7 @@ export class AsideRows {
 
   /** Deletes confirmed parked rows. Later rows of their keys return to the outbox. */
   async #settle(sent: Flight[]): Promise<void> {
-    const { store, leaseMs, history, emit } = this.#settings
+    const { store, leaseMs, history, mayStopKeys, emit } = this.#settings
     const own = this.#own
     const window = this.#window
     const at = performance.now()
@@ -95,8 +95,8 @@ export class AsideRows {
     if (!own.answered(kind, at)) return
     // Also if no row moved: this may be the repeat of a statement whose answer was lost.
     window.releaseKeys(new Set(sent.flatMap((flight) => flight.orderingKey ?? [])), next)
-    // A message that failed meanwhile may have stopped one of these keys again.
-    if (window.stopped.stops !== stops) this.#keysAt = 0
+    // A row in quarantine, or a message that failed meanwhile, may still stop one of these keys.
+    if (mayStopKeys || window.stopped.stops !== stops) this.#keysAt = 0
     window.moved(sent.splice(0))
     if (next.length > 0) this.#dueAt = 0
     emit({ event: 'published', lane: own.lease.lane, count: seqs.length })

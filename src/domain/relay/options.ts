@@ -77,6 +77,7 @@ export const RELAY_OPTIONS: OptionTable<WithStore, 'onEvent'> = /* @__PURE__ */ 
 
 export interface RelaySettings extends Settings<Omit<WithStore, 'stopKeyOnQuarantine' | 'onEvent'>> {
   readonly stopsKey: (topic: string) => boolean
+  readonly mayStopKeys: boolean
   readonly emit: (event: RelayReport, onFailure?: (error: unknown) => void) => void
   readonly onEvent: RelayOptions['onEvent']
   /** Added by the running relay, for its lanes. */
@@ -92,6 +93,7 @@ export function relaySettings(options: WithStore): RelaySettings {
     ...settings,
     onEvent,
     stopsKey: (topic) => (typeof stops === 'boolean' ? stops : stops.includes(topic)),
+    mayStopKeys: stops !== false,
     emit: (event, onFailure) => tell(onEvent, relayEvent(event), onFailure),
   }
 }
