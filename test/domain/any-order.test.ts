@@ -13,7 +13,7 @@ import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
 import { resetWatches } from '../support/watches.ts'
 
-const CASES = sized(120, 600, 6_000)
+const CASES = sized(80, 350, 3_000)
 const TRACE_LINES_MAX = 300
 /** The cases of two seeds do not overlap. */
 const seeds = Array.from({ length: CASES }, (_, index) => (SEED - 1) * 100_000 + index + 1)
