@@ -54,8 +54,8 @@ export class Application {
 
   /** The loops of one process. */
   parts(isFirst: boolean): Part[] {
-    const { consumer, listeners, jobs, relay } = this.#world.played
-    const broker = remoteBroker(this.#world.broker, this.#life, this.#world.history)
+    const { consumer, listeners, jobs, relay, burstMax } = this.#world.played
+    const broker = { ...remoteBroker(this.#world.broker, this.#life, this.#world.history), burstMax }
     const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
     if (consumer !== undefined && (isFirst || consumer.competes)) parts.push(this.#consumer(consumer))
     if (jobs !== undefined) parts.push(this.#once.worker({ kinds: [this.#kind], concurrency: jobs.concurrency }))
@@ -97,7 +97,7 @@ export class Application {
   }
 
   #listeners(broker: ReturnType<typeof remoteBroker>): Part {
-    const { listeners, relay, jobs } = this.#world.played
+    const { listeners, relay, jobs, brokerTopics } = this.#world.played
     const { withoutBroker, ...options } = listeners ?? {}
     const listening = () =>
       this.#once.listen(
@@ -105,7 +105,7 @@ export class Application {
           audit: { ...options, topics: ['order', 'mail'], handle: (one) => this.#apply('listener:audit', one) },
           ...(jobs && { mail: { ...options, topics: ['mail'], job: this.#kind } }),
         },
-        { relay, broker: withoutBroker ? null : broker },
+        { relay, broker: withoutBroker ? null : broker, brokerTopics: brokerTopics && ['order', 'mail'] },
       )
     let started: ReturnType<typeof listening> | undefined
     return {

@@ -44,6 +44,9 @@ export interface Case {
   readonly twoProcesses?: true | undefined
   readonly encryption?: true | undefined
   readonly lanes?: number | undefined
+  readonly burstMax?: number | undefined
+  /** The broker must take every topic, also beside listeners. */
+  readonly brokerTopics?: true | undefined
   readonly relay: Omit<RelayOptions, 'broker' | 'onEvent'>
   readonly consumer?:
     | (Handling &
@@ -154,6 +157,8 @@ export function drawCase(seed: number): Case {
     listeners,
     jobs,
     steps: several(oneOf(3, 6, 12), step),
+    burstMax: maybe(0.4, 1, 2, 4),
+    brokerTopics: listeners && !listeners.withoutBroker ? maybe(0.6, true) : undefined,
   }
   // Without the members that are undefined.
   return JSON.parse(JSON.stringify(drawn)) as Case

@@ -132,8 +132,9 @@ function hasLeftItsKey({ relay }: Case, history: History, number: number): boole
 }
 
 /** A message that a listener takes is not sent again if no queue takes it. */
-function isOnlyForListeners({ listeners }: Case, history: History, number: number): boolean {
-  return listeners !== undefined && publicationsOf(history, number).some(({ refusal }) => refusal === 'returned')
+function isOnlyForListeners({ listeners, brokerTopics }: Case, history: History, number: number): boolean {
+  if (listeners === undefined || brokerTopics) return false
+  return publicationsOf(history, number).some(({ refusal }) => refusal === 'returned')
 }
 
 function jobsOf({ listeners, jobs }: Case, history: History): { job: string; isUnknown: boolean }[] {
