@@ -54,10 +54,10 @@ export class Application {
 
   /** The loops of one process. */
   parts(isFirst: boolean): Part[] {
-    const { consumer, listeners, jobs, relay, burstMax } = this.#world.played
+    const { consumer, competing, listeners, jobs, relay, burstMax } = this.#world.played
     const broker = { ...remoteBroker(this.#world.broker, this.#life, this.#world.history), burstMax }
     const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
-    if (consumer !== undefined && (isFirst || consumer.competes)) parts.push(this.#consumer(consumer))
+    if (consumer !== undefined && (isFirst || competing)) parts.push(this.#consumer(consumer))
     if (jobs !== undefined) parts.push(this.#once.worker({ kinds: [this.#kind], concurrency: jobs.concurrency }))
     return parts
   }
@@ -83,7 +83,7 @@ export class Application {
     }
   }
 
-  #consumer({ competes: _, batchMax, ...options }: NonNullable<Case['consumer']>): Part {
+  #consumer({ batchMax, ...options }: NonNullable<Case['consumer']>): Part {
     const source = remoteSource(this.#world.broker.source(QUEUE), this.#life)
     const common = { ...options, name: QUEUE, source }
     if (batchMax === undefined) return this.#once.consumer({ ...common, handle: (one) => this.#apply(QUEUE, one) })

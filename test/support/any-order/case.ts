@@ -52,10 +52,10 @@ export interface Case {
     | (Handling &
         Pick<ConsumerOptions<never>, 'batchMax' | 'prefetch' | 'eager' | 'stopTimeoutMs'> & {
           readonly orderBy?: true | undefined
-          /** Both processes read the queue, so it promises no order. */
-          readonly competes?: true | undefined
         })
     | undefined
+  /** Both processes read the queue, so the consumer promises no order. */
+  readonly competing?: true | undefined
   readonly listeners?: (Handling & { readonly withoutBroker?: true | undefined }) | undefined
   readonly jobs?:
     | {
@@ -123,15 +123,16 @@ export function drawCase(seed: number): Case {
     return { afterMs, act: oneOf('stop', 'kill'), process: twoProcesses ? oneOf(0, 1) : 0, forMs }
   }
   const listeners = maybe(0.35, { ...handling(), withoutBroker: maybe(0.4, true) })
-  const consumer = maybe(listeners?.withoutBroker ? 0 : 0.6, {
+  const consuming: Case['consumer'] = {
     ...handling(),
     batchMax: maybe(0.4, 2, 5, 50),
     prefetch: maybe(0.5, 1, 3, 10),
     eager: maybe(0.2, true),
     stopTimeoutMs: maybe(0.5, 0, 50),
     orderBy: maybe(0.7, true),
-    competes: twoProcesses && maybe(0.5, true),
-  })
+  }
+  const competing = twoProcesses && maybe(0.5, true)
+  const consumer = maybe(listeners?.withoutBroker ? 0 : 0.6, consuming)
   const drawn: Case = {
     seed,
     latencyMs: oneOf(2, 10, 40),
@@ -154,6 +155,7 @@ export function drawCase(seed: number): Case {
       backoff: oneOf(...BACKOFFS),
     },
     consumer,
+    competing,
     listeners,
     jobs,
     steps: several(oneOf(3, 6, 12), step),

@@ -58,8 +58,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
     if (played.consumer !== undefined) yield* onceEach([...firstArrivals(history).keys()], appliedBy(history, QUEUE))
   },
 
-  *'a consumer with orderBy keeps the order of its queue'({ consumer }, history) {
-    if (consumer?.orderBy === undefined || consumer.competes) return
+  *'a consumer with orderBy keeps the order of its queue'({ consumer, competing }, history) {
+    if (consumer?.orderBy === undefined || competing) return
     const bodies = [...firstArrivals(history).values()]
       .map(({ message }) => JSON.parse(String(message.payload)) as Body)
       .filter(({ number }) => !history.redriven.has(`${QUEUE} ${number}`))

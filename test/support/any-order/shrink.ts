@@ -9,7 +9,8 @@ const REQUIRED = new Set('seed latencyMs faultRate faults relay steps act messag
 const guaranteeOf = ({ broken }: Played) => broken?.split(':')[0]
 
 export async function shrink(failing: Case, first: Played): Promise<{ shortest: Case; played: Played }> {
-  let best = { shortest: { ...failing, spared: undefined, faults: first.faults }, played: first }
+  const given: Case = { ...failing, spared: undefined, faults: first.faults }
+  let best = { shortest: given, played: first }
   let plays = 0
   for (let hasShrunk = true; hasShrunk; ) {
     hasShrunk = false

@@ -100,7 +100,7 @@ function call<T>(
     const fate = network.fate(life, method, possible)
     const fault = network.outageLeftMs('store') > 0 ? 'refused' : fate.fault
     const answer = (settle: () => void) => network.clock.after(fate.backMs + 1, () => life.isDead || settle())
-    const fail = (error: unknown = unavailable()) => answer(() => reject(error))
+    const fail = (error: Error = unavailable()) => answer(() => reject(error))
     if (fault === 'refused' || fault === 'lateCall') fail()
     if (fault === 'refused') return network.note(`${fate.call} refused`)
     onSent?.()
