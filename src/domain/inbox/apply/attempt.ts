@@ -193,6 +193,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
 
   work(context: Required<WorkContext<Tx>>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
     this.#verdicts = verdicts
+    if (verdicts !== undefined && overtakesBusy(this.#envelopes, verdicts)) throw OVERTAKES
     const fresh =
       verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
     const { unmarked, constraints } = this.#settings
@@ -226,6 +227,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
       case 'failed':
       case 'timedOut':
       case 'endedByWork':
+        if (end.error === OVERTAKES) return { kind: 'refused', verdicts: this.#envelopes.map(() => 'busy' as const) }
         return { kind: 'failed', error: end.error }
       case 'storeFailed':
         if (isTrouble(end.error)) return { kind: 'trouble', error: end.error }
@@ -249,6 +251,18 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     if (!newer) this.#stale = true
     return newer
   }
+}
+
+const OVERTAKES = new Error('an earlier message of the key is busy')
+
+/** The other transaction may roll back, so later messages of a busy one's key must not run in its batch. (I8) */
+function overtakesBusy(envelopes: readonly Envelope[], verdicts: Verdicts): boolean {
+  if (!verdicts.includes('busy')) return false
+  const busyKeys = new Set<string | undefined>()
+  return envelopes.some(({ key }, index) => {
+    if (key !== undefined && verdicts[index] === 'busy') busyKeys.add(key)
+    return verdicts[index] === 'new' && busyKeys.has(key)
+  })
 }
 
 const TROUBLE: ReadonlySet<ErrorCode> = new Set([
