@@ -110,10 +110,11 @@ test('a RESET that is not awaited before the release reaches the connection, als
     await own.query("select set_config('app' || chr(46) || 'tenant', 'north', false)")
     return own
   })
+  const ofAnotherRequest = tenantOn(pool)
   expect(await tenantOn(client)).toBe('north')
   void client.query('reset all')
   client.release()
-  expect(await tenantOn(pool)).toBe('')
+  expect(await ofAnotherRequest).toBe('')
 })
 
 test('a client has its settings after a 4xx, and the pool does not after release(true)', async () => {
