@@ -133,7 +133,7 @@ export interface DefinedKind<Tx> {
 export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 
 /** A member of a job that a listener starts: `digests` of `Wanted`. */
-export const DIGESTS: unique symbol = Symbol.for('effectively-once.digests')
+export const DIGESTS: unique symbol = Symbol.for(`${RELEASE} digests`)
 
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 
