@@ -127,7 +127,12 @@ declare const INSERT: string, SELECT: string`,
   'src/adapters/stores/postgres/guarded/guarded-pool.ts': `
 import pg from 'pg'
 import { createOnce } from 'effectively-once'
-import { guardedPool, outside, postgres } from 'effectively-once/postgres'
+import { guardedPool, postgres } from 'effectively-once/postgres'
+declare const connectionString: string`,
+  'src/domain/transaction/outside.ts': `
+import pg from 'pg'
+import { outside } from 'effectively-once'
+import { guardedPool } from 'effectively-once/postgres'
 declare const connectionString: string, email: string`,
   'src/adapters/stores/postgres/index.ts': `
 import pg from 'pg'

@@ -156,6 +156,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
     const { proxy, store } = await proxiedStore(t)
     const { warnings, errors, post, port } = await serve(t, adapter, store, inAllModes(created))
     proxy.refuse()
+    proxy.cut()
     const answers = await Promise.all([...PATHS.map(post), send(port, { method: 'GET', path: '/operations/op_1' })])
     t.expect(answers.map(({ status }) => status)).toEqual(answers.map(() => 503))
     t.expect(answers.map(({ text }) => text).join()).not.toContain('127.0.0.1')

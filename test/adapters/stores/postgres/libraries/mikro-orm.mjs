@@ -25,5 +25,9 @@ export async function openMikroOrm(pool, clientUrl, { reconnects = true } = {}) 
 /** The statements that a schema update would send. */
 export async function schemaUpdate(clientUrl, schemaGenerator) {
   const orm = await MikroORM.init({ clientUrl, entities: [newEntity()], schemaGenerator })
-  return await orm.schema.getUpdateSchemaSQL().finally(() => orm.close())
+  try {
+    return await orm.schema.getUpdateSchemaSQL()
+  } finally {
+    await orm.close()
+  }
 }
