@@ -8,12 +8,21 @@
 import { AsyncResource } from 'node:async_hooks'
 import { processWide } from './process-wide.ts'
 
-const TYPE = 'effectively-once'
+class Scope extends AsyncResource {
+  constructor() {
+    super('effectively-once')
+  }
+
+  /** Without this method, Jest's `--detectOpenHandles` lists the resource in the user's tests. */
+  hasRef(): boolean {
+    return false
+  }
+}
 
 /** Node.js has no public way to an empty context. The nearest is the context in which the package was imported. */
-const atImport = /* @__PURE__ */ processWide('context at import', () => new AsyncResource(TYPE))
+const atImport = /* @__PURE__ */ processWide('context at import', () => new Scope())
 
 export function detached<T>(call: () => T): T {
   // A new resource for each call, because Node.js 20 writes the store of `run` and `enterWith` into the current one.
-  return atImport.runInAsyncScope(() => new AsyncResource(TYPE)).runInAsyncScope(call)
+  return atImport.runInAsyncScope(() => new Scope()).runInAsyncScope(call)
 }
