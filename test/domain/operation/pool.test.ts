@@ -181,11 +181,9 @@ describe.each(POOLS)('%s pool', (name, config) => {
         waitMs: 20_000,
       })
       expect(again.value).toBe('free')
-      const { rows } = await guard.admin.query(
-        `select count(*)::int as n from pg_stat_activity where query like '%pg_sleep(600%' and application_name = $1`,
-        [ref],
-      )
-      expect(rows[0].n).toBe(0)
+      // A backend gives up its locks a moment before it leaves this view.
+      const sleeping = `select from pg_stat_activity where query like '%pg_sleep(600%' and application_name = $1`
+      await until(async () => (await guard.admin.query(sleeping, [ref])).rowCount === 0)
     },
   )
 
@@ -328,11 +326,13 @@ test('signal: aborting ends the waiting of a loser and never the work of the own
   const held = new Promise<void>((resolve) => {
     free = resolve
   })
+  let holdsKey = false
   const run = (signal?: AbortSignal) =>
     once.transaction(
       { scope, key: 'signal', payload: null },
       async ({ tx }) => {
         await insertOrder(tx, 'signal')
+        holdsKey = true
         await held
         return 'done'
       },
@@ -340,12 +340,7 @@ test('signal: aborting ends the waiting of a loser and never the work of the own
     )
   const owner = run(controller.signal)
   const loser = run(controller.signal)
-  await until(async () => {
-    const { rows } = await guard.admin.query(
-      `select count(*)::int as n from pg_locks where locktype = 'advisory' and granted`,
-    )
-    return rows[0].n >= 2
-  })
+  await until(async () => holdsKey)
   const elsewhere = guard.once().transaction({ scope, key: 'signal', payload: null }, () => 'never', {
     whenInProgress: 'wait',
     waitMs: 60_000,
