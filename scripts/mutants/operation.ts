@@ -69,6 +69,14 @@ export const operationMutants: readonly Mutant[] = [
       'clients that keep a role and a tenant until the answer 201 has finished neither starve the pool nor leak',
     ],
   }),
+  ...inFile('src/adapters/stores/postgres/guarded/session.ts', {
+    'tenant-that-the-connection-had-is-not-taken-along': [
+      'if (this.#made.size > 0) await swap(',
+      'if (this.hasSettings) await swap(',
+      SESSIONS,
+      'a client keeps its tenant on another connection, also if an earlier request had left that tenant on the first',
+    ],
+  }),
   ...inFile('src/adapters/stores/postgres/guarded/sessions.ts', {
     'session-returns-to-the-pool-before-its-clean-up': [
       "if (session === undefined) return 'free'",

@@ -70,7 +70,10 @@ async function check(drawn: Case): Promise<void> {
   // Otherwise Ann's parts would work on Bob's messages and jobs, with her key.
   await bob.pump()
   const stored = await store(ann, drawn.features, drawn.isEarly)
-  expect(await place.cellsWith(cards.ann), 'the search sees the marker').not.toEqual([])
+  // A listener that has handled its message keeps nothing of it.
+  if (drawn.features.join() !== 'listener') {
+    expect(await place.cellsWith(cards.ann), 'the search sees the marker').not.toEqual([])
+  }
 
   const references = referencesTo(ann, stored, drawn)
   let hasExpired = false

@@ -33,8 +33,10 @@ export class Session {
   locals: Locals = NO_LOCALS
   /** The values that the server does not have now: the work's while this session is swapped in, and otherwise its own. */
   #other: Values = new Map()
-  /** Its committed settings that differ from those of the work. */
-  readonly #kept: Values = new Map()
+  /** Its committed settings. One that the work's connection had already may be another tenant's on the next connection. */
+  readonly #made: Values = new Map()
+  /** The names of those that differ from the work's. */
+  readonly #kept = new Set<string>()
   /** The names that its present transaction has set for the session. */
   readonly #changed = new Set<string>()
 
@@ -82,8 +84,9 @@ export class Session {
   async commit(tx: Queries): Promise<void> {
     if (this.locals.size > 0) await swap(tx, inOrder(this.locals, 'out'))
     for (const [name, value] of this.#changed.size > 0 ? await read(tx, this.#changed) : []) {
+      this.#made.set(name, value)
       if (value === this.#other.get(name)) this.#kept.delete(name)
-      else this.#kept.set(name, value)
+      else this.#kept.add(name)
     }
     this.forget()
   }
@@ -98,18 +101,19 @@ export class Session {
 
   /** Makes its settings on the connection that its client uses after the work. */
   async continueOn(client: Queries): Promise<void> {
-    if (this.hasSettings) await swap(client, inOrder(this.#kept, 'in'), false)
+    if (this.#made.size > 0) await swap(client, inOrder(this.#made, 'in'), false)
   }
 
   /** Follows a RESET after the work that had no connection to run on. */
   reset(changes: readonly NamedChange[]): void {
     for (const { name } of changes.flatMap((change) => (change.name === ALL ? this.#allReset() : change))) {
+      this.#made.delete(name)
       this.#kept.delete(name)
     }
   }
 
   #allReset(): readonly NamedChange[] {
-    const own = [...this.#other.keys()].filter((name) => !IDENTITY.includes(name))
+    const own = [...new Set([...this.#other.keys(), ...this.#made.keys()])].filter((name) => !IDENTITY.includes(name))
     return [
       ...own.map((name) => ({ name, isLocal: false })),
       ...OUR_LIMITS.filter((name) => !own.includes(name)).map((name) => ({ name, isLocal: true })),

@@ -78,7 +78,9 @@ export class Program {
     }
     this.#isAlone &&= who === 'a' && !what.includes('release(')
     const statement = STATEMENTS[what]
-    if (what.includes('release(')) await this.#release(who, what)
+    // After the work, another client may continue on this connection, and would see what it has not set itself.
+    const isInherited = this.#isLate && what === 'release()' && this.#clients.size > 1
+    if (what.includes('release(')) await this.#release(who, isInherited ? 'clean and release()' : what)
     else if (statement !== undefined) await this.#statement(who, statement)
     else if (who !== 'pool') await this.#control(await this.#connected(who), what)
   }

@@ -130,6 +130,19 @@ test('a client has its settings after a 4xx, and the pool does not after release
   expect([await post(), await late, await tenantOn(pool)]).toEqual([422, 'north', ''])
 })
 
+test('a client keeps its tenant on another connection, also if an earlier request had left that tenant on the first', async () => {
+  const { pool, once, north } = scene({ max: 2 })
+  const [first, second] = [await north(), await pool.connect()]
+  await second.query("set app.tenant = 'south'")
+  first.release()
+  const clients: pg.PoolClient[] = []
+  await once.transaction(operation(), async () => void clients.push(await north(), await north()))
+  second.release()
+  const tenants: string[] = []
+  for (const client of clients) tenants.push(await tenantOn(client).finally(() => client.release()))
+  expect(tenants).toEqual(['north', 'north'])
+})
+
 test('two clients and pool.query each have their own tenant, and release(true) leaves none behind', async () => {
   const { pool, once, north } = scene({ max: 1 })
   const { value } = await once.transaction(operation(), async () => {
