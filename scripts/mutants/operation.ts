@@ -29,6 +29,14 @@ export const operationMutants: readonly Mutant[] = [
       'a Prisma client of a subclass keeps the calls of one tick in the transactions of their callers',
     ],
   }),
+  ...inFile('src/adapters/stores/postgres/libraries/sequelize.ts', {
+    'library-acquire-hook-is-skipped': [
+      'if (!lender.hasLent(connection)) return connection',
+      'if (!lender.hasLent(connection) || options !== null) return connection',
+      LIBRARIES,
+      'joinPool the acquire hooks of Sequelize run for each query of a work, so a tenant that they set applies',
+    ],
+  }),
   ...inFile('src/adapters/stores/postgres/libraries/transaction.ts', {
     'library-ended-transaction-is-used': [
       "'isCompleted') === false",

@@ -12,6 +12,7 @@ import { builtOnBluebird, Lender, refuseOtherDatabase } from './lender.ts'
 interface Sequelize {
   readonly config: { readonly database?: string; readonly keepDefaultTimezone?: boolean }
   readonly options: { readonly timezone: string }
+  runHooks(name: string, ...args: unknown[]): Promise<void>
   readonly connectionManager: {
     readonly nameOidMap: { readonly text?: object }
     getTypeParser(...args: unknown[]): unknown
@@ -37,7 +38,19 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
     if (manager.nameOidMap.text === undefined) release(await get())
     return borrower
   })
-  manager.getConnection = (options) => lender.connect(() => get(options))
+  manager.getConnection = async (options) => {
+    const connection = await lender.connect(() => get(options))
+    if (!lender.hasLent(connection)) return connection
+    // Applications set the tenant or the role in these hooks, and only the manager's own pool runs them.
+    try {
+      await sequelize.runHooks('beforePoolAcquire', options ?? {})
+      await sequelize.runHooks('afterPoolAcquire', connection, options ?? {})
+    } catch (error) {
+      connection.release()
+      throw error
+    }
+    return connection
+  }
   manager.releaseConnection = (connection) => (lender.hasLent(connection) ? connection.release() : release(connection))
   // Early releases of version 6 lack this method.
   if (!hasMethod(manager, 'destroyConnection')) return

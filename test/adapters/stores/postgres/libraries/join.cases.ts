@@ -47,6 +47,25 @@ export function joinCases(): void {
     },
   )
 
+  test('the acquire hooks of Sequelize run for each query of a work, so a tenant that they set applies', async () => {
+    let tenant: string | undefined = 'none'
+    const hooks = {
+      beforePoolAcquire: () => (tenant === undefined ? Promise.reject(failed) : undefined),
+      afterPoolAcquire: (client: typeof pool) => client.query("select set_config('app.tenant', $1, false)", [tenant]),
+    }
+    const library = await opened('Sequelize', { hooks })
+    const query = "select coalesce(current_setting('app.tenant', true), '') as tenant"
+    await run(async () => {
+      tenant = 'north'
+      expect(await library.rows(query)).toEqual([{ tenant: 'north' }])
+      tenant = 'south'
+      expect(await library.transaction((tx) => library.rows(query, tx))).toEqual([{ tenant: 'south' }])
+      tenant = undefined
+      await expect(library.rows(query)).rejects.toBe(failed)
+    })
+    expect((await pool.query(query)).rows).toEqual([{ tenant: '' }])
+  })
+
   test('a query runner of TypeORM is taken only while its transaction is open', async () => {
     type Runner = Library['db'] & Record<'startTransaction' | 'commitTransaction' | 'release', () => Promise<void>>
     const runner = ((await opened('TypeORM')).db as unknown as { createQueryRunner(): Runner }).createQueryRunner()
