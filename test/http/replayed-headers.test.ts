@@ -19,8 +19,22 @@ async function replayOf(
   return (await post()).headers
 }
 
-const OF_BODY = ['content-digest', 'repr-digest', 'content-location', 'content-range', 'hx-redirect']
-const OF_PAGE = ['content-security-policy', 'content-security-policy-report-only', 'x-frame-options', 'refresh']
+const OF_BODY = [
+  'content-digest',
+  'repr-digest',
+  'content-location',
+  'content-range',
+  'hx-redirect',
+  'x-up-location',
+  'x-accel-redirect',
+]
+const OF_PAGE = [
+  'content-security-policy',
+  'content-security-policy-report-only',
+  'x-frame-options',
+  'refresh',
+  'reporting-endpoints',
+]
 
 test.each([
   ['text/html', [...OF_BODY, ...OF_PAGE]],

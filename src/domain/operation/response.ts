@@ -38,19 +38,22 @@ const KEPT: ReadonlySet<string> = new Set([
   'content-location',
   'content-range',
   'preference-applied',
+  // A proxy sends the file that these name in place of the empty body.
+  'x-accel-redirect',
+  'x-sendfile',
   ...OF_EXACT_BYTES,
   STORED_NONCE,
 ])
 
-/** Instructions for htmx, Inertia and Turbo, which take the place of a redirect. */
-const FOR_SCRIPTS = /^(?:hx-|x-inertia|turbo-)/
+/** Instructions for htmx, Inertia, Turbo and Unpoly, which take the place of a redirect. */
+const FOR_SCRIPTS = /^(?:hx-|x-inertia|turbo-|x-up-)/
 
 /**
  * These tell a browser how to treat a document, and a policy may name a nonce in it. Middleware adds them to JSON too, where
  * they would only make each record larger.
  */
 const OF_DOCUMENTS =
-  /^(?:content-security-policy(?:-report-only)?|cross-origin-\w+-policy|(?:permissions|referrer)-policy|refresh|x-(?:content-type|frame)-options)$/
+  /^(?:content-security-policy(?:-report-only)?|cross-origin-\w+-policy|(?:permissions|referrer|document|integrity)-policy|refresh|report-to|reporting-endpoints|x-robots-tag|x-(?:content-type|frame)-options)$/
 
 /** The headers that belong to the body, and so are stored with it. `isNamed` adds those that a route asks for. */
 export function keptHeaders(headers: HeaderList, isNamed?: (name: string) => boolean): HeaderList {

@@ -15,6 +15,9 @@ import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { placeOfCaller } from './place.ts'
 import { SetupError } from './setup-error.ts'
 
+/** The first bodies of a route, and later one in so many. */
+const SAMPLED = 100
+
 interface Matched {
   readonly method: string
   readonly template: string | undefined
@@ -37,6 +40,7 @@ const END_IT =
 export class RouteTrouble<Req> {
   readonly outage: Outage
   readonly #reporter: Reporter
+  #bodies = 0
   /** For failures that `onError` gets too. */
   readonly #unlessHeard: Reporter
   readonly #onError: ((error: unknown, request: Req) => unknown) | undefined
@@ -166,10 +170,16 @@ export class RouteTrouble<Req> {
     this.#reporter.report('form-without-key', `${route} refused a form without a key. ${next}`, route)
   }
 
+  /** Searching each JSON body for secrets would slow down every route. A route's requests have the same fields. */
+  samplesBody(): boolean {
+    this.#bodies += 1
+    return this.#bodies <= SAMPLED || this.#bodies % SAMPLED === 0
+  }
+
   hashesSecret(matched: Matched): void {
     const route = this.#nameOf(matched)
     const cause =
-      'got a form with a password or card data. A reader of the table can test guesses against its stored hash'
+      'got a request with a password or card data. A reader of the table can test guesses against its stored hash'
     const next = 'Give createOnce the option secrets, or name the field in ignoreMembers.'
     this.#reporter.report('form-secret-hashed', `${route} ${cause}. ${next}`, route)
   }

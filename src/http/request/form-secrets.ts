@@ -11,21 +11,52 @@ import type { FormEntry } from './form-entries.ts'
 
 /** Words at the end that do not change what the field holds, as in `password_new` or `password[first]`. */
 const QUALIFIERS =
-  /(?: (?:new|old|current|confirm(?:ation|ed)?|again|repeat(?:ed)?|retype|verify|verification|check|first|second|plain|value|input|field))+$/
+  /(?: (?:new|old|current|confirm(?:ation|ed)?|again|repeat(?:ed)?|retype|verify|verification|check|first|second|plain|value|input|field|attempt))+$/
 /** These are secrets at the end of any word too. They are compared without separators. */
 const LONG =
-  /(?:passw(?:or)?[dt]|pass(?:phrase|code)|pwd|cv[cv]|cccsc|(?:security|card|cc|cv[cv]|verification|onetime|recovery|backup|mfa|2fa|twofactor)code|(?:card|cc)(?:number|num|no|nr|verification)|creditcard)(?:confirm(?:ation)?|again|repeat|new|old)?$/
+  /(?:passw(?:or)?[dt]|pass(?:phrase|code)|pwd|psw?d|kennwort|motdepasse|contrasena|(?:seed|recovery)phrase|(?:security|secret)answer|(?:api|private|secret)key|cv[cv]|cccsc|(?:security|card|cc|cv[cv]|verification|onetime|recovery|backup|mfa|2fa|twofactor|sms|authenticator|access)code|(?:card|cc)(?:number|num|no|nr|verification)|creditcard)(?:confirm(?:ation)?|again|repeat|new|old)?$/
 /** These end other words too (`bypass`, `japan`). */
-const SHORT = /(?:^| )(?:new|old|current|confirm|user|card|cc)?(?:pass|pw|pin|[th]?otp|pan|cvn|csc|ssn)(?: ?code)?$/
+const SHORT =
+  /(?:^| )(?:new|old|current|confirm|user|card|cc)?(?:pass|pw|psw|senha|mnemonic|pin|[th]?otp|pan|cv[dn]|csc|ssn)(?: ?code)?$/
+/** Such a field may as well hold an id or a token, so its value decides. */
+const MAY_BE_CARD = /(?:^| )(?:number|num|card|cc)$/
 /** No secret, but an empty field or a checkbox such as `show_password`. */
 const SWITCH = /^(?:|0|1|on|yes|true|false)$/
 /** Bounds the work for a name that a caller has made long. */
 const NAME_END = 100
+const MEMBERS_MAX = 200
 
 export function isSecret(entry: FormEntry): boolean {
   if (entry.kind === 'file') return false
   const end = entry.name.slice(-NAME_END).replaceAll(/([a-z])([A-Z])/g, '$1 $2')
   const words = (end.toLowerCase().match(/2fa|[a-z]+/g) ?? []).join(' ')
   const named = (name: string) => SHORT.test(name) || LONG.test(name.replaceAll(' ', ''))
-  return (named(words) || named(words.replace(QUALIFIERS, ''))) && !SWITCH.test(entry.value.toString())
+  if (named(words) || named(words.replace(QUALIFIERS, ''))) return !SWITCH.test(entry.value.toString())
+  return MAY_BE_CARD.test(words) && isCardNumber(entry.value.toString())
+}
+
+/** For a form that a script sends as JSON. The members nearest to the top are looked at. */
+export function hasSecretMember(json: unknown, ignored: readonly string[]): boolean {
+  const members: [string, unknown][] = [['', json]]
+  for (const [name, value] of members) {
+    if (typeof value === 'object' && value !== null) {
+      for (const [own, member] of Object.entries(value).slice(0, MEMBERS_MAX - members.length)) {
+        // The patterns are not evaluated, so a member counts as ignored under any parent.
+        if (!ignored.some((path) => `.${path}`.endsWith(`.${own}`))) members.push([`${name} ${own}`, member])
+      }
+    } else if (typeof value !== 'boolean' && isSecret({ kind: 'text', name, value: String(value ?? '') })) return true
+  }
+  return false
+}
+
+/** The first digit of the large card schemes, and the check digit of ISO/IEC 7812. */
+function isCardNumber(value: string): boolean {
+  const digits = value.replaceAll(/[ -]/g, '')
+  if (!/^[2-6]\d{13,15}$/.test(digits)) return false
+  let sum = 0
+  for (let at = 0; at < digits.length; at++) {
+    const weighted = Number(digits[at]) * (1 + ((digits.length - 1 - at) % 2))
+    sum += weighted > 9 ? weighted - 9 : weighted
+  }
+  return sum % 10 === 0
 }

@@ -22,7 +22,7 @@ import type { Policy } from '../policy.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { comparedForm } from './compared-form.ts'
 import { type FormEntry, formEntries } from './form-entries.ts'
-import { isSecret } from './form-secrets.ts'
+import { hasSecretMember, isSecret } from './form-secrets.ts'
 import { requestHeader } from './header.ts'
 
 /** A request's operation, apart from its route. */
@@ -117,9 +117,15 @@ export function reportHashedSecret<Req>(
   body: RequestBody,
 ): void {
   // Cheaper than parsing the type, which most requests can do without.
-  if (!/form/i.test(requestHeader(exchange.headers, 'content-type') ?? '')) return
-  const isHashed = (entry: FormEntry) => isSecret(entry) && policy.ignoreMembers?.includes(entry.name) !== true
-  if (formEntries(exchange.headers, body)?.some(isHashed) === true) policy.trouble.hashesSecret(exchange)
+  const type = requestHeader(exchange.headers, 'content-type') ?? ''
+  const isForm = /form/i.test(type)
+  if (!isForm && !(policy.trouble.samplesBody() && /json/i.test(type))) return
+  const { ignoreMembers = [] } = policy
+  const isHashed = (entry: FormEntry) => isSecret(entry) && !ignoreMembers.includes(entry.name)
+  const entries = isForm ? formEntries(exchange.headers, body) : undefined
+  if (entries?.some(isHashed) ?? hasSecretMember(jsonOf(body, JSON.parse), ignoreMembers)) {
+    policy.trouble.hashesSecret(exchange)
+  }
 }
 
 /** A TypeError about a value that the application gave is a mistake of its set-up. */

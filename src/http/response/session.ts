@@ -10,9 +10,13 @@
 
 type Members = Record<string | symbol, unknown>
 
-/** @param request - The framework's request, or the context of Koa. */
+/** @param request - The framework's request, or the context of Koa or Hono. */
 export function leaveSessionUnsaved(request: unknown): void {
-  if (!isObject(request) || !('session' in request)) return
+  if (!isObject(request)) return
+  // hono-sessions
+  const ofHono = 'finalized' in request && typeof request['get'] === 'function' && request['get']('session')
+  if (isObject(ofHono) && 'isStale' in ofHono) return replace(ofHono, 'isStale', () => false)
+  if (!('session' in request)) return
   // koa-session keeps its state under a symbol, and `commit` both stores the session and sets its cookie.
   for (const symbol of Object.getOwnPropertySymbols(request)) {
     const state = request[symbol]
@@ -20,10 +24,13 @@ export function leaveSessionUnsaved(request: unknown): void {
   }
   const { session, sessionID } = request
   if (!isObject(session)) return
-  // express-session neither saves, touches nor sets a cookie unless the id is a primitive string.
+  // express-session neither saves, touches nor sets a cookie unless the id is a primitive string. Its documented
+  // way, unsetting `session`, would destroy the stored session under `unset: 'destroy'`.
   if (typeof sessionID === 'string') request['sessionID'] = Object(sessionID)
-  // @fastify/session
-  else if ('encryptedSessionId' in session) replace(session, 'save', (done?: () => void) => done?.())
+  // @fastify/session skips a session without this id. Its cookie would bring back the id from before a login.
+  else if ('encryptedSessionId' in session) replace(session, 'encryptedSessionId', undefined)
+  // @fastify/secure-session
+  else if ('changed' in session && 'deleted' in session && 'touch' in session) session['changed'] = false
   // cookie-session
   else if ('isChanged' in session && 'isPopulated' in session) replace(session, 'isChanged', false)
 }

@@ -103,6 +103,11 @@ test('T2: our page asks for passwords and card data again instead of holding the
     'passwordOld',
     'password[first]',
     'PASSWORD_NEW',
+    'psw-repeat',
+    'otp_attempt',
+    'sms_code',
+    'security_answer',
+    'apiKey',
   )
   const others = {
     reset_password_token: 'a1b2',
@@ -129,6 +134,37 @@ test.each([
   expect(codes).not.toContain('form-secret-hashed')
   for (const password of ['tea', 'jam']) await submit(`idempotency_key=${randomUUID()}&password=${password}`)
   expect(codes.filter((code) => code === 'form-secret-hashed')).toHaveLength(isHashed ? 1 : 0)
+})
+
+test('T4: a field whose name says little is asked for again if it holds a card number, also in a multipart form', async () => {
+  const body = new FormData()
+  const fields = { number: '4242 4242 4242 4242', card: '378282246310005', order_number: '4242424242424241', pin: 's3' }
+  for (const [name, value] of Object.entries(fields)) body.append(name, value)
+  const sent = new Response(body)
+  const type = { 'content-type': sent.headers.get('content-type') ?? '' }
+  const page = await (await shop().submit(await sent.text(), type)).text()
+  expect([...page.matchAll(/value="(.*?)"/g)].map(([, value]) => value)).toEqual([
+    expect.stringMatching(/^[\da-f-]{36}$/),
+    fields.order_number,
+  ])
+})
+
+test.each<[object, string[] | undefined, boolean]>([
+  [{ password: 'tea' }, undefined, true],
+  [{ payments: [{ card: { cvc: 123 } }] }, undefined, true],
+  [{ user: { password: 'tea' } }, ['user.password'], false],
+  [{ password: null, pass: true, card: 'tok_1', pin: { id: 'p7' } }, undefined, false],
+])('T4: the JSON body %j with ignoreMembers %j reports a hashed secret: %s', async (json, ignoreMembers, isHashed) => {
+  const { submit, codes } = shop({ form: false, ignoreMembers })
+  await submit(JSON.stringify(json), { 'content-type': 'application/json', 'idempotency-key': randomUUID() })
+  expect(codes.includes('form-secret-hashed')).toBe(isHashed)
+})
+
+test('T4: a route that has served many JSON bodies still reports a secret that keeps coming', async () => {
+  const { submit, codes } = shop({ form: false })
+  const send = (body: string) => submit(body, { 'content-type': 'application/json', 'idempotency-key': randomUUID() })
+  for (let sent = 0; sent < 200; sent++) await send(sent < 100 ? '{}' : '{"password":"tea"}')
+  expect(codes).toContain('form-secret-hashed')
 })
 
 test('the page for a form without a key warns that an earlier copy is not recognised', async () => {

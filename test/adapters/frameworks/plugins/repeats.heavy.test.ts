@@ -127,6 +127,8 @@ describe.each(Object.entries(SHOPS))('%s', (_name, open) => {
     const body = new URLSearchParams({ idempotency_key: randomUUID() })
     const click = async () => {
       const response = await fetch(url, { method: 'POST', headers, body })
+      // A cookie with the old id would undo a login of the first click.
+      if (!response.ok) expect(response.headers.getSetCookie()).toEqual([])
       return { page: await response.text(), expected: pageOf(response.headers.get(CSP)) }
     }
     const clicks = await Promise.all([click(), click()])
@@ -157,6 +159,18 @@ describe('Hono', () => {
       expect(await response.text()).toBe(pageOf(response.headers.get(CSP)))
       expect(response.headers.get('x-served-by')).toBe('shop')
     }
+  })
+
+  test('middleware that saves a stale session, as hono-sessions does, saves it for the first request only', async () => {
+    const saved: string[] = []
+    const app = new Hono().use(async (c, next) => {
+      const session = { isStale: () => true }
+      c.set('session' as never, session as never)
+      await next()
+      if (session.isStale()) saved.push(await c.res.clone().text())
+    })
+    await twice(app.post('/', onHono(newOnce(), ROUTE), (c) => c.text('paid')))
+    expect(saved).toEqual(['paid'])
   })
 
   test('the page of a replay has the nonce that secureHeaders sends', async () => {
