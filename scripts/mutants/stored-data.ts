@@ -11,6 +11,7 @@ export const storedDataMutants: readonly Mutant[] = [
       RELATED,
       'a key that two accounts',
     ],
+    'erase-misses-accepted-job': ['if (requestId === id)', 'if (false)', RELATED, 'selects that job, and no other'],
   }),
   ...inFile('src/domain/admin/erasure/erase.ts', {
     'erase-hides-unmatched-job': [
@@ -18,6 +19,12 @@ export const storedDataMutants: readonly Mutant[] = [
       'continue',
       RELATED,
       'is erased through the history, or reported',
+    ],
+    'erase-hides-audited-error': [
+      'erasing.leave(leftAudit())',
+      '',
+      'test/domain/admin/erase-audit.heavy.test.ts',
+      'the error text of an operation is reported for its scope',
     ],
   }),
   ...inFile('src/http/webhook/route.ts', {

@@ -12,6 +12,7 @@ import {
   type OperationRecord,
   type UnfinishedRecord,
 } from '../contracts/store/operation.ts'
+import { isAcceptedJob } from '../domain/job/accepted.ts'
 import { type Engine, engineOf } from '../domain/operation/engine.ts'
 import { scopePart } from '../domain/operation/identity.ts'
 import { watched } from '../domain/transaction/watch.ts'
@@ -23,7 +24,7 @@ import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'
 import { isMissing } from './request/intent.ts'
 import { readableFor } from './response/coding.ts'
-import { isAcceptedJob, jobAnswer } from './response/job-status.ts'
+import { jobAnswer } from './response/job-status.ts'
 import { jsonResponse, lookAgain, plainProblem, problemOf } from './response/problem.ts'
 import { responseMetaOf, type StoredAnswer, type StoredAnswerRules, storedAnswer } from './response/replay.ts'
 import { groupedHeaders, type HeaderList, type WholeResponse } from './response/response.ts'

@@ -118,7 +118,24 @@ export interface EraseSearch {
   forgetActs(): Promise<void>
 }
 
+/** An entry of the audit that holds an error text. */
+export interface AuditedError {
+  /** undefined if the act was on a message. */
+  readonly operationId: string | undefined
+  /** undefined also if the operation was purged. */
+  readonly scope: string | undefined
+}
+
+/** Releases before 0.3.0 copied error texts into the audit, where they outlive their operation or message. */
+export interface AuditedErrors {
+  find(page: ErasePage): Promise<Found<AuditedError>>
+  /** Removes the texts of all customers, and keeps the rest of each entry. */
+  erase(act: Act): Promise<void>
+}
+
 export interface Eraser {
+  /** Absent if the audit never had error texts. */
+  readonly auditedErrors?: AuditedErrors | undefined
   /** Without it, `erase` misses the jobs of listeners, streams, and the other records of a key. */
   readonly search?: EraseSearch | undefined
   /**

@@ -132,7 +132,7 @@ export interface DefinedKind<Tx> {
 /** A member of the options of a kind whose keys the application does not choose, so that `weakKeys` does not apply. */
 export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 
-/** A member of a job that a listener starts: `digests` of `Wanted`. */
+/** A member of a job that a listener or `accept` starts: `digests` of `Wanted`. */
 export const DIGESTS: unique symbol = Symbol.for(`${RELEASE} digests`)
 
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i

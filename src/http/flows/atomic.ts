@@ -123,7 +123,7 @@ export class AtomicFlow<Tx, Req> {
       }
       started = true
       // A key of the server comes again with the customer's next equal order, so the handler must not pass it on to a provider.
-      const route = { engine: this.#engine, policy: this.#policy, exchange }
+      const route = { engine: this.#engine, policy: this.#policy, exchange, id }
       const handed =
         key === undefined ? new AtomicContext(context, route) : new AtomicContext(context, route, key, id, references)
       const produced = await exchange.run(handed, this.#policy.passUnstorable)

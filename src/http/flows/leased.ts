@@ -79,7 +79,12 @@ export class LeasedFlow<Tx, Req> {
       repeated = op.fence > 1n
       exchange.isInEffect = () => isInEffect(op)
       // The handler runs as a step outside the operation, so that it may start steps and transactions itself.
-      const context = leasedContext(op, { engine: this.#engine, policy: this.#policy, exchange }, key, ref)
+      const context = leasedContext(
+        op,
+        { engine: this.#engine, policy: this.#policy, exchange, id: attempt.id },
+        key,
+        ref,
+      )
       produced = await runStep(exchange, () => exchange.run(context, true)).catch((error: unknown) => {
         suspended = error instanceof Suspended
         if (!(error instanceof EffectRefused)) throw error

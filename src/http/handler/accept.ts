@@ -7,7 +7,8 @@
  * @module
  */
 
-import { definedKind, type Kind } from '../../domain/job/kind.ts'
+import { acceptedScopePart, storedRequestId } from '../../domain/job/accepted.ts'
+import { DIGESTS, definedKind, type Kind } from '../../domain/job/kind.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { randomUUID } from '../../shared/crypto.ts'
@@ -16,7 +17,6 @@ import type { AcceptedJob, Exchange } from '../exchange.ts'
 import { callScope } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { tenantOf } from '../request/intent.ts'
-import { acceptedScopePart } from '../response/job-status.ts'
 import { routesOf } from '../routes/registry.ts'
 
 /** One request, and the route that it has reached. */
@@ -24,11 +24,13 @@ export interface Accepting<Tx, Req> {
   readonly engine: Engine<Tx>
   readonly policy: Policy<Req>
   readonly exchange: Exchange<Tx, Req>
+  /** Of the request's record, if it has one. */
+  readonly id?: string
 }
 
 /** Checks the arguments, and returns the write that stores the job. */
 export async function prepareJob<Tx, Req, Payload>(
-  { engine, policy, exchange }: Accepting<Tx, Req>,
+  { engine, policy, exchange, id }: Accepting<Tx, Req>,
   kind: Kind<Tx, Payload, unknown>,
   payload: Payload,
 ): Promise<(tx: Tx) => Promise<AcceptedJob>> {
@@ -41,7 +43,8 @@ export async function prepareJob<Tx, Req, Payload>(
   const references = await routesOf(engine).references()
   return async (tx) => {
     const key = randomUUID()
-    await kind.startIn(tx, { scope, key, payload })
+    const job = { scope, key, payload, [DIGESTS]: storedRequestId(id) }
+    await kind.startIn(tx, job)
     const ref = references.of(identify(scope, key).id)
     return { operation_ref: ref, state: 'in-progress', location: `${policy.statusPath}/${ref}` }
   }

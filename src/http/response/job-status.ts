@@ -6,6 +6,7 @@
 
 import { ENCRYPTED } from '../../contracts/store/job.ts'
 import type { OperationRecord } from '../../contracts/store/operation.ts'
+import { RESTRICTED } from '../../domain/job/accepted.ts'
 import { decryptedRecord, stepPlace } from '../../domain/job/encrypted.ts'
 import { refusedResponse } from '../../domain/job/finish/response.ts'
 import { knownRings } from '../../domain/job/known-rings.ts'
@@ -21,18 +22,6 @@ import type { Policy } from '../policy.ts'
 import { jsonResponse } from './problem.ts'
 import type { StoredAnswer } from './replay.ts'
 import type { WholeResponse } from './response.ts'
-
-const ACCEPTED = 'accepted job '
-const RESTRICTED = 'restricted job '
-
-/** The last part of the job's scope. @param isRestricted - Its route has `authorizeReplay`. */
-export function acceptedScopePart(kind: string, isRestricted: boolean): string {
-  return (isRestricted ? RESTRICTED : ACCEPTED) + kind
-}
-
-export function isAcceptedJob(scopePart: string | undefined): boolean {
-  return scopePart !== undefined && (scopePart.startsWith(ACCEPTED) || scopePart.startsWith(RESTRICTED))
-}
 
 /** @param policy - Of the status resource. */
 export async function jobAnswer<Tx, Req>(

@@ -81,6 +81,18 @@ describe.each<[string, () => Store<unknown>]>([
     ])
   })
 
+  test.each(['route that accepts a job', 'route in steps that accepts a job'])(
+    'T7: the key of a request to a %s selects that job, and no other',
+    async (feature) => {
+      const [ann] = customers({ store: open() })
+      await use(ann, feature, feature)
+      const scope = [...ann.scope, 'POST /pay']
+      expect(await erase(ann, { scope: ann.scope, key: 'key-0' })).toEqual([0, 'ambiguous', 'ambiguous'])
+      expect([await erase(ann, { scope, key: 'key-0' }), await erase(ann, { scope, key: 'key-0' })]).toEqual([[2], [0]])
+      expect(await erase(ann, { scope: ann.scope })).toEqual([2])
+    },
+  )
+
   test('T1: a key that two accounts or a longer scope have is reported, not erased', async () => {
     const [ann] = customers({ store: open() })
     for (const account of ['a', 'b']) await ann.post({ id: 'evt', account })
@@ -158,6 +170,33 @@ test('T7: a job that 0.2.0 started is erased through the history, or reported', 
   expect(await erase(ann, BY_HEADER)).toEqual([0])
 })
 
+test('T7: a job that 0.2.0 accepted is reported for each key of its tenant, until it is erased', async () => {
+  const [ann, bob] = customers()
+  for (const customer of [ann, bob]) await use(customer, 'route that accepts a job')
+  await shop.pool.query('update effectively_once.operation set member_digests = null')
+  const reference = { scope: [...ann.scope, 'POST /pay'], key: 'key-0' }
+  const { left } = await ann.once.admin.erase(reference, ACT)
+  expect(left).toMatchObject([{ reason: 'unmatched' }])
+  await erase(ann, { id: left[0]?.id })
+  expect([await erase(ann, reference), await holders(ann)]).toEqual([[0], []])
+})
+
+test('the show of a next step prints the data by which a person can tell whose an unmatched job is', async () => {
+  const [ann] = customers({ encryption: KEYS })
+  await use(ann, 'job of a listener', 'parked job of a listener')
+  await shop.pool.query('update effectively_once.operation set member_digests = null')
+  const { left } = await ann.once.admin.erase(BY_HEADER, ACT)
+  expect(left).toMatchObject([{ reason: 'unmatched' }, { reason: 'unmatched' }])
+  const shown = await Promise.all(left.map(({ id }) => ann.once.admin.show({ id }, { data: true })))
+  const text = expect.stringContaining(ann.data.card)
+  expect(shown).toContainEqual(expect.objectContaining({ state: 'succeeded', outcome: text }))
+  expect(shown).toContainEqual(expect.objectContaining({ state: 'parked', payload: text }))
+  for (const { id, next } of left) {
+    expect(next).toContain(`\`show ${id} --data\``)
+    expect(Object.keys((await ann.once.admin.show({ id })) ?? {}).join()).not.toMatch(/payload|outcome/)
+  }
+})
+
 test('T7: of the runs to which 0.2.0 gave random ids, the newest is erased and the others are reported', async () => {
   const [ann] = customers()
   await use(ann, 'runs of a latest job')
@@ -203,6 +242,15 @@ test('the last command of each next step works, and the erasure is then complete
   }
   expect((await ann.once.admin.erase(reference, ACT)).left).toEqual([])
   expect(await columnsWith(shop.pool, 'encrypted:')).toEqual([])
+})
+
+test('the next step for an operation that has charged ends it with a result, so its caller does not pay again', async () => {
+  const [ann] = customers()
+  await use(ann, 'parked job')
+  const { left } = await ann.once.admin.erase({ scope: ann.scope }, ACT)
+  const [, command = ''] = /`([^`]+)` if a step of it has taken effect/.exec(left[0]?.next ?? '') ?? []
+  expect(await cli(...command.replace('RESULT', '{}').split(' '))).toEqual([0, expect.any(String)])
+  expect([await erase(ann, { scope: ann.scope }), await holders(ann)]).toEqual([[1], []])
 })
 
 test('an id with a byte order mark or a line break is refused, instead of matching nothing', async () => {

@@ -48,6 +48,16 @@ const route =
     return sent(() => handle(post(key, customer.data)), { scope: [...customer.scope, 'POST /pay'] })
   }
 
+const accepting =
+  (mode: 'atomic' | 'run'): Feature =>
+  (customer, key) => {
+    const options = { scope: () => customer.scope, operation: 'POST /pay', mode: mode as 'run', statusPath: '/jobs' }
+    const handle = idempotency(customer.once, options, async (_request, { accept }) =>
+      Response.json(await accept(customer.kinds.pay, customer.data), { status: 202 }),
+    )
+    return sent(() => handle(post(key, customer.data)), { scope: [...customer.scope, 'POST /pay'] })
+  }
+
 const event =
   (more: object): Feature =>
   (customer, id) =>
@@ -81,6 +91,8 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   transaction: (customer, key) => sent(() => customer.once.transaction(named(customer, key), () => customer.data)),
   route: route('atomic'),
   'route in steps': route('run'),
+  'route that accepts a job': accepting('atomic'),
+  'route in steps that accepts a job': accepting('run'),
   run: (customer, key) => sent(() => customer.once.run(named(customer, key), (op) => customer.pay(op, customer.data))),
   'abandoned run': (customer, key) =>
     sent(() => customer.once.run(named(customer, key), (op) => customer.pay(op, { ...customer.data, ...FAILS }))),

@@ -8,6 +8,7 @@
 import type { Command } from 'commander'
 import type { EraseReference } from '../../../src/domain/admin/erasure/erase.ts'
 import type { EraseReport } from '../../../src/domain/admin/erasure/erasing.ts'
+import { AUDIT_ID } from '../../../src/domain/admin/erasure/left.ts'
 import type { MessageMatch } from '../../../src/domain/admin/erasure/match.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
@@ -34,7 +35,7 @@ export function erase(program: Command, io: CliIo): void {
   actOptions(program.command('erase').description('empty the stored data of a tenant or customer; cannot be undone'))
     .option('--scope <scope>', `operations whose scope begins so: one name, or a list such as ${SCOPE_EXAMPLE}`)
     .option('--key <key>', 'only the operation with this key in that scope')
-    .option('--id <id>', 'in place of --scope: one operation or stream that a report has listed')
+    .option('--id <id>', 'in place of --scope: one operation or stream that a report has listed, or audit')
     .option('--ordering-key <key>', 'messages with this ordering key; may be repeated, like the next three', repeated)
     .option('--message-id <id>', 'messages with this id', repeated)
     .option('--header <name=value>', 'messages with this header', repeated)
@@ -95,11 +96,12 @@ function pairOf(flag: string, text: string): readonly [string, string] {
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
-function printReport(report: EraseReport, { messages }: EraseReference, { dryRun }: EraseFlags, io: CliIo): void {
-  io.out(
-    `${dryRun === true ? 'would erase' : 'erased'} ${report.operations} operations and ${report.messages} messages`,
-  )
-  if (messages === undefined) io.err('No message was looked at. Name them with --ordering-key, --header or --field')
+function printReport(report: EraseReport, { id, messages }: EraseReference, { dryRun }: EraseFlags, io: CliIo): void {
+  const audit = id === AUDIT_ID ? 'the error texts of the audit, ' : ''
+  const counts = `${report.operations} operations and ${report.messages} messages`
+  io.out(`${dryRun === true ? 'would erase' : 'erased'} ${audit}${counts}`)
+  if (messages === undefined && id === undefined)
+    io.err('No message was looked at. Name them with --ordering-key, --header or --field')
   const { left, leftCount, complete } = report
   if (leftCount > 0) {
     const rows = left.map(({ of, id, reason, next = null }) => [of, id, reason, next])

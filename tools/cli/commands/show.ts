@@ -25,7 +25,7 @@ export function show(program: Command, io: CliIo): void {
     .option('--scope <scope>', `with --key, instead of the id: one name, or a list such as ${SCOPE_EXAMPLE}`)
     .option('--key <key>', 'the idempotency key, or the key of the job')
     .option('--provider-key <key>', 'instead of the id: a key that a provider got')
-    .option('--data', 'also print the requests and results of steps, which may contain personal data')
+    .option('--data', 'also print the payload or outcome and the data of steps, which may contain personal data')
     .action(async (id: string | undefined, flags: ShowFlags) => {
       const reference = referenceOf(id, flags)
       const shown = await withOnce(flags, io, ({ admin }) => admin.show(reference, { data: flags.data }))

@@ -54,7 +54,7 @@ export function operationText(operation: ShownOperation): string {
   ])
 }
 
-function factsText({ id, scope, key, state, resource, unfinished: job }: ShownOperation): string {
+function factsText({ id, scope, key, state, resource, payload, outcome, unfinished: job }: ShownOperation): string {
   const facts = {
     Operation: id,
     Scope: scope,
@@ -65,6 +65,8 @@ function factsText({ id, scope, key, state, resource, unfinished: job }: ShownOp
     Age: job && age(job.ageMs),
     Failures: job && String(job.failures),
     Reason: job && reasonText(job.reason),
+    Payload: payload ?? null,
+    Outcome: outcome ?? null,
   }
   return Object.entries(facts)
     .flatMap(([name, value]) => (value === null ? [] : `${name.padEnd(9)}  ${flattened(value)}`))

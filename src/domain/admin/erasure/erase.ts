@@ -6,15 +6,16 @@
  * @module
  */
 
-import type { MessagePlace, StoredMessage } from '../../../contracts/store/eraser.ts'
+import type { AuditedError, MessagePlace, StoredMessage } from '../../../contracts/store/eraser.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
+import { isAcceptedJob } from '../../job/accepted.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput, scopeParts } from '../../operation/identity.ts'
 import { checkAct } from '../act.ts'
 import { checkId } from '../reference.ts'
 import { type EraseReport, Erasing } from './erasing.ts'
-import { eraseKey } from './key.ts'
-import { leftMessage, leftOperation, leftStream } from './left.ts'
+import { eraseKey, isSender } from './key.ts'
+import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftStream } from './left.ts'
 import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './match.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
@@ -22,9 +23,9 @@ import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 export interface EraseReference {
   /** The operations, requests and jobs whose scope begins with these parts: `'acme'` includes `['acme', 'POST /orders']`. */
   readonly scope?: ScopeInput | undefined
-  /** Only the operation with this key in that scope: all runs of a `latest` job, or one event of a webhook. */
+  /** Only the operation with this key in that scope: all runs of a `latest` job, a request with the jobs that it accepted, or one event of a webhook. */
   readonly key?: string | undefined
-  /** In place of `scope`: one operation or stream, as a report lists it. */
+  /** In place of `scope`: one operation or stream, or `'audit'`, as a report lists it. */
   readonly id?: string | undefined
   /** The messages that match one of these, and their listeners' jobs. Without it, no message is looked at. */
   readonly messages?: MessageMatch | readonly MessageMatch[] | undefined
@@ -52,7 +53,8 @@ export async function erase<Tx>(
   const { search } = eraser
   if (id !== undefined && search === undefined) throw new TypeError('this store cannot erase by id')
   const erasing = new Erasing(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
-  if (id !== undefined) await eraseId(erasing, id)
+  if (id === AUDIT_ID) await eraseAudit(erasing)
+  else if (id !== undefined) await eraseId(erasing, id)
   else if (parts !== undefined && key === undefined) await eraseScope(erasing, JSON.stringify(parts))
   else if (parts !== undefined && key !== undefined) {
     if (search === undefined) await erasing.operations(JSON.stringify(parts), identify(parts, key).id)
@@ -60,6 +62,11 @@ export async function erase<Tx>(
   }
   if (matches !== undefined) await eraseMessages(erasing, new Matcher(matches, engine))
   await erasing.forgetActs()
+  for await (const error of erasing.auditedErrors()) {
+    if (!mayBeSelected(error, id, parts, matches !== undefined)) continue
+    erasing.leave(leftAudit())
+    break
+  }
   return erasing.report
 }
 
@@ -72,7 +79,7 @@ function checked(reference: EraseReference): {
   if (scope === undefined ? key !== undefined || (messages ?? id) === undefined : id !== undefined) {
     throw new TypeError('once.admin.erase needs scope, messages or both; key needs scope, and id takes its place')
   }
-  if (id !== undefined) checkId(id)
+  if (id !== undefined && id !== AUDIT_ID) checkId(id)
   const matches = messages === undefined ? undefined : checkMatches(messages)
   if (scope === undefined) return { parts: undefined, matches }
   const parts = scopeParts(scope)
@@ -96,6 +103,28 @@ async function eraseId(erasing: Erasing, id: string): Promise<void> {
   for await (const stream of erasing.streams({ scopeStart: STREAMS, first: id, last: id })) {
     if (stream.scope !== OWN_STREAM) await erasing.stream(id)
   }
+}
+
+/** Looks first, so that a role which does not own the table is refused only if there are texts. */
+async function eraseAudit(erasing: Erasing): Promise<void> {
+  for await (const _ of erasing.auditedErrors()) return await erasing.eraseAuditedErrors()
+}
+
+/** A message has left nothing to compare, and a purged operation has no scope. */
+function mayBeSelected(
+  { operationId, scope }: AuditedError,
+  id: string | undefined,
+  parts: readonly string[] | undefined,
+  hasMatches: boolean,
+): boolean {
+  if (operationId === undefined) return hasMatches
+  if (operationId === id || (hasMatches && (scope?.startsWith(LISTENER_JOBS) ?? true))) return true
+  if (parts === undefined) return false
+  // With `key`, the scope of a webhook's event may have further parts in between, and a job of `accept` lacks the route.
+  const its = scope === undefined ? parts : (JSON.parse(scope) as string[])
+  return (isAcceptedJob(its.at(-1)) ? its.slice(0, -1) : its).every(
+    (part, at) => part === (parts[at] ?? part) || isSender(part),
+  )
 }
 
 async function eraseMessages<Tx>(erasing: Erasing, matcher: Matcher<Tx>): Promise<void> {

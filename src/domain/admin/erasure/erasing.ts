@@ -6,6 +6,7 @@
 
 import type { Act } from '../../../contracts/store/act.ts'
 import type {
+  AuditedError,
   ErasePage,
   Eraser,
   FinishedPlace,
@@ -83,6 +84,14 @@ export class Erasing {
 
   async forgetActs(): Promise<void> {
     if (this.#act !== undefined && !this.#isStopped) await this.#eraser.search?.forgetActs()
+  }
+
+  async eraseAuditedErrors(): Promise<void> {
+    if (this.#act !== undefined && !this.#isStopped) await this.#eraser.auditedErrors?.erase(this.#act)
+  }
+
+  auditedErrors(): AsyncIterable<AuditedError> {
+    return this.#rows((page) => this.#eraser.auditedErrors?.find(page))
   }
 
   async *messages(place: MessagePlace): AsyncIterable<readonly StoredMessage[]> {

@@ -1,6 +1,7 @@
 /**
  * Key: the records that belong to one scope and key. Besides the operation itself, these are the later runs of a `latest` job, the
- * permit of an expired key, and a webhook's records under the parts that the route adds to its scope.
+ * permit of an expired key, the jobs that a request has accepted, and a webhook's records under the parts that the route adds to
+ * its scope.
  *
  * Two customers may use the same key. So a record in a longer scope is only erased if it is the one webhook event with this id.
  *
@@ -9,6 +10,7 @@
 
 import type { EraseSearch, StoredOperation } from '../../../contracts/store/eraser.ts'
 import { isRunOf, runIdsOf } from '../../../contracts/store/job-replace.ts'
+import { isAcceptedJob, readRequestId } from '../../job/accepted.ts'
 import { permitIdOf } from '../../operation/expired/permit.ts'
 import { identify } from '../../operation/identity.ts'
 import type { Erasing } from './erasing.ts'
@@ -56,10 +58,35 @@ export async function eraseKey(
     if (isMeant) await erasing.operation(found)
     else if (!found.isErased) erasing.leave(leftOperation(found.id, 'ambiguous'))
   }
+  if (!isWebhook) await eraseAccepted(erasing, parts, id, new Set(longer.map((found) => found.id)))
+}
+
+/** The scope of a request is its tenant and its route, or only the tenant with `uniqueWithin: 'tenant'`. */
+async function eraseAccepted(
+  erasing: Erasing,
+  parts: readonly string[],
+  id: string,
+  longerIds: ReadonlySet<string>,
+): Promise<void> {
+  const scopeStart = `${JSON.stringify(parts.slice(0, Math.max(1, parts.length - 1))).slice(0, -1)},`
+  for await (const job of erasing.found({ scopeStart, withContent: true })) {
+    const its = partsOf(job)
+    if (!isAcceptedJob(its.at(-1))) continue
+    const requestId = readRequestId(job.digests)
+    if (requestId === id) await erasing.operation(job)
+    else if (longerIds.has(requestId ?? '')) erasing.leave(leftOperation(job.id, 'ambiguous'))
+    else if (
+      requestId === undefined &&
+      job.hasData &&
+      its.slice(0, -1).every((part, at) => part === (parts[at] ?? part))
+    ) {
+      erasing.leave(leftOperation(job.id, 'unmatched'))
+    }
+  }
 }
 
 const isOfKey = (id: string, keyId: string): boolean => isRunOf(id, keyId) || id === permitIdOf(keyId)
-const isSender = (part: string): boolean => SENDER.test(part)
+export const isSender = (part: string): boolean => SENDER.test(part)
 const partsOf = ({ scope }: StoredOperation): string[] => JSON.parse(scope) as string[]
 
 /** The scope of an event, also for its parked job. */

@@ -11,7 +11,7 @@ type Doubt = 'ambiguous' | 'unmatched'
 
 /** Something that keeps its data. Take the next step, and erase again. */
 export interface NotErased {
-  readonly of: 'operation' | 'outbox' | 'inbox' | 'stream'
+  readonly of: 'operation' | 'outbox' | 'inbox' | 'stream' | 'audit'
   /** As `list` shows it. */
   readonly id: string
   /** docs/operate/stored-data.md explains each reason. */
@@ -20,11 +20,17 @@ export interface NotErased {
   readonly next?: string
 }
 
+/** The `id` that selects the error texts in the audit. */
+export const AUDIT_ID = 'audit'
+
 const EXPIRES = 'otherwise the first `purge` after its retention removes it'
 
 export function leftOperation(id: string, reason: OperationLeft | Doubt): NotErased {
-  const end = `\`resolve ${id} --not-applied --final\``
-  const ifTheirs = `if \`show ${id}\` proves it the customer's, \`erase --id ${id}\``
+  // NOT_APPLIED invites the caller to use a new key, which would repeat a call that is done.
+  const end =
+    `\`resolve ${id} --found RESULT --final\` if a step of it has taken effect, ` +
+    `and only otherwise with \`resolve ${id} --not-applied --final\``
+  const ifTheirs = `if \`show ${id} --data\` proves it the customer's, \`erase --id ${id}\``
   const next = {
     processing: `wait for its worker or caller; if none will continue it, \`finish\` it, or end it with ${end}`,
     unknown: `check its call at the provider, then \`resolve ${id} --effect NAME\` with --found or --not-applied`,
@@ -41,6 +47,14 @@ export function leftOperation(id: string, reason: OperationLeft | Doubt): NotEra
 export function leftStream(id: string): NotErased {
   const next = `when the stream is no longer needed, \`erase --id ${id}\`; its next chunk fails with ERASED`
   return { of: 'stream', id, reason: 'position', next }
+}
+
+/** One entry stands for all texts, because most of them do not show whose they are. */
+export function leftAudit(): NotErased {
+  const next =
+    'a release before 0.3.0 copied error texts into the audit; to remove those of all customers, connect as the owner of the ' +
+    `tables and \`erase --id ${AUDIT_ID}\``
+  return { of: 'audit', id: AUDIT_ID, reason: 'unmatched', next }
 }
 
 /** @param doubt - Why it is not known whether the message is the customer's. */

@@ -16,7 +16,7 @@ import type { Store } from '../../../contracts/store/store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../../encryption/text.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
-import { stepPlace } from '../../job/encrypted.ts'
+import { outcomePlace, payloadPlace, stepPlace } from '../../job/encrypted.ts'
 import { pathOf } from '../../job/step/failure-rows.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
@@ -29,7 +29,7 @@ export type ShowReference = OperationReference | { readonly providerKey: string 
 
 export interface ShowOptions {
   /**
-   * Includes the requests and results of steps, which may contain personal data. With `encryption` of createOnce they are
+   * Includes the payload or outcome, and the requests and results of steps, which may contain personal data. With `encryption` of createOnce they are
    * decrypted, which needs their key; other encrypted ones stay so. Default false.
    */
   readonly data?: boolean | undefined
@@ -59,6 +59,10 @@ export interface ShownOperation {
   readonly state: 'succeeded' | 'rejected' | JobRecord['state']
   /** The thing that it creates: from `resource()`, a route's reference, or the member `resource` of its result. */
   readonly resource?: string | undefined
+  /** JSON text, with the option `data`: the key and payload of an unfinished job. */
+  readonly payload?: string | undefined
+  /** JSON text, with the option `data`. Of a request, it is not the response. */
+  readonly outcome?: string | undefined
   /** Null if the operation has its outcome. */
   readonly unfinished: Pick<
     JobRecord,
@@ -91,6 +95,7 @@ export async function show(
     key: 'key' in reference ? reference.key : keyInPayload(job?.payload ?? null),
     state: record.state,
     ...(resource === undefined ? {} : { resource }),
+    ...(data ? dataOf(job, record, id, ring) : {}),
     unfinished: job === undefined ? null : progressOf(job),
     steps: pathOf(data ? steps.map((step) => opened(step, id, ring)) : steps).steps.map((step) =>
       shownStep(step, data),
@@ -123,6 +128,18 @@ function resourceOf(
   }
 }
 
+/** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
+function dataOf(
+  job: JobRecord | undefined,
+  record: object,
+  id: string,
+  ring: KeyRing | undefined,
+): Pick<ShownOperation, 'payload' | 'outcome'> {
+  const { outcome = null } = record as Partial<EncodedOutcome>
+  if (job === undefined) return { outcome: openedText(outcome, outcomePlace(id), ring) ?? undefined }
+  return { payload: openedText(job.payload, payloadPlace(job.kind ?? '', job.scope), ring) ?? undefined }
+}
+
 function progressOf(job: JobRecord): ShownOperation['unfinished'] {
   const { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason } = job
   return { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason }
@@ -131,9 +148,13 @@ function progressOf(job: JobRecord): ShownOperation['unfinished'] {
 /** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
 function opened(step: StepRecord, id: string, ring: KeyRing | undefined): StepRecord {
   const open = (part: 'result' | 'request', text: string | null) =>
-    isEncrypted(text) && isEncryptedEverywhere(text) ? decryptText(text, stepPlace(part, id, step.name), ring) : text
+    openedText(text, stepPlace(part, id, step.name), ring)
   const effect = step.effect && { ...step.effect, request: open('request', step.effect.request) ?? 'null' }
   return { ...step, result: open('result', step.result), effect }
+}
+
+function openedText(text: string | null, place: string, ring: KeyRing | undefined): string | null {
+  return isEncrypted(text) && isEncryptedEverywhere(text) ? decryptText(text, place, ring) : text
 }
 
 function shownStep({ name, type, state, result, effect }: StepRecord, withData: boolean): ShownStep {

@@ -16,6 +16,7 @@ import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgStatement } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { auditedErrors } from './audit.ts'
 import { statements } from './eraser.sql.ts'
 import { eraseSearch, FIRST_ID, LAST_ID } from './search.ts'
 
@@ -58,6 +59,7 @@ export function eraser<C extends PgClient>(connections: Connections<C>, settings
 
   return {
     search: eraseSearch(runner, settings.schema),
+    auditedErrors: auditedErrors(connections, settings),
     async operations({ scope, id, limit, after }, act) {
       const ids = { first: after ?? id ?? FIRST_ID, last: id ?? LAST_ID, after: after ?? null }
       const statement = sql.operations({ ...ids, scope, limit, actor: act?.actor ?? null, reason: act?.reason ?? null })

@@ -39,7 +39,7 @@ function valuesOf({ scopeStart, first = FIRST_ID, last = LAST_ID, limit, after }
   return { scopeStart, first: after ?? first, last, limit, after: after ?? null }
 }
 
-function foundIn<One>(rows: readonly Row[], { limit }: ErasePage, convert: (row: Row) => One): Found<One> {
+export function foundIn<One>(rows: readonly Row[], { limit }: ErasePage, convert: (row: Row) => One): Found<One> {
   const last = rows.at(-1)
   const after = last !== undefined && Number(last['seen']) === limit ? String(last['id']) : undefined
   return { found: rows.filter((row) => row['is_found'] === true).map(convert), after }

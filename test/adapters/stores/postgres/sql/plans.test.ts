@@ -57,8 +57,8 @@ test('every statement reaches its tables by the recorded indexes', async () => {
   const client = await filledDatabase()
   const lines: string[] = []
   for (const { label, text } of [...sqlFiles().values()].flat()) {
-    // A block of PL/pgSQL has no plan.
-    if (text.startsWith('do ')) continue
+    // A block of PL/pgSQL and a change of a table have no plan.
+    if (/^(do|alter) /.test(text)) continue
     const plan = await planOf(client, { label, text })
     lines.push(`${label}: ${[...new Set(shapeOf(plan))].sort().join(', ') || 'no table'}\n`)
   }
