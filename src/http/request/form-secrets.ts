@@ -44,7 +44,9 @@ export function hasSecretMember(json: unknown, ignored: readonly string[]): bool
         // The patterns are not evaluated, so a member counts as ignored under any parent.
         if (!ignored.some((path) => `.${path}`.endsWith(`.${own}`))) members.push([`${name} ${own}`, member])
       }
-    } else if (typeof value !== 'boolean' && isSecret({ kind: 'text', name, value: String(value ?? '') })) return true
+    } else if (typeof value === 'string' || typeof value === 'number') {
+      if (isSecret({ kind: 'text', name, value: String(value) })) return true
+    }
   }
   return false
 }

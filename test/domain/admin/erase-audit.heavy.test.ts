@@ -15,11 +15,12 @@ const AUDIT = { id: 'audit' }
 
 /** Each test has its own database, because the audit cannot be emptied. */
 async function shop() {
-  const { url, drop } = await migratedDatabase()
+  const database = await migratedDatabase()
+  const { url } = database
   const pool = new pg.Pool({ connectionString: url })
   onTestFinished(async () => {
     await pool.end()
-    await drop()
+    await database.drop()
   })
   const once = createOnce({ store: postgres(pool), quiet: true })
   const audited = (act: string, subject: string, detail: object) =>
