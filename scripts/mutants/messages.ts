@@ -283,6 +283,14 @@ export const messageMutants: readonly Mutant[] = [
       'I15: after crashes, each row is settled before the next one is sent',
     ],
   }),
+  ...inFile('src/domain/relay/passing.ts', {
+    'silent-backlog-read-before-other-topics': [
+      'this.#isDue = isCut && !hasPassed',
+      'this.#isDue = false',
+      'test/domain/relay/topic-pace.test.ts',
+      'B45: two reads find a message behind thousands that are being parked',
+    ],
+  }),
   ...inFile('src/domain/relay/outage.ts', {
     'bad-message-taken-for-a-bad-connection': [
       'return this.#disconnects > FLAPS_MAX',

@@ -117,6 +117,7 @@ export interface NextRead {
   readonly inFlight: readonly number[]
   readonly limit: number
   readonly bytesMax: number
+  readonly pastTopics?: readonly string[] | undefined
 }
 
 /** A message that the broker did not accept, and that is to be parked. */
@@ -226,8 +227,17 @@ export interface OutboxStore {
   /**
    * Pending rows of a lane, always from the lowest seq, without those in flight. Never from a position: a lower seq
    * may commit later (B37). At most `limit` rows and `bytesMax` bytes of payload, but at least one row if there is one.
+   *
+   * @param pastTopics - Leaves out the rows of these topics, and every later row of their keys (I8). Such a read may
+   *   end early. If a store ignores this, their backlog delays other topics.
    */
-  read(lane: number, inFlight: readonly number[], limit: number, bytesMax: number): Promise<ReadResult>
+  read(
+    lane: number,
+    inFlight: readonly number[],
+    limit: number,
+    bytesMax: number,
+    pastTopics?: readonly string[],
+  ): Promise<ReadResult>
 
   /** Removes confirmed rows, or moves them to the history. `progress`: deaths are forgotten. */
   settle(

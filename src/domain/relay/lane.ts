@@ -26,6 +26,7 @@ import type { Flight } from './flight.ts'
 import type { RelaySettings } from './options.ts'
 import { Outage } from './outage.ts'
 import { OwnLease } from './own-lease.ts'
+import { Passing } from './passing.ts'
 import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
 import { Sender } from './sender.ts'
 import { Window } from './window.ts'
@@ -34,8 +35,6 @@ import { Window } from './window.ts'
 const SETTLE_MAX = 5_000
 /** A confirmed row waits this long for others to share its statement. Milliseconds. */
 const SETTLE_DELAY_MS = 50
-/** With this many stopped keys or skipped rows in memory, no new rows are read. */
-const WAITING_MAX = 100_000
 
 /** Normally the next turn begins at once. `pass`: the step found nothing to do, so this turn goes on. */
 type StepEnd = void | 'pass' | 'sleep'
@@ -126,6 +125,7 @@ export class Lane {
   readonly #aside: AsideRows
   readonly #atMostOnce: AtMostOnceRows
   readonly #readLimit: ReadLimit
+  readonly #passing: Passing
   readonly #wake = new Wake()
   #stopAt: number | undefined
   #keyMissing: OnceError | undefined
@@ -151,6 +151,7 @@ export class Lane {
     this.#aside = new AsideRows(settings, this.#own, this.#window)
     this.#atMostOnce = new AtMostOnceRows(settings, this.#own, publisher, this.#wake)
     this.#readLimit = new ReadLimit(settings.batchMax)
+    this.#passing = new Passing(this.#window)
   }
 
   /** Call after a commit, or after a change of the broker connection. */
@@ -235,8 +236,8 @@ export class Lane {
   }
 
   get #shouldRead(): boolean {
-    const { mayHaveMore, ahead, flights, bytes, stopped, skipped } = this.#window
-    if (!mayHaveMore || stopped.size + skipped >= WAITING_MAX || !this.#atMostOnce.hasRoom) return false
+    const { mayHaveMore, ahead, flights, bytes } = this.#window
+    if (!mayHaveMore || !this.#passing.mayRead || !this.#atMostOnce.hasRoom) return false
     if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
     return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
   }
@@ -250,13 +251,15 @@ export class Lane {
   async #read(): Promise<void> {
     const { store, emit } = this.#settings
     const started = performance.now()
-    const { inFlight, limit, bytesMax } = this.#beginRead()
-    const result = await store.read(this.lease.lane, inFlight, limit, bytesMax)
-    const ms = performance.now() - started
-    if (this.#readLimit.took(ms)) emit({ event: 'slowRead', lane: this.lease.lane, ms: Math.round(ms) })
+    const reading = this.#beginRead()
+    const { inFlight, limit, bytesMax, pastTopics } = reading
+    const result = await store.read(this.lease.lane, inFlight, limit, bytesMax, pastTopics)
+    const ms = Math.round(performance.now() - started)
+    const isPlain = pastTopics === undefined
+    if (isPlain && this.#readLimit.took(ms)) emit({ event: 'slowRead', lane: this.lease.lane, ms })
     this.#readsSlowly = false
-    if (result.rows.length > 0) this.#take(result, limit)
-    else if (this.#own.aloneLeft > 0 && this.#window.isEmpty) {
+    this.#take(result, reading)
+    if (isPlain && result.rows.length === 0 && this.#own.aloneLeft > 0 && this.#window.isEmpty) {
       // No row is left that could have crashed an owner.
       this.#own.aloneLeft = 0
       await this.#renew(true)
@@ -267,11 +270,16 @@ export class Lane {
     // Cleared before the read, so that a ring during the read is not lost.
     this.#window.mayHaveMore = false
     const room = Math.max(1, this.#settings.bytesMax - this.#window.bytes)
-    return { inFlight: this.#atMostOnce.heldWith(this.#window.held()), limit: this.#readLimit.rows, bytesMax: room }
+    const inFlight = this.#atMostOnce.heldWith(this.#window.held())
+    const pastTopics = this.#passing.topics
+    // Other topics wait while a page is parked, so it does not grow.
+    const mayBeParked = pastTopics === undefined && this.#window.heldUpTopics.length > 0
+    return { inFlight, limit: mayBeParked ? this.#settings.batchMax : this.#readLimit.rows, bytesMax: room, pastTopics }
   }
 
-  #take({ rows, durable, more }: ReadResult, limit: number): void {
-    this.#window.mayHaveMore ||= rows.length >= limit || more === true
+  #take({ rows, durable, more }: ReadResult, { limit, pastTopics }: NextRead): void {
+    const isCut = rows.length >= limit || more === true
+    if (this.#passing.hasRead(pastTopics !== undefined, isCut)) this.#window.mayHaveMore = true
     if (rows.length === 0) return
     refuseLocked(rows)
     this.#idlePolls = 0
@@ -304,7 +312,7 @@ export class Lane {
     const result = await store.settleAndRead(this.lease, leaseMs, batch, { history, progress: true }, reading)
     if (!this.#own.answered(result.kind, at)) return
     this.#settled(batch)
-    this.#take(result, reading.limit)
+    this.#take(result, reading)
     this.#readsSlowly = performance.now() - at > SLOW_READ_MS || this.#readLimit.isRaised
   }
 

@@ -49,6 +49,10 @@ export class SilentTopics {
     return topic.waits >= WAITS_MAX
   }
 
+  get names(): string[] {
+    return [...this.#topics.keys()].filter((name) => this.has(name))
+  }
+
   has(name: string): boolean {
     return (this.#topics.get(name)?.waits ?? 0) >= WAITS_MAX
   }

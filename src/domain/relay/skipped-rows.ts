@@ -21,6 +21,10 @@ export class SkippedRows {
     return this.#size
   }
 
+  get topics(): Iterable<string> {
+    return this.#byTopic.keys()
+  }
+
   /** The topic for which an earlier row of the key was skipped. Later rows must be skipped with it (I8). */
   topicOf(orderingKey: string | null): string | undefined {
     return this.#size === 0 ? undefined : this.#topicByKey.get(orderingKey)

@@ -103,8 +103,14 @@ export class Window {
     return this.#ahead.bytes + this.#flightBytes
   }
 
-  get skipped(): number {
-    return this.#skipped.size
+  /** Stopped keys and skipped rows. */
+  get waiting(): number {
+    return this.stopped.size + this.#skipped.size
+  }
+
+  /** The topics whose rows would be skipped or parked if they were read now. */
+  get heldUpTopics(): string[] {
+    return [...this.#skipped.topics, ...this.#silent.names]
   }
 
   /** When `sendable` will skip rows that it has kept, unless an answer comes first. */

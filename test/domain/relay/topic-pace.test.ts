@@ -1,4 +1,4 @@
-/** A queue that does not answer. The time-out is so long that no test meets it. */
+/** A queue that does not answer. The time-out is so long that a test meets it only on purpose. */
 import { expect, onTestFinished, test } from 'vitest'
 import type { Broker, PublishResult } from '../../../src/contracts/broker/contract.ts'
 import { type Message, toRow } from '../../../src/domain/outbox/message.ts'
@@ -46,6 +46,9 @@ async function relayOn(
   await relay.start()
   return {
     sent,
+    refuse: () => {
+      for (const settled of unanswered?.splice(0) ?? []) settled({ kind: 'refused', reason: 'not confirmed in time' })
+    },
     resume: async () => {
       for (const settled of unanswered ?? []) settled(CONFIRMED)
       unanswered = undefined
@@ -73,6 +76,53 @@ test.each([
     )
   },
 )
+
+/** Commits a message of another topic after the first read for which `isDue` holds. @returns the reads until one returns it. */
+function readsUntilLate({ outbox }: MemoryStore, isDue: (reads: number) => boolean): Promise<number> {
+  const read = outbox.read.bind(outbox)
+  let reads = 0
+  let committedAfter: number | undefined
+  return new Promise((resolve) => {
+    outbox.read = async (...given) => {
+      const result = await read(...given)
+      reads += 1
+      if (committedAfter === undefined && isDue(reads)) {
+        committedAfter = reads
+        outbox.insert([toRow({ topic: 'late', payload: 0 }, outboxLimits())])
+        outbox.bell.ring()
+      }
+      if (result.rows.some(({ topic }) => topic === 'late')) resolve(reads - (committedAfter ?? 0))
+      return result
+    }
+  })
+}
+
+test.each([
+  { count: 20, after: 1 },
+  { count: 3_000, after: 1 },
+  { count: 3_000, after: 6 },
+])(
+  'B45: two reads find a message behind $count that are being skipped, from read $after on',
+  async ({ count, after }) => {
+    const store = storeWith(silent(count))
+    const reads = readsUntilLate(store, (done) => done === after)
+    await relayOn(store)
+    expect(await reads).toBeLessThanOrEqual(2)
+  },
+)
+
+test('B45: two reads find a message behind thousands that are being parked', async () => {
+  const store = storeWith([...silent(8), { topic: 'healthy', payload: 0 }, ...silent(3_000)])
+  let hasTimedOut = false
+  const reads = readsUntilLate(store, () => hasTimedOut)
+  const { sent, refuse } = await relayOn(store, { burstMax: 8, publishTimeoutMs: 50 })
+  await until('a later message is sent', () => sent.includes('healthy 0'))
+  const timeoutAt = performance.now() + 50
+  await until('the time is over', () => performance.now() > timeoutAt)
+  refuse()
+  hasTimedOut = true
+  expect(await reads).toBeLessThanOrEqual(2)
+})
 
 test('I8: a row waits for a skipped one of its key, also if its own topic answers', async () => {
   const later = [

@@ -109,9 +109,21 @@ export class MemoryOutbox implements OutboxStore {
     this.ownership.ask(owner, waitMs)
   }
 
-  async read(lane: number, inFlight: readonly number[], limit: number, bytesMax: number): Promise<ReadResult> {
+  async read(
+    lane: number,
+    inFlight: readonly number[],
+    limit: number,
+    bytesMax: number,
+    pastTopics: readonly string[] = [],
+  ): Promise<ReadResult> {
     const sent = new Set(inFlight)
-    const rows = bySeq(this.#pending).filter((row) => row.lane === lane && !sent.has(row.seq))
+    const leftKeys = new Set<string | null>()
+    const rows = bySeq(this.#pending).filter((row) => {
+      if (row.lane !== lane) return false
+      const isLeftOut = pastTopics.includes(row.topic) || leftKeys.has(row.orderingKey)
+      if (isLeftOut && row.orderingKey !== null) leftKeys.add(row.orderingKey)
+      return !isLeftOut && !sent.has(row.seq)
+    })
     return { rows: upTo(rows, limit, bytesMax), durable: true }
   }
 
@@ -131,11 +143,11 @@ export class MemoryOutbox implements OutboxStore {
     leaseMs: number,
     seqs: readonly number[],
     options: { readonly history: boolean; readonly progress: boolean },
-    { inFlight, limit, bytesMax }: NextRead,
+    { inFlight, limit, bytesMax, pastTopics }: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }> {
     const kind = await this.settle(lease, leaseMs, seqs, options)
     if (kind === 'lost') return { kind, rows: [], durable: true }
-    return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax)) }
+    return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax, pastTopics)) }
   }
 
   async stoppedKeys(

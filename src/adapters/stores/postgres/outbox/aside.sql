@@ -22,17 +22,16 @@ with held as (
   join held on held.lane = quarantine.lane
   where quarantine.stops_key and quarantine.ordering_key is not null
   group by quarantine.ordering_key
+), stopped as (
+  select either.ordering_key, pg_catalog.min(either.seq) as seq,
+    pg_catalog.min(either.seq) filter (where either.waits) as waiting_seq
+  from (
+    select ordering_key, seq, next_at is null as waits from head union all select ordering_key, seq, false from blocker
+  ) either
+  group by either.ordering_key
 ), made_due as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
-  where parked.lane = :lane::smallint and parked.seq = any(array(
-    select head.seq from head
-    where head.next_at is null
-      and not exists (select 1 from blocker where blocker.ordering_key = head.ordering_key and blocker.seq < head.seq)
-  ))
-), stopped as (
-  select either.ordering_key, pg_catalog.min(either.seq) as seq
-  from (select ordering_key, seq from head union all select ordering_key, seq from blocker) either
-  group by either.ordering_key
+  where parked.lane = :lane::smallint and parked.seq = any(array(select seq from stopped where seq = waiting_seq))
 )
 select
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
@@ -43,38 +42,35 @@ left join stopped on true;
 
 -- name: outbox.park
 -- A failed row is still in the outbox after its first attempt, and already parked after a later one.
+-- Its failure is found by position: a join with the arrays may run as a nested loop, 0.3 s for 1,000 rows.
 with held as (
   update :schema.outbox_lane
   set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
   where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
     and lease_until > pg_catalog.clock_timestamp()
   returning lane
-), failure as (
-  select * from rows from (
-    pg_catalog.unnest(:seqs::bigint[]), pg_catalog.unnest(:reasons::text[]), pg_catalog.unnest(:errors::text[]),
-    pg_catalog.unnest(:delaysMs::bigint[]), pg_catalog.unnest(:counts::int[])
-  ) as failure(seq, reason, error, delay_ms, counts)
 ), deleted as (
   delete from :schema.outbox using held
   where outbox.lane = :lane::smallint and outbox.seq = any(:seqs::bigint[])
-  returning outbox.*
+  returning outbox.*, pg_catalog.array_position(:seqs::bigint[], outbox.seq) as place
 ), inserted as (
   insert into :schema.outbox_parked
     (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
     attempts, next_at, reason, last_error)
-  select lane, deleted.seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
-    failure.counts, pg_catalog.clock_timestamp() + failure.delay_ms::bigint * interval '1 millisecond',
-    failure.reason, failure.error
+  select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
+    (:counts::int[])[place], pg_catalog.clock_timestamp() + (:delaysMs::bigint[])[place] * interval '1 millisecond',
+    (:reasons::text[])[place], (:errors::text[])[place]
   from deleted
-  join failure on failure.seq = deleted.seq
 ), updated as (
   update :schema.outbox_parked parked
-  set attempts = parked.attempts + failure.counts,
-    next_at = pg_catalog.clock_timestamp() + failure.delay_ms::bigint * interval '1 millisecond',
-    reason = failure.reason,
-    last_error = failure.error
-  from held, failure
-  where parked.lane = :lane::smallint and parked.seq = any(:seqs::bigint[]) and parked.seq = failure.seq
+  set (attempts, next_at, reason, last_error) = (
+    select parked.attempts + (:counts::int[])[place],
+      pg_catalog.clock_timestamp() + (:delaysMs::bigint[])[place] * interval '1 millisecond',
+      (:reasons::text[])[place], (:errors::text[])[place]
+    from pg_catalog.array_position(:seqs::bigint[], parked.seq) place
+  )
+  from held
+  where parked.lane = :lane::smallint and parked.seq = any(:seqs::bigint[])
 )
 select (select pg_catalog.count(*) from held)::int as held,
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
@@ -104,10 +100,11 @@ select (select pg_catalog.count(*) from held)::int as held,
 
 -- name: outbox.due
 -- Only the lowest row of a key can be due (SC28). The outer join returns `next_in_ms` even if no row is.
+-- An index can use the clock only through a subquery. `is true` keeps a condition from attracting the primary key.
 select page.*, (
   select pg_catalog.ceil(pg_catalog.date_part('epoch', pg_catalog.min(next_at) - pg_catalog.clock_timestamp()) * 1000)::bigint
   from :schema.outbox_parked
-  where lane = :lane::smallint and next_at > pg_catalog.clock_timestamp()
+  where lane = :lane::smallint and next_at > (select pg_catalog.clock_timestamp())
 )::text as next_in_ms
 from (select 1) one
 left join (
@@ -121,7 +118,7 @@ left join (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
       attempts, next_at as due
     from :schema.outbox_parked parked
-    where lane = :lane::smallint and next_at <= pg_catalog.clock_timestamp()
+    where lane = :lane::smallint and next_at <= (select pg_catalog.clock_timestamp())
       and not seq <@ :inFlight::pg_catalog.int8multirange
       and not exists (
         select 1 from :schema.outbox_parked earlier
@@ -131,7 +128,8 @@ left join (
       and not exists (
         select 1 from :schema.outbox_quarantine quarantine
         where quarantine.lane = parked.lane and quarantine.ordering_key = parked.ordering_key
-          and quarantine.stops_key and quarantine.seq < parked.seq
+          and quarantine.stops_key and (quarantine.seq < parked.seq) is true
+        offset 0
       )
     order by next_at, seq
     limit :limit::int

@@ -39,6 +39,8 @@ limit :limit::int;
 -- Locks the lanes first, so that no statement of their owners runs in between. A quarantined row whose key is stopped
 -- is parked, which keeps the order of the key; any other returns to the outbox. A parked row becomes due.
 -- The audit is never erased, so it gets no error text.
+-- `is true` keeps the lane out of the index conditions: with old statistics the planner would walk that lane instead of
+-- searching the ids.
 with chosen as (
   select lane, id from :schema.outbox_quarantine where id = any(:ids::uuid[])
   union all
@@ -51,10 +53,11 @@ with chosen as (
   for update
 ), deleted as (
   delete from :schema.outbox_quarantine quarantine using lanes
-  where quarantine.lane = lanes.lane and quarantine.id = any(:ids::uuid[])
+  where (quarantine.lane = lanes.lane) is true and quarantine.id = any(:ids::uuid[])
   returning quarantine.*, quarantine.stops_key or exists (
     select 1 from :schema.outbox_parked parked
     where parked.lane = quarantine.lane and parked.ordering_key = quarantine.ordering_key
+    offset 0
   ) as aside
 ), remembered as (
   insert into :schema.undo (act, subject, former)
@@ -77,15 +80,18 @@ with chosen as (
   where not aside
 ), made_due as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp(), attempts = 0, reason = 'redriven'
-  from lanes, :schema.outbox_parked former
-  where parked.lane = lanes.lane and parked.id = any(:ids::uuid[])
-    and former.lane = parked.lane and former.seq = parked.seq
+  from lanes
+  where (parked.lane = lanes.lane) is true and parked.id = any(:ids::uuid[])
     and (parked.reason <> 'redriven' or parked.next_at > pg_catalog.clock_timestamp())
-  returning parked.id, former.attempts, former.reason
+  returning parked.id, parked.lane, parked.seq
 ), redriven as (
   select id, attempts, reason from deleted
   union all
-  select id, attempts, reason from made_due
+  select made_due.id, former.attempts, former.reason
+  from made_due, lateral (
+    select attempts, reason from :schema.outbox_parked
+    where id = made_due.id and ((lane, seq) = (made_due.lane, made_due.seq)) is true offset 0
+  ) former
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'outbox.redrive', redriven.id::text, :reason::text,

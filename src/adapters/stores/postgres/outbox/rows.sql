@@ -53,6 +53,45 @@ from (
 where running <= :bytesMax::bigint or running = pg_catalog.octet_length(payload)
 order by summed.seq;
 
+-- name: outbox.read_past
+-- Leaves out `topics` and the later rows of their keys; it looks past 10,000 of the latter. Keys are looked up in objects:
+-- no index has them, and the planner may run a join or `not in` as a scan for each row.
+with other as materialized (
+  select seq, ordering_key from :schema.outbox
+  where lane = :lane::smallint and topic <> all(:topics::text[]) and not seq <@ :inFlight::pg_catalog.int8multirange
+  order by lane, seq
+  limit :limit::int + 10000
+), keyed as (
+  select pg_catalog.max(seq) as last, pg_catalog.jsonb_object_agg(ordering_key, true) as keys
+  from other where ordering_key is not null
+), blocker as (
+  select ordering_key, pg_catalog.min(seq) as seq from :schema.outbox
+  where lane = :lane::smallint and seq < (select last from keyed)
+    and topic = any(:topics::text[]) and (select keys from keyed) ? ordering_key
+  group by ordering_key
+), free as (
+  select seq from other
+  where (seq > ((select pg_catalog.jsonb_object_agg(ordering_key, seq) from blocker) -> ordering_key)::bigint) is not true
+  order by seq
+  limit :limit::int
+)
+select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
+  nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
+  pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
+  payload, total > :bytesMax::bigint as more,
+  (select :schema.log_is_flushed()) as durable
+from (
+  select pending.*, pg_catalog.sum(pg_catalog.octet_length(payload)) over (order by seq) as running,
+    pg_catalog.sum(pg_catalog.octet_length(payload)) over () as total
+  from (
+    select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
+    from :schema.outbox
+    where lane = :lane::smallint and seq = any(array(select seq from free))
+  ) pending
+) summed
+where running <= :bytesMax::bigint or running = pg_catalog.octet_length(payload)
+order by summed.seq;
+
 -- name: outbox.settle
 with held as (
   update :schema.outbox_lane

@@ -117,8 +117,19 @@ export class PostgresOutbox implements OutboxStore {
     await this.#runner.ask(this.#sql.ask({ owner, waitMs }), 'asking for an outbox lane')
   }
 
-  async read(lane: number, inFlight: readonly number[], limit: number, bytesMax: number): Promise<ReadResult> {
+  async read(
+    lane: number,
+    inFlight: readonly number[],
+    limit: number,
+    bytesMax: number,
+    pastTopics?: readonly string[],
+  ): Promise<ReadResult> {
     const doing = `reading outbox lane ${lane}`
+    if (pastTopics !== undefined) {
+      const statement = this.#sql.readPast({ lane, inFlight: ranges(inFlight), limit, bytesMax, topics: pastTopics })
+      const { rows } = await this.#runner.ask(statement, doing)
+      return { ...readResult(rows, lane), more: rows[0]?.['more'] === true }
+    }
     const left = this.#largeReads.get(lane) ?? 0
     if (left === 0) {
       const rowBytesMax = Math.max(1, Math.floor(bytesMax / limit))
@@ -152,12 +163,12 @@ export class PostgresOutbox implements OutboxStore {
     leaseMs: number,
     seqs: readonly number[],
     options: { readonly history: boolean; readonly progress: boolean },
-    { inFlight, limit, bytesMax }: NextRead,
+    { inFlight, limit, bytesMax, pastTopics }: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }> {
-    if ((this.#largeReads.get(lease.lane) ?? 0) > 0) {
+    if (pastTopics !== undefined || (this.#largeReads.get(lease.lane) ?? 0) > 0) {
       const kind = await this.settle(lease, leaseMs, seqs, options)
       if (kind === 'lost') return { kind, rows: [], durable: true }
-      return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax)) }
+      return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax, pastTopics)) }
     }
     const statement = options.history ? this.#sql.settleToHistoryAndRead : this.#sql.settleAndRead
     const rowBytesMax = Math.max(1, Math.floor(bytesMax / limit))

@@ -65,7 +65,7 @@ test('every statement reaches its tables by the recorded indexes', async () => {
   await expect(lines.sort().join('')).toMatchFileSnapshot('./plans.txt')
 })
 
-const QUEUES = ['outbox', 'outbox_parked', 'inbox', 'inbox_waiting']
+const QUEUES = ['outbox', 'outbox_parked', 'outbox_quarantine', 'inbox', 'inbox_waiting']
 /** The first column of an index, and one that selects few rows. */
 const NARROW = /^\(id = |^\(\((lane|consumer) = .*\((seq|ordering_key) = /
 
@@ -73,7 +73,9 @@ const NARROW = /^\(id = |^\(\((lane|consumer) = .*\((seq|ordering_key) = /
 function wideReads(node: PlanNode): string[] {
   const { 'Node Type': type, 'Relation Name': table = '', 'Index Name': index, 'Index Cond': condition = '' } = node
   const isOurs =
-    index === undefined ? type === 'Seq Scan' && QUEUES.includes(table) : /^(in|out)box_(?!lane|quar)/.test(index)
+    index === undefined
+      ? type === 'Seq Scan' && QUEUES.includes(table)
+      : /^(outbox_(?!lane)|inbox_(?!quar))/.test(index)
   return [...(isOurs && !NARROW.test(condition) ? [index ?? table] : []), ...(node.Plans ?? []).flatMap(wideReads)]
 }
 
@@ -98,13 +100,14 @@ test('statements of outbox and inbox find their rows by key, also after an ANALY
       "inbox.list_waiting": "inbox_waiting_oldest",
       "outbox.due": "outbox_parked_due, outbox_parked_due",
       "outbox.lanes": "outbox_pkey",
-      "outbox.pending": "outbox_parked_pkey, outbox_parked_pkey, outbox_pkey, outbox_pkey",
+      "outbox.pending": "outbox_parked_pkey, outbox_parked_pkey, outbox_pkey, outbox_pkey, outbox_quarantine_age",
+      "outbox.quarantined": "outbox_quarantine",
       "outbox.read": "outbox_pkey",
       "outbox.read_large": "outbox_pkey",
-      "outbox.redrive": "outbox_parked_pkey",
+      "outbox.read_past": "outbox_pkey, outbox_pkey",
       "outbox.settle_and_read": "outbox_pkey",
       "outbox.settle_to_history_and_read": "outbox_pkey",
-      "outbox.stopped_keys": "outbox_parked_key",
+      "outbox.stopped_keys": "outbox_parked_key, outbox_quarantine_stops",
     }
   `)
 })
