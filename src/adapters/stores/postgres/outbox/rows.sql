@@ -58,7 +58,7 @@ order by summed.seq;
 -- no index has them, and the planner may run a join or `not in` as a scan for each row.
 with other as materialized (
   select seq, ordering_key from :schema.outbox
-  where lane = :lane::smallint and topic <> all(:topics::text[]) and not seq <@ :inFlight::pg_catalog.int8multirange
+  where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange and topic <> all(:topics::text[])
   order by lane, seq
   limit :limit::int + 10000
 ), keyed as (
