@@ -118,7 +118,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorFacts>> = {
     false,
     true,
     'The operation never took effect. This was proven and is final.',
-    'If the work is still wanted, start it again with a new key.',
+    'If the work is still wanted, start it again with a new key; that repeats any steps that had finished.',
   ),
   RESULT_UNAVAILABLE: facts(
     409,
