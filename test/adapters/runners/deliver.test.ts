@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import { deliver } from '../../../src/adapters/runners/delivery/deliver.ts'
 import { guarded } from '../../../src/adapters/runners/delivery/options.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, found, type Op } from '../../../src/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
+import { Booking, isTaken } from '../../domain/job/step/failures.cases.ts'
 
 interface Order {
   readonly order: string
@@ -61,4 +63,14 @@ test('R64, R16: a job that is enqueued again may differ in an ignored member, an
   expect(await send({ order: 'o-9', cents: 1, at: 1 })).toEqual({ kind: 'done', replayed: false, result: 36 })
   expect(await send({ order: 'o-9', cents: 1, at: 2 })).toEqual({ kind: 'done', replayed: true, result: 36 })
   expect(await send({ order: 'o-9', cents: 2, at: 2 })).toMatchObject({ kind: 'poison' })
+})
+
+test('I12: a job that has refunded after a failed step gets that failure again at its next delivery', async () => {
+  const booking = new Booking(memory() as Store<unknown>)
+  const delivery = () =>
+    deliver(booking.once, guarded('test', options, facts), booking.refunding(isTaken), { order: 'o-3' }, { waitMs: 0 })
+  await expect(delivery()).rejects.toThrow('stands for a crash')
+  booking.free()
+  expect(await delivery()).toEqual({ kind: 'done', replayed: false, result: 'refunded' })
+  expect(booking.done).toEqual(['refund'])
 })

@@ -1,11 +1,13 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { outside } from '../../../src/adapters/stores/postgres/index.ts'
+import { outside, postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
 import { currentOutbox, type JobMessage } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { advance } from '../../support/tables.ts'
+import { Booking, isTaken } from '../job/step/failures.cases.ts'
 import { scene, writes } from './scene.ts'
 
 const { pool, once, warnings, listen, add, seen } = await scene()
@@ -156,6 +158,25 @@ describe('delivery', () => {
     await listeners.drain()
     expect((await once.admin.quarantined()).inbox).toHaveLength(1)
     expect(warnings[0]?.message).toContain('jobPayloadBytesMax')
+  })
+
+  test('I12: a job that has refunded after a failed step continues without that step', async () => {
+    const booking = new Booking(postgres(pool) as Store<unknown>)
+    const book = booking.refunding(isTaken)
+    let ended: string | undefined
+    const job = once.define('book', {
+      async handler(op) {
+        // Free before the first attempt has ended, so the second one cannot come earlier.
+        ended = await book(op).finally(() => booking.free())
+      },
+    })
+    await listen({ seats: { topics: ['placed'], job, pollMs: 20 } })
+    await add('placed', [1])
+    await eventually('the job has ended', async () => {
+      await pool.query("update effectively_once.operation set due_at = now() where kind = 'book' and due_at > now()")
+      return ended !== undefined
+    })
+    expect([ended, booking.done]).toEqual(['refunded', ['refund']])
   })
 
   test('handle is called as a method of its listener', async () => {
