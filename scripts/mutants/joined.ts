@@ -4,6 +4,14 @@ import { inFile, type Mutant } from './mutant.ts'
 const JOINED = 'test/domain/transaction/joined.test.ts'
 
 export const joinedMutants: readonly Mutant[] = [
+  ...inFile('src/domain/transaction/flow.ts', {
+    'postponed-start-is-lost': [
+      'joined.postponed.length === 0',
+      'joined.postponed.length >= 0',
+      'test/domain/transaction/postponed.heavy.test.ts',
+      'a postponed start answers as any other',
+    ],
+  }),
   ...inFile('src/domain/job/kind.ts', {
     'start-commits-by-itself': [
       'if (!work.open) return startAlone',

@@ -8,6 +8,7 @@ import { type WorkInTransaction, workInTransaction } from '../../domain/transact
 import type { PgClient } from '../stores/postgres/connection/handle.ts'
 import { joinedClient } from '../stores/postgres/guarded/joined-client.ts'
 import { knownPlainPool } from '../stores/postgres/guarded/plain-pool.ts'
+import { hasObstacle } from '../stores/postgres/operation/obstacle.ts'
 import { transactionBehind } from '../stores/postgres/transaction/user-handle.ts'
 import type { LedgerConnection } from './contract.ts'
 
@@ -16,6 +17,18 @@ export function workOn(pool: LedgerConnection): WorkInTransaction | undefined {
   const work = workInTransaction()
   const ofWork = work?.open === true ? transactionBehind(work.tx)?.pool : undefined
   return ofWork !== undefined && ofWork === knownPlainPool(pool) ? work : undefined
+}
+
+/** Whether an open cursor, a role or a read-only mode keeps the ledger from the work's connection. */
+export function isKeptOut(work: WorkInTransaction, schema: string): Promise<boolean> {
+  return hasObstacle(work.tx as PgClient, schema, 'ledger_entry')
+}
+
+export function reportAlone(work: WorkInTransaction): void {
+  work.origin?.reporter.report(
+    'posted-alone',
+    'A ledger entry commits by itself, because its transaction has an open cursor, a role without rights or is read-only. A rollback does not undo it. Post it before or after that part, or in outside() if it must stay',
+  )
 }
 
 export function connectionOf(work: WorkInTransaction): LedgerConnection {

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { joinedOf } from '../../domain/transaction/running.ts'
+import { joinedOf, type WorkInTransaction } from '../../domain/transaction/running.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../shared/identifier.ts'
@@ -20,7 +20,7 @@ import type { PgResult, PgStatement } from '../stores/postgres/connection/handle
 import { owned } from '../stores/postgres/connection/own-types.ts'
 import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/read-committed.ts'
 import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
-import { connectionOf, workOn } from './around.ts'
+import { connectionOf, isKeptOut, reportAlone, workOn } from './around.ts'
 import {
   checkedCurrency,
   checkedMovements,
@@ -90,17 +90,34 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
     return at
   }
 
+  /** Works that have sent an entry. Another connection would miss it, or wait for its locks. */
+  const tied = new WeakSet<object>()
+  const staysOut = async (work: WorkInTransaction) => !tied.has(work) && (await isKeptOut(work, schema))
   const write = <T extends Reversed>(run: (ledger: LedgerInTransaction) => Promise<T>): Promise<T> => {
     const work = workOn(pool)
     if (work === undefined) return again(run, own, afterConflict)
     posting.add(work)
-    const change = { subject: 'A ledger entry', isMade: ({ kind }: T) => kind === 'posted' }
-    return joinedOf(work).run((turn) => run(ledgerOn(connectionOf(work), sql, () => turn)), change)
+    let isAlone = false
+    const change = { subject: 'A ledger entry', isMade: ({ kind }: T) => kind === 'posted' && !isAlone }
+    const post = async (statement: PgStatement) => {
+      isAlone = await staysOut(work)
+      if (isAlone) {
+        posting.delete(work)
+        reportAlone(work)
+        return await query(statement)
+      }
+      for (const works of [posting, tied]) works.add(work)
+      return await connectionOf(work).query(statement)
+    }
+    return joinedOf(work).run((turn) => run(ledgerOn({ query: post }, sql, () => turn)), change)
   }
   const read = <T>(run: (ledger: LedgerInTransaction) => Promise<T>): Promise<T> => {
     const work = workOn(pool)
     if (work === undefined) return run(own)
-    return joinedOf(work).run((turn) => turn.then(() => run(ledgerOn(connectionOf(work), sql, () => turn))))
+    return joinedOf(work).run(async (turn) => {
+      await turn
+      return await run((await staysOut(work)) ? own : ledgerOn(connectionOf(work), sql, () => turn))
+    })
   }
 
   return {

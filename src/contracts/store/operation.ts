@@ -140,8 +140,11 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   usedBeside?(tx: Tx): 'unguarded' | 'second' | undefined
   /** A handle on the transaction of a database library, for the methods below; undefined for any other object. */
   handleOf?(tx: unknown): Tx | undefined
-  /** The handle for a call that joins the work with this `tx`, if the store has to order their statements. Default: `tx`. */
-  joinedHandle?(tx: Tx): Tx
+  /**
+   * Runs a call that joins the work with this `tx`. Undefined if the transaction cannot take its write now, for example
+   * beside an open cursor. Default: `write(tx)`.
+   */
+  joined?<T>(tx: Tx, write: (tx: Tx) => Promise<T>): Promise<T | undefined>
   /** Refuses a handle on which no transaction is open: NOT_A_TRANSACTION. */
   assertTransaction(tx: Tx): Promise<void>
   /** Adds messages in the caller's transaction. */

@@ -208,7 +208,7 @@ export function defineKind<Tx, Payload, Result>(
       const call = async (turn: Promise<unknown>) => {
         const start = await prepared(job, startOptions)
         await turn
-        return await (starts.value ?? (await starts.get())).startJoined(start, work.tx as Tx)
+        return await (starts.value ?? (await starts.get())).startJoined(start, work)
       }
       return joinedOf(work).run(call, { subject, isMade: isChange, afterCommit })
     },

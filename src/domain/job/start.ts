@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { NewJob } from '../../contracts/store/job.ts'
 import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-replace.ts'
 import { OTHER_KIND } from '../../fingerprint/difference.ts'
 import { OnceError } from '../../shared/errors.ts'
@@ -13,7 +14,7 @@ import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { refuseOther, reused } from '../operation/operation.ts'
 import { newJob, type Wanted } from '../operation/wanted.ts'
 import { screenKey } from '../operation/weak-key.ts'
-import { workInTransaction } from '../transaction/running.ts'
+import { joinedOf, type WorkInTransaction, workInTransaction } from '../transaction/running.ts'
 import type { LeaseSettings } from './settings.ts'
 
 /**
@@ -56,9 +57,45 @@ export async function startIn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
   return await admitted(start, async (how) => startedOf(await storeIn(start, how, tx)), tx)
 }
 
+/** The newest postponed job of each key, by work. */
+const postponedJobs = /* @__PURE__ */ new WeakMap<object, Map<string, NewJob>>()
+
+/** If the transaction cannot take the job now, it gets the job just before its commit. */
+export async function startJoined<Tx>(start: Start<Tx>, work: WorkInTransaction): Promise<Started> {
+  const { engine, wanted, settings, isOurKey } = start
+  const { operations } = engine.store
+  const tx = work.tx as Tx
+  const write = (on: Tx) => startOn(start, on)
+  const earlier = postponedJobs.get(work)?.get(wanted.attempt.id)
+  // A later start of a postponed key must not overtake the first.
+  const started = earlier === undefined ? await (operations.joined?.(tx, write) ?? write(tx)) : undefined
+  if (started !== undefined) return started
+  if (!isOurKey) await screenKey(engine, wanted.attempt, wanted.key)
+  const answer = await foreseen(start, earlier)
+  if (answer === 'exists') return answer
+  const jobs = postponedJobs.get(work) ?? new Map<string, NewJob>()
+  postponedJobs.set(work, jobs.set(wanted.attempt.id, newJob(engine, wanted, settings.version)))
+  joinedOf(work).postponed.push(() => startOn({ ...start, isOurKey: true }, tx))
+  return answer
+}
+
+/** The answer of a postponed start, read on another connection. If another payload takes the key meanwhile, the work fails. */
+async function foreseen<Tx>({ engine, wanted, how }: Start<Tx>, earlier: NewJob | undefined): Promise<Started> {
+  const { id, fingerprint } = wanted.attempt
+  const record = earlier ?? (await engine.store.operations.lookup(id))
+  if (record === undefined) return 'started'
+  if (how.latest || how.replaceInMs !== undefined) {
+    if (earlier !== undefined) return 'replaced'
+    const job = await engine.store.jobs.find(id)
+    if (job?.state === 'processing' && job.fence === 0n && job.kind === wanted.kind) return 'replaced'
+    if (how.latest) return 'started'
+  }
+  refuseOther(record, fingerprint, engine.secrets)
+  return 'exists'
+}
+
 /** Sends every statement through the work's connection, because the works may hold all connections. */
-export function startJoined<Tx>(start: Start<Tx>, ofWork: Tx): Promise<Started> {
-  const tx = start.engine.store.operations.joinedHandle?.(ofWork) ?? ofWork
+function startOn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
   const storeWith = async (how: StartSettings): Promise<Started> => {
     const changesExisting = how.latest || how.replaceInMs !== undefined
     for (let tries = 1; ; tries++) {

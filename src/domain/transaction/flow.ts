@@ -178,23 +178,33 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
 
   /** 4. Write the record and the messages, and commit. */
   #commit(value: unknown): void {
-    clearTimeout(this.#timer)
     if (this.#phase !== 'open') return
     // The work caught a conflict. Its result may be a reaction to that, and must not become final.
     if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)
     try {
       const record = this.#guard.record(value)
       if (record === DISCARD) return this.#rollBack(this.#whyDiscarded())
-      const rows = this.#outbox.end()
-      const committing = this.#transaction.commit(record, rows)
-      this.#phase = 'committing'
-      committing.then(
-        (kind) => this.#afterCommit(kind, record, rows),
-        (error: unknown) => this.#rollBack(this.#whyNotCommitted(error)),
-      )
+      const joined = this.#running?.joined
+      if (joined === undefined || joined.postponed.length === 0) return this.#write(record)
+      joined
+        .catchUp()
+        .then(() => this.#write(record))
+        .catch((error: unknown) => this.#fail(error))
     } catch (error) {
       this.#fail(error)
     }
+  }
+
+  #write(record: R): void {
+    clearTimeout(this.#timer)
+    if (this.#phase !== 'open') return
+    const rows = this.#outbox.end()
+    const committing = this.#transaction.commit(record, rows)
+    this.#phase = 'committing'
+    committing.then(
+      (kind) => this.#afterCommit(kind, record, rows),
+      (error: unknown) => this.#rollBack(this.#whyNotCommitted(error)),
+    )
   }
 
   #afterCommit(kind: CommitEnd, record: R, rows: readonly OutboxRow[]): void {
@@ -243,7 +253,6 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   }
 
   #fail(error: unknown): void {
-    clearTimeout(this.#timer)
     if (this.#phase === 'open') this.#rollBack(this.#whyFailed(error))
   }
 
@@ -279,6 +288,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
 
   /** Waits for the reason, rolls back, and reports. Reading a thrown value can itself throw (a getter, a proxy). */
   #rollBack(reason: End<V, R> | Promise<End<V, R>>): void {
+    clearTimeout(this.#timer)
     void Promise.resolve(reason)
       .catch((): End<V, R> => ({ kind: 'failed', error: new Error('the handler threw an object that cannot be read') }))
       .then((end) => {

@@ -28,6 +28,8 @@ export interface Change<T> {
 }
 
 export class Joined {
+  /** Writes that the transaction could not take at their call. They are made in this order, before the commit. */
+  readonly postponed: (() => Promise<unknown>)[] = []
   readonly #work: { readonly open: boolean }
   /** Also those of calls that have not ended, because a route does not wait for them before it rolls back. */
   readonly #changes = new Set<Change<never>>()
@@ -78,6 +80,10 @@ export class Joined {
       },
     )
     return answer
+  }
+
+  async catchUp(): Promise<void> {
+    for (const write of this.postponed) await write()
   }
 
   committed(): void {

@@ -27,7 +27,7 @@ interface Running {
   readonly origin?: Origin | undefined
   /** Made by the first call that joins the transaction. */
   joined?: Joined | undefined
-  /** Set if the work is rolled back for good, as after a 4xx. */
+  /** Set if the work is rolled back and does not run again, as after a 4xx. */
   isRefusal?: boolean
   /** Set when the work has thrown or was rolled back. */
   isUndone?: boolean
@@ -127,7 +127,7 @@ export function refuseOwnJob(id: string, kind: string): void {
 
 /**
  * Refuses a step started inside another one of its attempt: when the outer one is stored its function is not called again,
- * and the inner one would be missed for ever.
+ * and the inner one would never run.
  */
 export function refuseNestedStep(attempt: object): void {
   refuseNesting('A step')
@@ -166,7 +166,7 @@ export function reportLateCall(work: WorkInTransaction, subject: string): void {
   if (work.isUndone !== true || work.isRefusal === true) return
   work.origin?.reporter.report(
     'stored-after-rollback',
-    `${subject} was stored after its work had failed, so a retry can store a second one. Await the call, or make it in outside()`,
+    `${subject} was stored after its work had failed, so a retry can store a second one. Await the call. Use outside() only if it must stay after a failure`,
   )
 }
 

@@ -1,6 +1,7 @@
 /** A ledger on the store's plain pool, inside a guarded transaction. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
+import Cursor from 'pg-cursor'
 import { afterAll, expect, test } from 'vitest'
 import { createLedger } from '../../../src/adapters/ledger/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
@@ -48,4 +49,19 @@ test('a work reads its own entries, also as of an instant, and does not wait for
     expect(await ledger.balance('eve', 'EUR')).toBe(1n)
     expect(await ledger.balance('eve', 'EUR', { asOf: recordedAt })).toBe(1n)
   })
+})
+
+test('beside an open cursor an entry commits by itself with a warning, and after the cursor it joins again', async () => {
+  warnings.length = 0
+  await once.transaction(operation(), async ({ tx }) => {
+    const cursor = tx.query(new Cursor('select generate_series(1, 2)'))
+    await cursor.read(1)
+    await credit('kim', 1n)
+    expect(await ledger.balance('kim', 'EUR')).toBe(1n)
+    await cursor.close()
+    await credit('kim', 10n)
+    return rejected('no')
+  })
+  expect(await ledger.balance('kim', 'EUR')).toBe(1n)
+  expect(warnings.filter((warning) => warning.startsWith('A ledger entry commits by itself'))).toHaveLength(1)
 })

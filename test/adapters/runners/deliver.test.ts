@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { deliver } from '../../../src/adapters/runners/delivery/deliver.ts'
 import { guarded } from '../../../src/adapters/runners/delivery/options.ts'
-import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, found, type Op } from '../../../src/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { Booking, isTaken } from '../../domain/job/step/failures.cases.ts'
@@ -66,7 +65,7 @@ test('R64, R16: a job that is enqueued again may differ in an ignored member, an
 })
 
 test('I12: a job that has refunded after a failed step gets that failure again at its next delivery', async () => {
-  const booking = new Booking(memory() as Store<unknown>)
+  const booking = new Booking(memory())
   const delivery = () =>
     deliver(booking.once, guarded('test', options, facts), booking.refunding(isTaken), { order: 'o-3' }, { waitMs: 0 })
   await expect(delivery()).rejects.toThrow('stands for a crash')

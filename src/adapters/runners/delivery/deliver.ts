@@ -71,7 +71,7 @@ const ATOMIC_TIMEOUT = { min: 100, default: 30_000, max: 3_600_000 }
 const RUN_TIMEOUT = { min: 100, default: 3_600_000, max: 86_400_000 }
 
 /**
- * A runner that was started in a request calls in that request's context for ever. While the request's work is open the context
+ * A runner that was started in a request makes all its calls in that request's context. While the request's work is open the context
  * stays, because the caller may be that work itself, which is refused.
  */
 export function deliver<Tx, Job>(...given: Parameters<typeof deliverHere<Tx, Job>>): Promise<Delivered> {

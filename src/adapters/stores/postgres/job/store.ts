@@ -50,6 +50,7 @@ import { inYourTransaction, requireTransaction } from '../transaction/transactio
 import * as effects from './effects.sql.ts'
 import { FrozenSteps } from './frozen-steps.ts'
 import { Group } from './group.ts'
+import { jobsIn } from './in-transaction.ts'
 import { type InsertAnswer, JobInserts } from './inserts.ts'
 import * as leases from './leases.sql.ts'
 import { PostgresJobOperator } from './operator.ts'
@@ -140,7 +141,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   enqueueIn(tx: C, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
-    return this.#askIn(tx, this.#sql.enqueueIn, this.#unclaimed(job, delayMs), 'starting a job')
+    return this.#askIn(tx, this.#sql.enqueueIn, this.#unclaimed(job, delayMs, tx), 'starting a job')
   }
 
   replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
@@ -148,7 +149,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   replaceIn(tx: C, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
-    return this.#askIn(tx, this.#sql.replace, this.#unclaimed(job, delayMs), 'replacing a job')
+    return this.#askIn(tx, this.#sql.replace, this.#unclaimed(job, delayMs, tx), 'replacing a job')
   }
 
   latest(job: NewJob, delayMs: number): Promise<LatestAnswer> {
@@ -263,8 +264,9 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return fencedAnswer(await this.#runner.write(this.#sql.release(values), 'giving an operation back'))
   }
 
-  #unclaimed(job: NewJob, delayMs: number | null): JobValues {
-    return jobValues(job, this.#locks.keyOf(job.id), 0, delayMs)
+  /** @param tx - Not for `latest`, whose jobs have no common primary key and need the lock. */
+  #unclaimed(job: NewJob, delayMs: number | null, tx?: C): JobValues {
+    return jobValues(job, this.#locks.keyOf(jobsIn(tx)?.lockedFor(job.id) ?? job.id), 0, delayMs)
   }
 
   async #ask<V, Answer>(sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
@@ -277,7 +279,9 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     let answer: unknown
     try {
       // The driver may have queued a ROLLBACK before our statement, which would then commit by itself (B43).
-      const transactionId = String((await tx.query(owned(this.#sql.transactionId()))).rows[0]?.['xid'])
+      const known: { transactionId?: string | undefined } = jobsIn(tx) ?? {}
+      known.transactionId ??= String((await tx.query(owned(this.#sql.transactionId()))).rows[0]?.['xid'])
+      const { transactionId } = known
       answer = (await tx.query(owned(sql({ ...values, transactionId })))).rows[0]?.['answer']
     } catch (error) {
       throw inYourTransaction(error, doing, this.#settings)

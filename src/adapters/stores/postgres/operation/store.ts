@@ -24,6 +24,7 @@ import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch } from '../../../../contracts/store/retention.ts'
 import type { OperationVerdict } from '../../../../contracts/store/transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
+import { FirstUse } from '../../../../shared/first-use.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
@@ -34,7 +35,6 @@ import { owned } from '../connection/own-types.ts'
 import { repeated } from '../connection/run.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
-import { joinedClient } from '../guarded/joined-client.ts'
 import { libraryClient } from '../libraries/transaction.ts'
 import { outboxInsert } from '../outbox/insert.ts'
 import { PostgresRetention } from '../retention/batch.ts'
@@ -51,6 +51,8 @@ import { verifyCommit } from './verify-commit.ts'
 type OperationGuard = PostgresGuard<OperationVerdict, NewRecord | undefined>
 
 const FINALIZE_WAIT_MS = 2_000
+
+const obstacles = /* @__PURE__ */ new FirstUse(() => import('./obstacle.ts'))
 
 const VERDICTS: Readonly<Record<string, Exclude<OperationVerdict, 'claimed'>>> = {
   EO001: 'busy',
@@ -191,8 +193,8 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     return libraryClient(tx, this.#settings.schema.replaceAll('"', '')) as C | undefined
   }
 
-  joinedHandle(tx: C): C {
-    return joinedClient(tx)
+  async joined<T>(tx: C, write: (tx: C) => Promise<T>): Promise<T | undefined> {
+    return await (obstacles.value ?? (await obstacles.get())).joined(tx, this.#settings.schema, write)
   }
 
   assertTransaction(tx: C): Promise<void> {

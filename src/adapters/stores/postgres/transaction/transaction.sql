@@ -21,3 +21,13 @@ select pg_catalog.pg_current_xact_id_if_assigned()::text as xid;
 -- columns: pid
 -- Differs from the id that was announced at connect if a pooler is in between.
 select pg_catalog.pg_backend_pid() as pid;
+
+-- name: transaction.may_write
+-- prepared: no
+-- Reads the catalog by oid, because a name in a forbidden schema raises an error. A missing table gives null.
+select pg_catalog.current_setting('transaction_read_only') = 'on' as read_only, (
+  select pg_catalog.has_schema_privilege(relnamespace, 'usage') and pg_catalog.has_table_privilege(pg_class.oid, 'insert')
+  from pg_catalog.pg_class
+  join pg_catalog.pg_namespace on pg_namespace.oid = relnamespace
+  where nspname = :schemaName::name and relname = :tableName::name
+) as allowed;

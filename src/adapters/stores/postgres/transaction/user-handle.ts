@@ -8,7 +8,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { observed } from '../../../../shared/forgotten.ts'
 import { RELEASE } from '../../../../shared/process-wide.ts'
 import { usedLate } from '../../../../shared/used-late.ts'
-import { textOf } from '../connection/call.ts'
+import { finished, type Submittable, textOf } from '../connection/call.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { isSubmittable } from '../connection/wire/wire.ts'
@@ -33,6 +33,10 @@ export interface HandledTransaction {
   readonly written: Written
   /** The application has sent a statement of its own on `tx`. */
   readonly isUsedDirectly: boolean
+  /** Counts those statements. */
+  readonly directStatements: number
+  /** Query objects that have not ended. Later statements wait for them. */
+  readonly openCursors: number
   sessions: SessionUse | undefined
   /** Set once a client of the pool changes its role. Our statements on `tx` then go through it. */
   underOwnRole: ((send: () => unknown) => Promise<unknown>) | undefined
@@ -86,7 +90,8 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   readonly pool: object
   readonly written: Written = new Written()
   statements = 0
-  isUsedDirectly = false
+  directStatements = 0
+  openCursors = 0
   sessions: SessionUse | undefined
   underOwnRole: HandledTransaction['underOwnRole']
   usedBeside: HandledTransaction['usedBeside']
@@ -117,6 +122,10 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   /** The deadlock or serialization failure that ended the transaction, even if the work caught it. */
   get conflict(): unknown {
     return this.#keptConflict ?? this.#conflict
+  }
+
+  get isUsedDirectly(): boolean {
+    return this.directStatements > 0
   }
 
   get isCutOff(): boolean {
@@ -168,7 +177,7 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   }
 
   readonly #query = (...args: unknown[]): unknown => {
-    if (!textOf(args).startsWith(OWN_STATEMENT)) this.isUsedDirectly = true
+    if (!textOf(args).startsWith(OWN_STATEMENT)) this.directStatements += 1
     else if (this.underOwnRole !== undefined) return this.underOwnRole(() => this.query(args))
     return this.query(args)
   }
@@ -186,7 +195,16 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
     }
     this.statements += 1
     this.written.note(textOf(args))
+    if (isSubmittable(args[0])) this.#watch(args[0] as Submittable)
     return this.#sender.send(args)
+  }
+
+  #watch(cursor: Submittable): void {
+    this.openCursors += 1
+    const close = () => {
+      this.openCursors -= 1
+    }
+    finished(cursor, () => cursor).then(close, close)
   }
 
   /** The traps of the proxy. */

@@ -1,0 +1,144 @@
+/** `kind.start` in a work whose transaction cannot take a write at that moment. */
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
+import Cursor from 'pg-cursor'
+import { afterAll, describe, expect, test } from 'vitest'
+import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { KEY_LOCKS_MAX } from '../../../src/adapters/stores/postgres/job/in-transaction.ts'
+import { outside, rejected } from '../../../src/index.ts'
+import { migratedDatabase } from '../../support/database.ts'
+import { keyOf } from '../../support/scenes/card.ts'
+import { FAILED, fresh, shopOn } from './joined-claims.ts'
+
+const database = await migratedDatabase()
+const plain = new pg.Pool({ connectionString: database.url })
+const guarded = guardedPool(new pg.Pool({ connectionString: database.url }))
+const role = `tenant_${randomUUID().slice(0, 8)}`
+await plain.query(`create role ${role}`)
+afterAll(async () => {
+  await plain.query(`drop role ${role}`)
+  await Promise.all([plain.end(), guarded.end()])
+  await database.drop()
+})
+
+type Client = Pick<pg.PoolClient, 'query'>
+type Obstacle = <T>(client: Client, call: () => Promise<T>) => Promise<T>
+
+const between =
+  (before: string, after: string): Obstacle =>
+  async (client, call) => {
+    await client.query(before).catch(() => {})
+    const result = await call()
+    await client.query(after)
+    return result
+  }
+
+const besideCursor: Obstacle = async (client, call) => {
+  const cursor = client.query(new Cursor('select generate_series(1, 2)'))
+  await cursor.read(1)
+  const result = await call()
+  await cursor.close()
+  return result
+}
+
+const ON_TX: Record<string, Obstacle> = {
+  'beside an open cursor': besideCursor,
+  'under a role without rights': between(`set role ${role}`, 'reset role'),
+  'with an empty search_path': between("set search_path = ''", 'reset search_path'),
+  'in a read-only part': between('savepoint part; set transaction read only', 'release part'),
+  'in a failed part': between('savepoint part; select 1 / 0', 'rollback to part'),
+}
+
+const onClient =
+  (obstacle: Obstacle): Obstacle =>
+  async (_tx, call) => {
+    const client = await guarded.connect()
+    return await obstacle(client, call).finally(() => client.release())
+  }
+
+const ON_POOL: Record<string, Obstacle> = {
+  'beside a cursor of a client': onClient(besideCursor),
+  'in a read-only transaction of a client': onClient(between('begin read only', 'commit')),
+  'under the role of a client': onClient(between(`set role ${role}`, 'reset role')),
+  'under a role of pool.query': (_tx, call) => between(`set role ${role}`, 'reset role')(guarded, call),
+}
+
+describe.for([
+  ['plain', plain, ON_TX],
+  ['guarded', guarded, ON_POOL],
+] as const)('on a %s pool', ([, pool, obstacles]) => {
+  for (const [where, obstacle] of Object.entries(obstacles)) {
+    test(`a start ${where} commits or rolls back with the work`, async () => {
+      const { once, pay, job, payments } = shopOn(postgres(pool))
+      const order = (key: string) =>
+        once.transaction(fresh(), async ({ tx }) => {
+          const started = await obstacle(tx, () => pay.start(job(key)))
+          if (key === 'failed') throw FAILED
+          return started
+        })
+      await expect(order('failed')).rejects.toBe(FAILED)
+      expect((await order('committed')).value).toBe('started')
+      expect(await payments()).toEqual(['committed'])
+    })
+  }
+})
+
+const keys = { current: 'k1', keys: { k1: keyOf(1) } }
+test.for([{}, { encryption: keys, secrets: keys }])('a postponed start answers as any other (%#)', async (options) => {
+  const { once, pay, job, payments } = shopOn(postgres(plain), options)
+  const starts = (key: string) => [
+    pay.start(job(key)),
+    pay.start(job(key, 'other')).catch(({ code }) => code),
+    pay.start(job(key, 'second'), { whenExists: 'replace' }),
+    pay.start(job(key, 'second')),
+    pay.start(job(key, 'third'), { whenExists: 'latest' }),
+  ]
+  await pay.start(job('old'))
+  const { value } = await once.transaction(fresh(), async ({ tx }) => {
+    const answers = await besideCursor(tx, () => Promise.all([...starts('new'), ...starts('old')]))
+    return [...answers, await pay.start(job('new', 'last'), { whenExists: 'replace' })]
+  })
+  const later = ['IDEMPOTENCY_KEY_REUSED', 'replaced', 'exists', 'replaced']
+  expect(value).toEqual(['started', ...later, 'exists', ...later, 'replaced'])
+  expect(await payments()).toEqual(['last', 'third'])
+})
+
+test('the work fails if another payload has taken the key of its postponed start', async () => {
+  const { once, pay, job, payments } = shopOn(postgres(plain))
+  const failing = once.transaction(fresh(), async ({ tx }) => {
+    await besideCursor(tx, () => pay.start(job('a', 'mine')))
+    await outside(() => pay.start(job('a', 'theirs')))
+  })
+  await expect(failing).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
+  expect(await payments()).toEqual(['theirs'])
+})
+
+test('a start after a failed statement hides no refusal, and a warning names its job', async () => {
+  const { once, pay, job, payments, warned } = shopOn(postgres(plain))
+  const { state } = await once.transaction(fresh(), async ({ tx }) => {
+    await tx.query('select 1 / 0').catch(() => pay.start(job('a')))
+    return rejected('no')
+  })
+  expect([state, await payments(), warned('dropped-with-refusal').length]).toEqual(['rejected', [], 1])
+})
+
+test('a duplicate does not get past its start', async () => {
+  const { once, pay, job } = shopOn(postgres(plain))
+  const operation = fresh()
+  let passed = 0
+  const order = () => once.transaction(operation, () => pay.start(job('a')).then(() => ++passed))
+  await order()
+  expect([(await order()).replayed, passed]).toEqual([true, 1])
+})
+
+test('the locks of a work do not grow with its starts, and a repeated key is still found', async () => {
+  const { once, pay, job } = shopOn(postgres(plain))
+  const last = `order ${KEY_LOCKS_MAX + 50}`
+  await once.transaction(fresh(), async ({ tx }) => {
+    for (let n = 1; n <= KEY_LOCKS_MAX + 50; n++) await pay.start(job(`order ${n}`))
+    const locks = await tx.query("select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()")
+    expect(locks.rowCount).toBeLessThan(KEY_LOCKS_MAX + 10)
+    expect(await pay.start(job(last))).toBe('exists')
+  })
+  expect(await pay.start(job(last))).toBe('exists')
+})
