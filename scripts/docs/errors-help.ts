@@ -68,7 +68,7 @@ the customer could be charged twice. [Effects](guides/effects.md) shows how \`re
   NOT_APPLIED: `
 **Cause.** An operator resolved the whole operation as not applied.
 
-**What to do.** If the work is still wanted, start it with a new key. The old key gives this error until it expires.`,
+**What to do.** If the work is still wanted, start it with a new key; that repeats any finished steps. The old key gives this error until it expires.`,
 
   RESULT_UNAVAILABLE: `
 **Cause.** The operation took place, but there is no result to return:
