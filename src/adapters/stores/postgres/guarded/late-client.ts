@@ -5,13 +5,14 @@
  * @module
  */
 
-import type { OnceError } from '../../../../shared/errors.ts'
+import { OnceError } from '../../../../shared/errors.ts'
 import { handled } from '../../../../shared/forgotten.ts'
-import { emptyResult, queryOn, textOf } from '../connection/call.ts'
+import { emptyResult, queryOn, textOf, valuesOf } from '../connection/call.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { transactionAct } from '../transaction/transaction-control.ts'
 import { refused } from '../transaction/user-handle.ts'
 import { discardInParts } from './adapted.ts'
+import { catalogOf } from './catalog.ts'
 import type { PlainPool } from './plain-pool.ts'
 import type { Session } from './session.ts'
 import { leavesForeignState } from './sessions.ts'
@@ -19,12 +20,15 @@ import { settingChanges } from './setting-changes.ts'
 import type { SharedTransaction } from './shared-transaction.ts'
 
 const CLEAN_UP = /^\s*(reset|discard|deallocate)\b[^;]*;?\s*$/i
+const ONLY_SETS = /^\s*(?:set|call|select)\b(?![\s\S]*\bfrom\b)/i
 
 export class LateClient {
   readonly #shared: SharedTransaction
   readonly #plain: PlainPool
   readonly #session: Session
   #client: Promise<PgClient> | undefined
+  /** It has got the work's own connection. */
+  #isAtHome = false
   /** Settles when the latest call has reached the driver. An application may release a client without waiting for its RESET. */
   #latest: Promise<unknown>
 
@@ -42,7 +46,7 @@ export class LateClient {
 
   /** A query object, such as a cursor. */
   submit(args: readonly unknown[]): void {
-    this.#inOrder(async () => void queryOn(await this.#connected(), args)).catch((error: OnceError) =>
+    this.#inOrder(async () => void queryOn(await this.#connectedFor(args), args)).catch((error: OnceError) =>
       refused(args, error),
     )
   }
@@ -64,7 +68,7 @@ export class LateClient {
       return { answer: emptyResult(cleanUp.toUpperCase()) }
     }
     try {
-      const client = await this.#connected()
+      const client = await this.#connectedFor(args)
       this.#shared.note(args)
       return { answer: handled(queryOn(client, args)) }
     } catch (error) {
@@ -74,8 +78,23 @@ export class LateClient {
     }
   }
 
+  /** On another connection, a setting that was not seen would have the value of an earlier request. Cleaning up is harmless. */
+  async #connectedFor(args: readonly unknown[]): Promise<PgClient> {
+    const client = await this.#connected()
+    if (this.#isAtHome || !this.#session.mayHaveUnseen) return client
+    const text = textOf(args)
+    const changes = settingChanges(text, valuesOf(args), catalogOf(this.#plain).setters, false)
+    if (CLEAN_UP.test(text) || (changes.length > 0 && ONLY_SETS.test(text))) return client
+    throw new OnceError(
+      'NOT_A_TRANSACTION',
+      'A query was not sent: its request has ended, and its client has a setting with a computed name, which another connection lacks',
+      { hint: 'Send the query before the response, or on a new client.' },
+    )
+  }
+
   #connected(): Promise<PgClient> {
     this.#client ??= this.#shared.late(async () => {
+      this.#isAtHome = this.#shared.sessions.isKeptFor(this.#session)
       const client = this.#shared.sessions.claim(this.#session) ?? (await this.#plain.connect())
       try {
         // Also on the work's connection, where the RESET of another client may have removed them.

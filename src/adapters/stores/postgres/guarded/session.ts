@@ -30,6 +30,8 @@ export class Session {
   readonly pool: object | undefined
   /** It has made a temporary table or a prepared statement. */
   hasObjects = false
+  /** It has made a setting whose name is computed, which `continueOn` may miss. */
+  mayHaveUnseen = false
   locals: Locals = NO_LOCALS
   /** The values that the server does not have now: the work's while this session is swapped in, and otherwise its own. */
   #other: Values = new Map()
@@ -66,7 +68,8 @@ export class Session {
 
   /** Reads the settings that a statement is about to change. */
   async remember(tx: Queries, given: readonly NamedChange[]): Promise<void> {
-    const changes = given.flatMap((change) => (change.name === ALL ? this.#allReset() : change))
+    const changes = this.#spelledOut(given)
+    this.mayHaveUnseen ||= changes.some(({ isGuess, isLocal }) => isGuess === true && !isLocal)
     const values = await read(tx, new Set(changes.map(({ name }) => name)))
     const locals = new Map(this.locals)
     for (const { name, isLocal } of changes) {
@@ -106,13 +109,18 @@ export class Session {
 
   /** Follows a RESET after the work that had no connection to run on. */
   reset(changes: readonly NamedChange[]): void {
-    for (const { name } of changes.flatMap((change) => (change.name === ALL ? this.#allReset() : change))) {
+    for (const { name } of this.#spelledOut(changes)) {
       this.#made.delete(name)
       this.#kept.delete(name)
     }
   }
 
+  #spelledOut(changes: readonly NamedChange[]): readonly NamedChange[] {
+    return changes.flatMap((change) => (change.name === ALL ? this.#allReset() : change))
+  }
+
   #allReset(): readonly NamedChange[] {
+    this.mayHaveUnseen = false
     const own = [...new Set([...this.#other.keys(), ...this.#made.keys()])].filter((name) => !IDENTITY.includes(name))
     return [
       ...own.map((name) => ({ name, isLocal: false })),

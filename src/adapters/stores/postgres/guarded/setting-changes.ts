@@ -7,6 +7,8 @@
  * @module
  */
 
+import { mayWrite } from '../transaction/written.ts'
+
 export interface SettingChange {
   /** In lower case, or `ALL`. Undefined if it is computed. */
   readonly name: string | undefined
@@ -17,9 +19,11 @@ export interface SettingChange {
 export interface NamedChange {
   readonly name: string
   readonly isLocal: boolean
+  /** The real name is computed, and may be another one. */
+  readonly isGuess?: boolean
 }
 
-/** By the name of a function, in lower case. */
+/** By the name of a function, in lower case. The empty name stands for all triggers. */
 export type Setters = ReadonlyMap<string, readonly SettingChange[]>
 
 /** The name in RESET ALL. */
@@ -59,10 +63,18 @@ export function settingChanges(
   isInTransaction: boolean,
 ): readonly NamedChange[] {
   const called = setters.size === 0 ? NONE : (text.match(CALL) ?? NONE)
-  if (called.length === 0 && !MAYBE.test(text)) return NONE
-  return [...called.flatMap((name) => setters.get(name.toLowerCase()) ?? NONE), ...writtenChanges(text, values)]
-    .flatMap(({ name, isLocal = isInTransaction }) =>
-      (name === undefined ? guessedNames(text, values) : [name]).map((each) => ({ name: each, isLocal })),
+  // Local settings of triggers are common, and following them would cost round trips for each write.
+  const fired = setters.has('') && mayWrite(text) ? (setters.get('') ?? NONE).filter(({ isLocal }) => !isLocal) : NONE
+  if (called.length + fired.length === 0 && !MAYBE.test(text)) return NONE
+  return [
+    ...fired,
+    ...called.flatMap((name) => setters.get(name.toLowerCase()) ?? NONE),
+    ...writtenChanges(text, values),
+  ]
+    .flatMap(({ name, isLocal = isInTransaction }): readonly NamedChange[] =>
+      name === undefined
+        ? guessedNames(text, values).map((each) => ({ name: each, isLocal, isGuess: true }))
+        : [{ name, isLocal }],
     )
     .filter(({ name }) => !OF_TRANSACTION.test(name))
 }

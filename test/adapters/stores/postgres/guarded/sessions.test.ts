@@ -143,6 +143,33 @@ test('a client keeps its tenant on another connection, also if an earlier reques
   expect(tenants).toEqual(['north', 'north'])
 })
 
+test.for([
+  ['a trigger', 'insert into logins values ($1)', 'south'],
+  ['a computed name', "select set_config('app' || chr(46) || 'tenant', $1, false)", 'NOT_A_TRANSACTION'],
+])(
+  'after a 4xx, a client that set its tenant by %s never reads as an earlier tenant',
+  async ([, text = '', expected]) => {
+    const { pool, route } = scene({ max: 1 })
+    await pool.query(`create table if not exists logins (tenant text);
+    create or replace function log_in() returns trigger language plpgsql as $$ begin
+      perform set_config('app.tenant', new.tenant, false); return new; end $$;
+    create or replace trigger log_in before insert on logins for each row execute function log_in()`)
+    await pool.query(text, ['north'])
+    let late = Promise.resolve('')
+    const post = await route(async (_req, res) => {
+      const client = await pool.connect()
+      await client.query(text, ['south'])
+      late = new Promise((resolve) => res.once('finish', resolve)).then(async () => {
+        const tenant = await tenantOn(client).catch(({ code }: { code: string }) => code)
+        await client.query('reset app.tenant').finally(() => client.release())
+        return tenant
+      })
+      res.status(422).end()
+    })
+    expect([await post(), await late, await tenantOn(pool)]).toEqual([422, expected, ''])
+  },
+)
+
 test('two clients and pool.query each have their own tenant, and release(true) leaves none behind', async () => {
   const { pool, once, north } = scene({ max: 1 })
   const { value } = await once.transaction(operation(), async () => {
