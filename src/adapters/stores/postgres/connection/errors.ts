@@ -135,7 +135,8 @@ function missingRights(error: unknown, place: Place): OnceError {
   ]
   // Every role may call functions, unless an administrator has changed that default.
   if (/\bfunction\b/.test(words)) grants.push(`GRANT EXECUTE ON ALL FUNCTIONS IN ${schema} ${to}`)
-  return refusedRole(error, 'use', place, `Run as the owner of the tables: ${grants.join(' ')}`)
+  const afterRole = 'After SET ROLE on tx, send RESET ROLE before the work ends.'
+  return refusedRole(error, 'use', place, `${afterRole} Otherwise run as the owner of the tables: ${grants.join(' ')}`)
 }
 
 /** The error for a role that may not create or change our tables. */
