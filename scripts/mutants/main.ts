@@ -14,8 +14,8 @@ import type { Mutant } from './mutant.ts'
 import { runTests } from './run-tests.ts'
 import { Tree } from './tree.ts'
 
-const MUTANT_MS_MAX = 60_000
-const UNBROKEN_MS_MAX = 180_000
+/** Only a test that hangs meets it. A broken one may fail by its own time-out, and a busy machine takes many times longer. */
+const RUN_MS_MAX = 180_000
 
 const { values: asked } = parseArgs({
   options: { only: { type: 'string' }, sample: { type: 'string' }, workers: { type: 'string', default: '2' } },
@@ -65,7 +65,7 @@ async function checkUnbroken(): Promise<ReadonlyMap<Mutant, Judged>> {
   await inTurn(files, async (file, tree) => {
     const mutants = chosen.filter(({ test }) => test.file === file)
     const names = mutants.map(({ test }) => test.name)
-    const bounds = { postgresUrl: postgres.url, boundMs: UNBROKEN_MS_MAX, bail: false }
+    const bounds = { postgresUrl: postgres.url, boundMs: RUN_MS_MAX, bail: false }
     const { passed, failed, error } = await runTests(tree.root, file, names, bounds)
     for (const mutant of mutants) {
       const { name } = mutant.test
@@ -92,7 +92,7 @@ async function judge(mutant: Mutant, tree: Tree): Promise<Judged> {
   }
   try {
     const { file, name } = mutant.test
-    const bounds = { postgresUrl: postgres.url, boundMs: MUTANT_MS_MAX, bail: true }
+    const bounds = { postgresUrl: postgres.url, boundMs: RUN_MS_MAX, bail: true }
     const { failed, error } = await runTests(tree.root, file, [name], bounds)
     return { killed: failed.length > 0, why: error ?? 'its test passes' }
   } finally {
