@@ -94,7 +94,10 @@ export default {
       severity: 'error',
       comment: 'each adapter can be read, tested and removed alone',
       from: { path: '^src/adapters/(stores|brokers|frameworks|runners)/([^/]+)/' },
-      to: { path: '^src/adapters/(stores|brokers|frameworks|runners)/', pathNot: '^src/adapters/$1/($2|delivery)/' },
+      to: {
+        path: '^src/adapters/(stores|brokers|frameworks|runners)/',
+        pathNot: '^src/adapters/$1/($2|delivery|kit)/',
+      },
     },
     {
       name: 'no-vendor',

@@ -10,6 +10,9 @@ writeSqlModules()
 /** Tests that need an installed program or take long. */
 const HEAVY = 'test/**/*.heavy.test.ts'
 
+/** Faults and second clients that only `npm run check:release` tries. */
+const RELEASE = 'test/**/*.release.test.ts'
+
 /** Each project starts it for itself: at the top it would start once more, for no test. */
 const SERVER = 'test/support/global-setup.ts'
 
@@ -39,7 +42,7 @@ const config: ViteUserConfig = defineConfig({
         test: {
           name: 'quick',
           include: ['test/**/*.test.ts'],
-          exclude: [HEAVY],
+          exclude: [HEAVY, RELEASE],
           globalSetup: [SERVER],
           // Files that run in one process share what they import, which is most of what a small file costs.
           isolate: false,
@@ -62,7 +65,7 @@ const config: ViteUserConfig = defineConfig({
         extends: true,
         test: {
           name: 'release',
-          include: [...MIXING],
+          include: [RELEASE, ...MIXING],
           provide: { heavy: true, release: true },
           globalSetup: [SERVER],
           testTimeout: 1_200_000,

@@ -11,6 +11,7 @@ export type {
   Broker,
   ConnectionState,
   Delivery as BrokerDelivery,
+  Depth,
   OutgoingMessage,
   Publisher,
   PublisherOptions,

@@ -11,6 +11,7 @@ import { promisify } from 'node:util'
 /** The accounts that run the servers must be able to read it. */
 export const CACHE: string = resolve(process.env['EO_VERSIONS_CACHE'] ?? '.tmp/versions')
 const COMMAND_MS = 600_000
+const COPY_PLUGIN = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1'
 
 export interface Installed {
   readonly folder: string
@@ -18,13 +19,14 @@ export interface Installed {
   readonly versions: string
 }
 
-/** @param spec - For example `nodejs=24`. */
-export function fromConda(spec: string): Promise<Installed> {
+/** @param spec - For example `nodejs=24`. @param more - Further packages that it needs. */
+export function fromConda(spec: string, ...more: readonly string[]): Promise<Installed> {
   const [name = ''] = spec.split('=')
-  return cached(name, spec, async (folder) => {
+  return cached(name, [spec, ...more].join(), async (folder) => {
     // micromamba refuses a folder that exists.
     rmSync(folder, { recursive: true })
-    await run('micromamba', ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge', spec], CACHE)
+    const create = ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge']
+    await run('micromamba', [...create, spec, ...more], CACHE)
     const record = readdirSync(join(folder, 'conda-meta')).find((file) => file.startsWith(spec.replace('=', '-')))
     return record?.replace(/-[^-]*$/, '') ?? spec
   })
@@ -38,6 +40,22 @@ export function fromNpm(dependencies: Readonly<Record<string, string>>): Promise
     // These packages will run on a newer Node.js than this one.
     await run('npm', ['install', '--prefix', folder, '--no-audit', '--no-fund', '--engine-strict=false'], folder)
     return versions.join(', ')
+  })
+}
+
+/** Puts the jars into `libs` of the folder. @param artifacts - Each is `group:artifact:version`. */
+export function fromMaven(name: string, artifacts: readonly string[]): Promise<Installed> {
+  return cached(name, artifacts.join(), async (folder) => {
+    const named = (coordinates: string) => {
+      const [group, artifact, version] = coordinates.split(':')
+      return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`
+    }
+    const dependencies = artifacts.map((one) => `<dependency>${named(one)}</dependency>`).join('')
+    const project = `<modelVersion>4.0.0</modelVersion>${named(`tests:${name}:1`)}<dependencies>${dependencies}</dependencies>`
+    writeFileSync(join(folder, 'pom.xml'), `<project>${project}</project>`)
+    const copy = [`${COPY_PLUGIN}:copy-dependencies`, '-DincludeScope=runtime', '-DoutputDirectory=libs']
+    await run('mvn', ['--batch-mode', '--quiet', ...copy], folder)
+    return artifacts.join(', ')
   })
 }
 
@@ -75,7 +93,11 @@ async function debianMirror(): Promise<string> {
 }
 
 /** The file `installed` is written last, so an interrupted installation starts again. */
-async function cached(name: string, wanted: string, install: (folder: string) => Promise<string>): Promise<Installed> {
+export async function cached(
+  name: string,
+  wanted: string,
+  install: (folder: string) => Promise<string>,
+): Promise<Installed> {
   const folder = join(CACHE, `${name}-${createHash('sha256').update(wanted).digest('hex').slice(0, 8)}`)
   const mark = join(folder, 'installed')
   if (!existsSync(mark)) {
@@ -86,11 +108,11 @@ async function cached(name: string, wanted: string, install: (folder: string) =>
   return { folder, versions: readFileSync(mark, 'utf8') }
 }
 
-async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
+export async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
   try {
     return (await promisify(execFile)(program, args, { cwd, timeout: COMMAND_MS, maxBuffer: 2 ** 26 })).stdout
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-    throw new Error(`${program} is not installed, and npm run test:versions needs it`, { cause: error })
+    throw new Error(`${program} is not installed, and these tests need it`, { cause: error })
   }
 }

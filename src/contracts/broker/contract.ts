@@ -29,6 +29,8 @@ export interface OutgoingMessage {
   readonly correlationId?: string | undefined
   /** Only for the publisher of `openReplies`: the queue that gets the message, whatever its topic is. */
   readonly queue?: string | undefined
+  /** The message must not be sent twice. An adapter that cannot switch off its client's retries refuses it. */
+  readonly atMostOnce?: boolean | undefined
 }
 
 /**
@@ -133,10 +135,16 @@ export interface SubscriptionOptions {
   /** Called on every change of state. After `closed`, the subscription connects again automatically. */
   readonly onState?: ((state: ConnectionState) => void) | undefined
   /**
-   * Called with deliveries whose channel was closed. They cannot be acknowledged any more and will be delivered again,
-   * so do not start work on them.
+   * Called with deliveries whose channel, lock or partition was lost, also if the broker refuses an earlier `ack`. They
+   * cannot be acknowledged any more and will be delivered again, so do not start work on them.
    */
   readonly onLost?: ((deliveries: readonly Delivery[]) => void) | undefined
+  /**
+   * For a log, which does not know what it has delivered before. Call it before the first delivery of each part that the
+   * subscription takes over, such as a partition, and wait for the answer. True: earlier owners may have crashed at this
+   * position, so mark the part's first deliveries, up to `prefetch`, as `redelivered`. It never rejects.
+   */
+  readonly onPart?: ((part: string, position: string) => Promise<boolean>) | undefined
 }
 
 export interface Subscription {
@@ -152,6 +160,8 @@ export interface Subscription {
    * broker with a delivery limit counts each return and finally drops or dead-letters the message.
    */
   release(deliveries: readonly Delivery[]): number
+  /** Moves deliveries to the broker's dead letters. `reason` is a few words without content of the messages. */
+  reject?(deliveries: readonly Delivery[], reason: string): number
   /**
    * Stops new deliveries until `resume`, for example while the database is not available. The caller keeps the
    * deliveries it has, and acknowledges or releases them.
@@ -164,6 +174,18 @@ export interface Subscription {
   close(): Promise<void>
 }
 
+/** Counts of a source, as far as its broker knows them. They may be some seconds old. */
+export interface Depth {
+  /** Messages that wait for a consumer. */
+  readonly ready?: number | undefined
+  /** Messages that a consumer has and has not acknowledged. */
+  readonly unacknowledged?: number | undefined
+  readonly consumers?: number | undefined
+  /** Of a log: the distance from the committed positions to the ends of its parts. */
+  readonly lag?: number | undefined
+  readonly deadLetters?: number | undefined
+}
+
 /** A queue or subscription that a consumer reads. */
 export interface Source {
   readonly name: string
@@ -173,6 +195,8 @@ export interface Source {
   readonly horizon?: readonly HorizonSource[] | undefined
   /** A publisher that sends each message to its `queue`. A consumer with `replies` needs it. */
   openReplies?(options: PublisherOptions): Publisher
+  /** Asks the broker, and needs no subscription. Rejects if the broker does not answer before `signal` aborts. */
+  depth?(signal: AbortSignal): Promise<Depth>
   /** As `advise` of a broker. */
   advise?(reason: string): string | undefined
 }

@@ -1,0 +1,263 @@
+/**
+ * A subscription for brokers that give out messages on request, and hide each from other consumers until it is settled.
+ *
+ * @module
+ */
+
+import type {
+  ConnectionState,
+  Delivery,
+  Subscription,
+  SubscriptionOptions,
+} from '../../../contracts/broker/contract.ts'
+import { Gate } from '../../../contracts/broker/gate.ts'
+import { integerOption } from '../../../shared/options.ts'
+import { bounded } from '../../../shared/waiting.ts'
+import { Held } from './held.ts'
+import { type Connector, Link, type Open } from './link.ts'
+import { type Lock, Locks } from './locks.ts'
+import { callApart, reasonOf } from './reason.ts'
+
+export interface Received<Handle> {
+  readonly delivery: Delivery
+  /** What the client needs to settle it. */
+  readonly handle: Handle
+  /** How long the broker hides it from now on, and after each `renew`. Default: while the connection lasts. */
+  readonly lockMs?: number | undefined
+}
+
+/** Resolves with the handles that the broker has refused, because their locks are gone. */
+type Act<Connection, Handle> = (connection: Connection, handles: readonly Handle[]) => Promise<readonly Handle[]>
+
+/** If `receive`, `ack`, `release` or `reject` rejects, the connection is given up, and its deliveries are lost. */
+export interface Receiver<Connection, Handle> extends Connector<Connection> {
+  /** Waits for up to `count` messages, and may resolve with none. It must end soon after `signal` aborts. */
+  receive(connection: Connection, count: number, signal: AbortSignal): Promise<readonly Received<Handle>[]>
+  readonly ack: Act<Connection, Handle>
+  /** Lets the broker deliver them again at once. */
+  readonly release: Act<Connection, Handle>
+  /** Moves them to the broker's dead letters. */
+  reject?(connection: Connection, handles: readonly Handle[], reason: string): Promise<readonly Handle[]>
+  /** Needed with `lockMs`. */
+  readonly renew?: Act<Connection, Handle> | undefined
+  /** Most messages of one `receive`. Default: `prefetch`. */
+  readonly receiveMax?: number | undefined
+  /** Calls of `receive` at the same time, while each gets all that it asks for. Default 1. */
+  readonly receivesMax?: number | undefined
+}
+
+interface Holding<Handle> extends Lock {
+  readonly delivery: Delivery
+  readonly handle: Handle
+}
+
+/** For an answer to `ack`, `release` or `reject`, and for the end of the last `receive`. */
+const ANSWER_TIMEOUT_MS = 10_000
+const CLOSE_TIMEOUT_MS = 2_000
+
+/** Use it as `subscribe: (options, signal) => pullSubscription(receiver, options, signal)`. */
+export async function pullSubscription<Connection, Handle>(
+  receiver: Receiver<Connection, Handle>,
+  options: SubscriptionOptions,
+  signal: AbortSignal,
+): Promise<Subscription> {
+  integerOption('prefetch', options.prefetch, { min: 1, max: 65_535, default: 1 })
+  signal.throwIfAborted()
+  const subscription = new PullSubscription(receiver, options)
+  try {
+    await subscription.opened(signal)
+    return subscription
+  } catch (error) {
+    await subscription.close()
+    throw error
+  }
+}
+
+class PullSubscription<Connection, Handle> implements Subscription {
+  readonly reject?: (deliveries: readonly Delivery[], reason: string) => number
+  readonly #receiver: Receiver<Connection, Handle>
+  readonly #options: SubscriptionOptions
+  readonly #link: Link<Connection>
+  readonly #held: Held<Holding<Handle>>
+  readonly #locks: Locks<Holding<Handle>>
+  readonly #stopping = new AbortController()
+  readonly #gate = new Gate()
+  /** The acknowledgements of this turn, which travel together. */
+  #acks: Holding<Handle>[] = []
+  /** Of the present connection: deliveries that are asked for or being settled, and calls of `receive`. */
+  #busy = { deliveries: 0, receives: 0 }
+  #hasBacklog = false
+  #closing: Promise<void> | undefined
+
+  constructor(receiver: Receiver<Connection, Handle>, options: SubscriptionOptions) {
+    this.#receiver = receiver
+    this.#options = options
+    this.#held = new Held(options)
+    this.#locks = new Locks({
+      held: () => this.#held.handles.values(),
+      renew: (due) => this.#refusedOf(due, (connection, handles) => this.#renew(connection, handles)),
+      lose: (lost) => {
+        this.#held.lose(lost.map(({ delivery }) => delivery))
+        this.#pull()
+      },
+    })
+    this.#link = new Link(receiver, {
+      onState: (state) => {
+        options.onState?.(state)
+        this.#pull()
+      },
+      onLost: () => this.#onLost(),
+    })
+    const reject = receiver.reject?.bind(receiver)
+    if (reject === undefined) return
+    this.reject = (deliveries, reason) =>
+      this.#settle(this.#held.take(deliveries), (connection, handles) => reject(connection, handles, reason))
+  }
+
+  get state(): ConnectionState {
+    return this.#link.state
+  }
+
+  opened(signal: AbortSignal): Promise<void> {
+    return this.#link.opened(signal)
+  }
+
+  ack(deliveries: readonly Delivery[]): number {
+    const taken = this.#held.take(deliveries)
+    if (this.#acks.length === 0 && taken.length > 0) setImmediate(() => this.#sendAcks())
+    for (const one of taken) this.#acks.push(one)
+    return taken.length
+  }
+
+  release(deliveries: readonly Delivery[]): number {
+    return this.#settle(this.#held.take(deliveries), (...given) => this.#receiver.release(...given))
+  }
+
+  async pause(): Promise<void> {
+    this.#held.pause()
+  }
+
+  async resume(): Promise<void> {
+    this.#held.resume()
+    this.#pull()
+  }
+
+  async stop(): Promise<void> {
+    this.#held.stop()
+    this.#stopping.abort()
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  /** Without the release, other consumers would wait until the locks end. */
+  async #close(): Promise<void> {
+    await this.stop()
+    this.#sendAcks()
+    const until = (holds: () => boolean) =>
+      this.#gate.until(holds, AbortSignal.timeout(CLOSE_TIMEOUT_MS)).catch(() => {})
+    await until(() => this.#busy.receives === 0)
+    this.release([...this.#held.handles.keys()])
+    await until(() => this.#busy.deliveries === 0)
+    await this.#link.stop()
+  }
+
+  #pull(): void {
+    const { prefetch } = this.#options
+    const { receiveMax = prefetch, receivesMax = 1 } = this.#receiver
+    for (let open = this.#link.open; open !== undefined && this.#held.flow === 'running'; open = this.#link.open) {
+      const room = prefetch - this.#held.handles.size - this.#acks.length - this.#busy.deliveries
+      if (room <= 0 || this.#busy.receives >= (this.#hasBacklog ? receivesMax : 1)) return
+      void this.#receive(open, Math.min(room, receiveMax))
+    }
+  }
+
+  async #receive({ connection, session }: Open<Connection>, count: number): Promise<void> {
+    const busy = this.#busy
+    busy.deliveries += count
+    busy.receives += 1
+    // AbortSignal.any would leave a reference on the long-lived signals for each call.
+    const ending = new AbortController()
+    const signals = [session.signal, this.#stopping.signal]
+    const abort = () => ending.abort()
+    for (const signal of signals) signal.addEventListener('abort', abort)
+    try {
+      const received = await this.#receiver.receive(connection, count, ending.signal)
+      this.#hasBacklog = received.length === count
+      if (!session.signal.aborted) this.#link.healthy()
+      for (const one of received) if (!session.signal.aborted) this.#hold(one)
+    } catch (error) {
+      if (!ending.signal.aborted) session.lose(reasonOf(error))
+    }
+    for (const signal of signals) signal.removeEventListener('abort', abort)
+    busy.deliveries -= count
+    busy.receives -= 1
+    this.#gate.wake()
+    // A client that answers without I/O must not keep the event loop from turning.
+    setImmediate(() => this.#pull())
+  }
+
+  #hold({ delivery, handle, lockMs = Number.POSITIVE_INFINITY }: Received<Handle>): void {
+    const holding = { delivery, handle, lockMs, lockedAt: performance.now(), isRenewing: false }
+    this.#locks.watch(holding)
+    this.#held.add(delivery, holding)
+  }
+
+  #renew(connection: Connection, handles: readonly Handle[]): Promise<readonly Handle[]> {
+    return this.#receiver.renew?.(connection, handles) ?? Promise.resolve(handles)
+  }
+
+  #sendAcks(): void {
+    this.#settle(this.#acks.splice(0), (...given) => this.#receiver.ack(...given))
+  }
+
+  #settle(taken: readonly Holding<Handle>[], act: Act<Connection, Handle>): number {
+    const { open } = this.#link
+    if (open === undefined || taken.length === 0) return 0
+    const busy = this.#busy
+    busy.deliveries += taken.length
+    const settling = async () => {
+      const answer = await bounded(this.#refusedOf(taken, act), ANSWER_TIMEOUT_MS)
+      if (answer.kind === 'timeout') throw new Error(`no answer to a settlement within ${ANSWER_TIMEOUT_MS} ms`)
+      return answer.value
+    }
+    const failed = (error: unknown) => {
+      open.session.lose(reasonOf(error))
+      return taken
+    }
+    void settling()
+      .catch(failed)
+      .then((refused) => {
+        busy.deliveries -= taken.length
+        this.#report(refused)
+        this.#gate.wake()
+        this.#pull()
+      })
+    return taken.length
+  }
+
+  async #refusedOf(holdings: readonly Holding<Handle>[], act: Act<Connection, Handle>): Promise<Holding<Handle>[]> {
+    const { open } = this.#link
+    if (open === undefined) return [...holdings]
+    const handles = holdings.map(({ handle }) => handle)
+    const refused = new Set(await act(open.connection, handles))
+    return holdings.filter(({ handle }) => refused.has(handle))
+  }
+
+  /** The consumer has settled these, and the broker will deliver them again. */
+  #report(refused: readonly Holding<Handle>[]): void {
+    if (refused.length === 0) return
+    const deliveries = refused.map(({ delivery }) => delivery)
+    callApart(this.#options.onLost, deliveries)
+  }
+
+  #onLost(): void {
+    this.#busy = { deliveries: 0, receives: 0 }
+    this.#locks.stop()
+    this.#report(this.#acks.splice(0))
+    this.#held.lose()
+    this.#gate.wake()
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * Unconfirmed: the messages that a publisher has accepted. Each gets exactly one result, within its time. (B49)
+ *
+ * @module
+ */
+
+import type { PublishResult } from '../../../contracts/broker/contract.ts'
+import { callApart } from './reason.ts'
+
+export interface Ticket {
+  readonly settled: (result: PublishResult) => void
+  readonly deadlineMs: number
+}
+
+export class Unconfirmed<Entry extends Ticket> {
+  /** In the order of their deadlines, so one timer serves all. */
+  readonly #entries = new Set<Entry>()
+  readonly #timeoutMs: number
+  readonly #onOverdue: (overdue: readonly Entry[], reason: string) => void
+  #timer: NodeJS.Timeout | undefined
+  #onEmpty: (() => void) | undefined
+
+  /** @param onOverdue - May settle them, or give the connection up. Those that it leaves are `disconnected`. */
+  constructor(timeoutMs: number, onOverdue: (overdue: readonly Entry[], reason: string) => void) {
+    this.#timeoutMs = timeoutMs
+    this.#onOverdue = onOverdue
+  }
+
+  /** The deadline of a message that is accepted now. */
+  get deadlineMs(): number {
+    return performance.now() + this.#timeoutMs
+  }
+
+  has(entry: Entry): boolean {
+    return this.#entries.has(entry)
+  }
+
+  add(entry: Entry): void {
+    this.#entries.add(entry)
+    if (this.#timer === undefined) this.#watch()
+  }
+
+  /** Later results of the same entry are ignored. Not for use inside `publish`: see `settleSoon`. */
+  settle(entry: Entry, result: PublishResult): void {
+    if (!this.#entries.delete(entry)) return
+    callApart(entry.settled, result)
+    if (this.#entries.size === 0) this.#onEmpty?.()
+  }
+
+  settleAll(result: PublishResult): void {
+    for (const entry of Array.from(this.#entries)) this.settle(entry, result)
+  }
+
+  /** Resolves when every message has its result. Call it once, after the last `add`. */
+  async emptied(): Promise<void> {
+    if (this.#entries.size > 0) {
+      await new Promise<void>((resolve) => {
+        this.#onEmpty = resolve
+        this.#timer?.ref()
+      })
+    }
+    clearTimeout(this.#timer)
+  }
+
+  #watch(): void {
+    const [oldest] = this.#entries
+    if (oldest === undefined) return
+    this.#timer = setTimeout(() => this.#look(), Math.max(1, Math.ceil(oldest.deadlineMs - performance.now())))
+    if (this.#onEmpty === undefined) this.#timer.unref()
+  }
+
+  #look(): void {
+    const nowMs = performance.now()
+    const overdue: Entry[] = []
+    for (const entry of this.#entries) {
+      if (entry.deadlineMs > nowMs) break
+      overdue.push(entry)
+    }
+    const reason = `no confirm within ${this.#timeoutMs} ms`
+    if (overdue.length > 0) this.#onOverdue(overdue, reason)
+    for (const entry of overdue) this.settle(entry, { kind: 'disconnected', reason })
+    this.#timer = undefined
+    this.#watch()
+  }
+}
+
+/** For a result that is known inside `publish`, which has to return first. */
+export function settleSoon(settled: Ticket['settled'], result: PublishResult): void {
+  queueMicrotask(() => settled(result))
+}
