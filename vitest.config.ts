@@ -16,6 +16,8 @@ const RELEASE = 'test/**/*.release.test.ts'
 /** Each project starts it for itself: at the top it would start once more, for no test. */
 const SERVER = 'test/support/global-setup.ts'
 
+const KAFKA = 'test/support/global-setup.kafka.ts'
+
 /** CI reads the results from this file. */
 const REPORT = process.env['EO_TEST_REPORT']
 
@@ -57,7 +59,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'heavy',
           include: [HEAVY, ...SIZED, ...MIXING],
           provide: { heavy: true },
-          globalSetup: [SERVER, 'test/support/global-setup.heavy.ts'],
+          globalSetup: [SERVER, 'test/support/global-setup.heavy.ts', KAFKA],
           sequence: AFTER_QUICK,
         },
       },
@@ -67,7 +69,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'release',
           include: [RELEASE, ...MIXING],
           provide: { heavy: true, release: true },
-          globalSetup: [SERVER],
+          globalSetup: [SERVER, KAFKA],
           testTimeout: 1_200_000,
           sequence: AFTER_QUICK,
         },

@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises'
 import type { TestProject } from 'vitest/node'
 import { obtainRabbit } from '../../tools/services/rabbitmq.ts'
+import { selectedTexts } from './selected-files.ts'
 import { installed } from './services/installed.ts'
 import { postgres15 } from './services/postgres-15.ts'
 import { chosenRabbit, startChosenRabbit } from './services/versions.ts'
@@ -14,11 +14,4 @@ export default async function setup(project: TestProject): Promise<(() => Promis
   if (!installed('rabbitmq-server', 'url' in rabbit) || !('url' in rabbit)) return undefined
   project.provide('amqpUrl', rabbit.url)
   return () => rabbit.stop()
-}
-
-async function selectedTexts({ name, vitest }: TestProject): Promise<readonly string[]> {
-  const filters = 'filenamePattern' in vitest && Array.isArray(vitest.filenamePattern) ? vitest.filenamePattern : []
-  const selected = await vitest.globTestSpecifications(filters.map(String))
-  const files = selected.filter(({ project }) => project.name === name).map(({ moduleId }) => moduleId)
-  return Promise.all(files.map((file) => readFile(file, 'utf8')))
 }
