@@ -90,6 +90,11 @@ export interface Broker {
    */
   readonly burstMax?: number | undefined
   openPublisher(options: PublisherOptions): Publisher
+  /**
+   * True if the publisher would refuse this message, which has `atMostOnce`. The relay then quarantines it; otherwise it deletes
+   * the row before it publishes, and the message is lost. Must not throw.
+   */
+  refusesAtMostOnce?(message: OutgoingMessage): boolean
   /** The next step for a `reason` of this adapter, as a sentence for a warning. Must not throw. */
   advise?(reason: string): string | undefined
 }

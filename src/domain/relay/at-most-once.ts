@@ -8,13 +8,13 @@
  * @module
  */
 
-import type { Publisher } from '../../contracts/broker/contract.ts'
+import type { OutgoingMessage, Publisher } from '../../contracts/broker/contract.ts'
 import type { LaneLease, LaneStep, OutboxStore, ParkReason, PendingRow } from '../../contracts/store/outbox.ts'
 import type { Wake } from '../../shared/wake.ts'
 import { AT_MOST_ONCE } from '../outbox/message.ts'
 import type { RelaySettings } from './options.ts'
 import type { OwnLease } from './own-lease.ts'
-import { toOutgoing } from './sender.ts'
+import { NOT_AT_MOST_ONCE, toOutgoing } from './sender.ts'
 
 /** If a full window gets no answer for this long, further rows are dropped, because the lane cannot read past them. */
 const STALLED_MS = 1_000
@@ -24,9 +24,10 @@ export function isAtMostOnce({ encoding }: PendingRow): boolean {
   return encoding !== 'text' && encoding.startsWith(AT_MOST_ONCE)
 }
 
-/** The row as `toOutgoing` reads it. It refuses the prefix, so no other path can publish such a row. */
-export function withoutPrefix(row: PendingRow): PendingRow {
-  return { ...row, encoding: row.encoding.slice(AT_MOST_ONCE.length) }
+/** `toOutgoing` refuses the prefix, so no other path can publish such a row. */
+export function toOutgoingOnce(row: PendingRow): OutgoingMessage | string {
+  const message = toOutgoing({ ...row, encoding: row.encoding.slice(AT_MOST_ONCE.length) })
+  return typeof message === 'string' ? message : { ...message, atMostOnce: true }
 }
 
 /** Deletes the rows. Only a relay of an earlier release can have parked one. */
@@ -85,15 +86,19 @@ export class AtMostOnceRows {
     return this.#ahead.size === 0 ? others : [...others, ...this.#ahead.keys()]
   }
 
-  /** Keeps the rows that are sent at most once. @returns the others. */
+  /** Keeps the rows that are sent at most once. @returns the others, and those that the lane has to quarantine. */
   take<Row extends PendingRow>(rows: readonly Row[]): readonly Row[] {
     if (!rows.some(isAtMostOnce)) return rows
+    const others: Row[] = []
     for (const row of rows) {
-      if (!isAtMostOnce(row) || this.#ahead.has(row.seq)) continue
-      this.#ahead.set(row.seq, row)
-      this.#bytes += row.payload.length
+      if (!isAtMostOnce(row)) others.push(row)
+      else if (this.#isRefused(row)) others.push({ ...row, unreadable: NOT_AT_MOST_ONCE })
+      else if (!this.#ahead.has(row.seq)) {
+        this.#ahead.set(row.seq, row)
+        this.#bytes += row.payload.length
+      }
     }
-    return rows.filter((row) => !isAtMostOnce(row))
+    return others
   }
 
   /** If the delete fails, the rows stay here and it is tried again. Does not wait for the broker's answers. */
@@ -111,8 +116,15 @@ export class AtMostOnceRows {
     }
   }
 
+  #isRefused(row: PendingRow): boolean {
+    const { broker } = this.#settings
+    if (broker.refusesAtMostOnce === undefined) return false
+    const message = toOutgoingOnce(row)
+    return typeof message !== 'string' && broker.refusesAtMostOnce(message)
+  }
+
   #publish(row: PendingRow): void {
-    const message = toOutgoing(withoutPrefix(row))
+    const message = toOutgoingOnce(row)
     if (typeof message === 'string') return this.#dropped(row, 'refused', message)
     const { id, topic } = row
     this.#flights += 1

@@ -16,6 +16,8 @@ import type { Window } from './window.ts'
 
 /** A row is quarantined after this many owners crashed while they sent it alone. */
 const CLAIMS_MAX = 10
+export const NOT_AT_MOST_ONCE =
+  "it has the delivery 'at-most-once', and the client of this broker repeats requests by itself"
 const NO_HEADERS: Readonly<Record<string, string>> = Object.freeze({})
 
 /** Beside listeners: only the broker has returned the message, so they may get the later ones of its key now. */
@@ -69,7 +71,10 @@ export class Sender {
   #publish(row: PendingRow, flight: Flight): void {
     const { publisher, own, window } = this.#parts
     const message = toOutgoing(row)
-    if (typeof message === 'string') return this.#report(flight, window.quarantine(flight, 'undecodable', message))
+    if (typeof message === 'string') {
+      const reason = message === NOT_AT_MOST_ONCE ? 'invalid' : 'undecodable'
+      return this.#report(flight, window.quarantine(flight, reason, message))
+    }
     publisher.publish(message, (result) => {
       if (result.kind === 'disconnected') this.#settings.trouble?.unsent(result)
       if (!own.isLost) this.#report(flight, window.answer(flight, result, followOf(result)))

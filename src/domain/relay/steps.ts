@@ -13,7 +13,7 @@ import { booleanOption, describe, integerOption, refuseUnknownOptions } from '..
 import { backoffMs } from '../../shared/waiting.ts'
 import { encryptedError } from '../encrypted/error-text.ts'
 import { decryptedMessage, refuseLocked } from '../encrypted/message.ts'
-import { deleteRows, isAtMostOnce, withoutPrefix } from './at-most-once.ts'
+import { deleteRows, isAtMostOnce, toOutgoingOnce } from './at-most-once.ts'
 import { toOutgoing } from './sender.ts'
 
 const BYTES_MAX = 33_554_432
@@ -144,7 +144,7 @@ export function makeSteps(store: OutboxStore, ring: KeyRing | undefined): RelayS
       claimed.deleted = new Set(deleted.map((row) => row.id))
       const messages: OutgoingMessage[] = []
       for (const row of batch) {
-        const message = toOutgoing(isAtMostOnce(row) ? withoutPrefix(row) : row)
+        const message = isAtMostOnce(row) ? toOutgoingOnce(row) : toOutgoing(row)
         if (typeof message === 'string') {
           await store.quarantine(lease, leaseMs, [
             { seq: row.seq, reason: 'undecodable', error: message, stopsKey: false },

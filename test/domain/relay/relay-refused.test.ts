@@ -15,6 +15,29 @@ afterEach(() => bench.reset())
 afterAll(() => bench.close())
 
 describe('a message that fails', () => {
+  test('R52: an at-most-once message that the broker would refuse is quarantined, and can be redriven to another broker', async () => {
+    const { broker, ids } = await sink()
+    const reading = (topic: string) => ({ topic, payload: 1, delivery: 'at-most-once' as const })
+    const [refused = '', ...others] = await bench.commit([reading('a'), reading('b'), { topic: 'a', payload: 1 }])
+    const relay = await bench.relay({
+      broker: {
+        name: 'repeats for one topic',
+        openPublisher: (options) => broker.openPublisher(options),
+        refusesAtMostOnce: ({ topic, atMostOnce }) => atMostOnce === true && topic === 'a',
+      },
+    })
+    await relay.drain()
+    await relay.stop()
+    expect([await bench.pending(), await bench.quarantined()]).toEqual([0, 1])
+    expect(bench.events.filter(({ event }) => event === 'quarantined' || event === 'dropped')).toMatchObject([
+      { event: 'quarantined', messageId: refused, reason: 'invalid', cause: expect.stringContaining('at-most-once') },
+    ])
+    await bench.store.outbox.redrive([refused], ACT)
+    await bench.relay({ broker })
+    await until('it has arrived', () => ids().includes(refused))
+    expect(ids().toSorted()).toEqual([refused, ...others].toSorted())
+  })
+
   test('R24, B51, SC32: an unroutable message stays pending, the others leave, and it arrives once a queue takes it', async () => {
     const { broker, bodies, ids } = await sink(['order.changed.v1'])
     const relay = await bench.relay({ broker })

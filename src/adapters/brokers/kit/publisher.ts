@@ -38,7 +38,10 @@ export interface Sender<Connection, Wire> extends Connector<Connection> {
     batch: readonly Wire[],
     request: { readonly destination: string; readonly signal: AbortSignal },
   ): Promise<readonly PublishResult[]>
-  /** True if the client never repeats a request by itself. Otherwise a message with `atMostOnce` is refused. */
+  /**
+   * True if the client never repeats a request by itself. Otherwise a message with `atMostOnce` is refused, and the
+   * broker needs `refusesAtMostOnce`.
+   */
   readonly sendsOnce: boolean
   readonly batchMax: number
   /** A larger message travels alone. */
