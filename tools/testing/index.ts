@@ -10,6 +10,8 @@ export {
   type BrokerCase,
   type BrokerHarness,
   type BrokerSetup,
+  type BrokerTraits,
+  brokerCases,
   brokerConformance,
 } from '../conformance/broker/index.ts'
 export type { Capabilities, ConformanceCase } from '../conformance/case.ts'

@@ -1,30 +1,54 @@
 /**
- * The broker contract, kept by the in-process broker; RabbitMQ is in ./rabbitmq.heavy.test.ts.
+ * The broker contract, kept by brokers in this process; RabbitMQ is in ./rabbitmq.heavy.test.ts.
  */
 
-import { type BrokerHarness, brokerConformance } from '../../../tools/conformance/broker/index.ts'
-import { memoryBroker } from '../../../tools/memory/broker/index.ts'
+import { describe, expect, test } from 'vitest'
+import { type BrokerTraits, brokerCases, brokerConformance } from '../../../tools/conformance/broker/index.ts'
+import { lockingHarness, logHarness } from '../../support/harnesses/kit-brokers.ts'
+import { memoryHarness } from '../../support/harnesses/memory-broker.ts'
 import { runConformance } from './run.ts'
 
-const memory: BrokerHarness = {
-  lacks: () => undefined,
-  async open() {
-    const payloadBytesMax = 1_000_000
-    const broker = memoryBroker({ messageBytesMax: payloadBytesMax })
-    let queues = 0
-    return {
-      broker,
-      payloadBytesMax,
-      async queue(topics, options = {}) {
-        queues += 1
-        broker.queue(`queue-${queues}`, { topics, ...options })
-        return broker.source(`queue-${queues}`)
-      },
-      disconnect: async () => broker.disconnect(),
-      block: async (on) => (on ? broker.block() : broker.recover()),
-      close: async () => {},
-    }
-  },
+const MEMORY: BrokerTraits = {
+  countsDeliveries: true,
+  atMostOnce: 'sends',
+  rejects: true,
+  failsPartly: true,
+  depth: ['ready', 'unacknowledged', 'consumers', 'deadLetters'],
+}
+const KIT: BrokerTraits = {
+  returns: false,
+  keepsResends: false,
+  atMostOnce: 'refuses',
+  failsPartly: true,
+  messagesMax: 100,
+}
+const LOCKING: BrokerTraits = { ...KIT, order: 'none', countsDeliveries: true, losesLocks: true }
+const LOG: BrokerTraits = {
+  ...KIT,
+  order: 'key',
+  shares: false,
+  settlesSingly: false,
+  handsOver: false,
+  marksRedeliveries: false,
+  asksForParts: true,
+  depth: ['lag'],
 }
 
-runConformance(brokerConformance, { 'broker contract on memory': memory })
+describe.concurrent('in this process', () => {
+  runConformance(brokerCases(MEMORY), { 'broker contract on memory': memoryHarness })
+  const withoutFaults = (traits: BrokerTraits) => brokerCases(traits).filter(({ needs }) => needs === undefined)
+  runConformance(withoutFaults(LOCKING), { 'broker contract on a queue with locks': lockingHarness })
+  runConformance(withoutFaults(LOG), { 'broker contract on a log': logHarness })
+})
+
+test('a harness of an earlier release gets its 26 cases, and is asked for no new capability', () => {
+  expect(brokerConformance).toHaveLength(26)
+  const needs = new Set(brokerConformance.flatMap((each) => each.needs ?? []))
+  expect(needs).toEqual(new Set(['disconnect', 'length-limit', 'size-limit', 'block']))
+})
+
+test('a trait that the broker does not have fails its case, and an unknown trait is a TypeError', async () => {
+  const unroutable = brokerConformance.find(({ name }) => name.includes('one unroutable among fifty'))
+  await expect(unroutable?.run(logHarness)).rejects.toThrow('returned')
+  expect(() => brokerCases({ settlesSingle: false } as BrokerTraits)).toThrow('settlesSingle')
+})

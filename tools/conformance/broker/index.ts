@@ -11,10 +11,37 @@
  */
 
 import type { BrokerCase } from './harness.ts'
+import { optionalCases } from './optional.cases.ts'
 import { publisherCases } from './publisher.cases.ts'
+import { Scene } from './scene.ts'
 import { sourceCases } from './source.cases.ts'
+import { type BrokerTraits, withDefaults } from './traits.ts'
 
 export type { BrokerCase, BrokerHarness, BrokerSetup } from './harness.ts'
+export type { BrokerTraits } from './traits.ts'
 
-/** All cases, those of the publisher first. */
-export const brokerConformance: readonly BrokerCase[] = [...publisherCases, ...sourceCases]
+/**
+ * The cases for a broker with these traits, those of the publisher first.
+ *
+ * @throws {TypeError} A trait is unknown.
+ */
+export function brokerCases(declared: BrokerTraits): readonly BrokerCase[] {
+  const traits = withDefaults(declared)
+  return [...publisherCases, ...sourceCases, ...optionalCases]
+    .filter(({ when }) => when?.(traits) ?? true)
+    .map((claim) => ({
+      name: claim.name,
+      needs: claim.needs,
+      async run(harness) {
+        const scene = new Scene(await harness.open(), traits)
+        try {
+          await claim.run(scene)
+        } finally {
+          await scene.close()
+        }
+      },
+    }))
+}
+
+/** The cases for a broker that behaves like a queue of RabbitMQ: `brokerCases({})`. */
+export const brokerConformance: readonly BrokerCase[] = brokerCases({})

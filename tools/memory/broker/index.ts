@@ -19,7 +19,7 @@ import type {
 import { MemoryLink } from './link.ts'
 import { MemoryPublisher } from './publisher.ts'
 import { MemorySource } from './source.ts'
-import { limitOption, MemoryQueue, type MemoryQueueOptions } from './topology.ts'
+import { DEAD_SUFFIX, limitOption, MemoryQueue, type MemoryQueueOptions } from './topology.ts'
 
 export type { MemoryQueueOptions } from './topology.ts'
 
@@ -53,12 +53,13 @@ export class MemoryBroker implements Broker {
   }
 
   /**
-   * Returns the queue as a source for a consumer.
+   * Returns the queue as a source for a consumer. `NAME.dead` has the messages that consumers of `NAME` have rejected.
    *
    * @throws {TypeError} The queue was not declared.
    */
   source(name: string): Source {
-    const queue = this.#queues.get(name)
+    const owner = name.endsWith(DEAD_SUFFIX) ? this.#queues.get(name.slice(0, -DEAD_SUFFIX.length)) : undefined
+    const queue = this.#queues.get(name) ?? owner?.deadLetters
     if (queue === undefined) throw new TypeError(`memory broker: there is no queue "${name}"; declare it with queue()`)
     return new MemorySource(this.#link, queue, (options) => this.openPublisher(options))
   }

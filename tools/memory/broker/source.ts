@@ -7,6 +7,7 @@
 import type {
   ConnectionState,
   Delivery,
+  Depth,
   Publisher,
   PublisherOptions,
   Source,
@@ -40,6 +41,13 @@ export class MemorySource implements Source {
       unwatch()
     }
     return new MemorySubscription(this.#link, this.#queue, options)
+  }
+
+  async depth(signal: AbortSignal): Promise<Depth> {
+    signal.throwIfAborted()
+    const { state } = this.#link
+    if (state.kind === 'closed') throw new Error(state.reason)
+    return this.#queue.depth
   }
 }
 
@@ -84,6 +92,15 @@ class MemorySubscription implements Subscription, QueueConsumer {
   release(deliveries: readonly Delivery[]): number {
     const ours = this.#withdraw(deliveries)
     this.#queue.putBack(ours)
+    return ours.length
+  }
+
+  reject(deliveries: readonly Delivery[]): number {
+    const ours = this.#withdraw(deliveries)
+    for (const queued of ours) {
+      this.#queue.settle(queued)
+      this.#queue.deadLetters.push(queued.message)
+    }
     return ours.length
   }
 

@@ -8,7 +8,9 @@
  */
 
 import { Buffer } from 'node:buffer'
-import type { OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
+import type { Depth, OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
+
+export const DEAD_SUFFIX = '.dead'
 
 /** A message in a queue. */
 export interface QueuedMessage {
@@ -48,6 +50,7 @@ export class MemoryQueue {
   readonly #consumers: QueueConsumer[] = []
   #positions = 0
   #scheduled = false
+  #deadLetters: MemoryQueue | undefined
 
   constructor(name: string, options: MemoryQueueOptions) {
     this.name = name
@@ -62,6 +65,22 @@ export class MemoryQueue {
 
   get isFull(): boolean {
     return this.length >= this.#lengthMax
+  }
+
+  get depth(): Depth {
+    const deadLetters = this.#deadLetters?.length ?? 0
+    return {
+      ready: this.#ready.length,
+      unacknowledged: this.#taken.size,
+      consumers: this.#consumers.length,
+      deadLetters,
+    }
+  }
+
+  /** The queue `NAME.dead`, which gets the messages that a consumer rejects. */
+  get deadLetters(): MemoryQueue {
+    this.#deadLetters ??= new MemoryQueue(`${this.name}${DEAD_SUFFIX}`, { topics: [] })
+    return this.#deadLetters
   }
 
   takes(topic: string): boolean {
