@@ -138,6 +138,7 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
       unstarted.follow(
         createConsumer(consumerOptions, {
           store: store.inbox,
+          engine,
           secrets: engine.secrets,
           reporter: engine.reporter,
           outbox: engine.outboxLimits,

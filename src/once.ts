@@ -158,7 +158,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    * @throws {TypeError} An unknown option, or a value out of range.
    * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the consumer has forgotten them.
    */
-  consumer(options: ConsumerOptions<Tx>): Consumer
+  consumer(options: ConsumerOptions<Tx>): Required<Consumer>
   /**
    * Delivers the messages of the outbox to these listeners, without a broker. Call it in every process: each listener
    * still gets a message once. Keep the names, because subscriptions and waiting messages are stored under them.

@@ -213,8 +213,8 @@ export const messageMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/inbox/fallback/fallback.ts', {
     'acknowledged-although-the-claim-is-lost': [
-      'return envelope.delivery === undefined ? DONE :',
-      'return envelope.delivery !== null ? DONE :',
+      'return envelope.delivery === undefined ? WAITING :',
+      'return envelope.delivery !== null ? WAITING :',
       'test/domain/inbox/lost-claim.test.ts',
       'on memory I9, I15: a redelivered message whose claim is lost while it runs is applied all the same',
     ],

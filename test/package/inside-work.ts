@@ -192,6 +192,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     ...loops('worker', 'start', 'drain', 'health', 'stop'),
     ...loops('relay', 'start', 'drain', 'health', 'stop'),
     ...loops('consumer', 'start', 'drain', 'health', 'stop'),
+    'consumer.depth': local(() => make.consumer().depth()),
     ...loops('scheduler', 'start', 'stop'),
     ...loops('listeners', 'drain', 'health', 'stop'),
     'steps.claimBatch': loop(() => steps.claimBatch({ limit: 1, leaseMs: 1_000 })),

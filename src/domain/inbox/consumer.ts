@@ -5,7 +5,13 @@
  * @module
  */
 
-import type { ConnectionState, Subscription } from '../../contracts/broker/contract.ts'
+import type {
+  ConnectionState,
+  Delivery,
+  Depth,
+  Subscription,
+  SubscriptionOptions,
+} from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
@@ -16,19 +22,23 @@ import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watch.ts'
 import { requireConstraints } from './apply/already-done.ts'
+import { Acks } from './dispatch/acks.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { Poller, type PollerHost } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
 import { kindOfError } from './fallback/message-events.ts'
 import { withoutUnreadable } from './fallback/unreadable.ts'
+import { examine } from './message/envelope.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import type { ConsumerSettings } from './settings.ts'
+import { Takeovers } from './takeovers.ts'
 import { type ConsumerPart, ConsumerTrouble, consumerPart } from './trouble.ts'
 
 /** Shortest pause between two looks of `drain` while the store is unavailable. */
 const DRAIN_PAUSE_MS = 20
 const BUSY_PAUSE_MS = 100
 const CLOSE_BOUND_MS = 10_000
+const DEPTH_BOUND_MS = 10_000
 /** The oldest waiting rows that are read to explain why messages wait. */
 const REVIEW_ROWS_MAX = 200
 
@@ -38,6 +48,8 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #loop = new Loop('consumer')
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
+  readonly #acks: Acks
+  readonly #takeovers: Takeovers<Tx> | undefined
   readonly #onEventFailed: (error: unknown) => void
   readonly #trouble: ConsumerTrouble
   readonly #connections: ConnectionTrouble
@@ -58,7 +70,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#onEventFailed = failureOf(`onEvent of ${part.subject}`, reporters.always)
     this.#trouble = new ConsumerTrouble(reporters, part, settings)
     this.#connections = new ConnectionTrouble(reporters, part.connections, settings.source)
-    this.#settings = settings
+    this.#settings = { ...settings, secrets: host.secrets }
     this.#store = host.store
     const storeFailed = (error: unknown) => this.#onStoreFailed(error)
     const readable: NonNullable<PollerHost['readable']> = (rows) =>
@@ -67,20 +79,26 @@ export class ConsumerShell<Tx> implements Consumer {
         keyMissing: (error) => this.#trouble.lacksKey(error),
         quarantined: ({ delivery }, cause) => this.#trouble.damaged(delivery.type ?? delivery.topic, cause),
       })
-    this.#dispatcher = new Dispatcher({ ...settings, secrets: host.secrets }, host, {
+    const { consumer, prefetch, whenMismatch } = settings
+    this.#acks = new Acks(prefetch, (count) => this.#emit({ event: 'lateAck', consumer, count }))
+    this.#takeovers =
+      host.engine && new Takeovers(host.engine, settings, (error) => this.#trouble.takeoverFailed(error))
+    this.#dispatcher = new Dispatcher(this.#settings, host, {
+      outlet: this.#acks,
       emit: (event) => this.#emit(event),
       storeFailed,
       pollSoon: () => this.wake(),
       notReleased: (error) => this.#connections.notReleased(error),
       readable,
-      stopping: this.#loop.signal,
+      // Only the subscription shows whether the source has dead letters.
+      mayStart: () => !this.#loop.signal.aborted && (whenMismatch === 'quarantine' || this.#subscription !== undefined),
     })
     this.#poller = new Poller(settings, {
       store: host.store,
       loop: this.#loop,
       holder: this.#dispatcher,
       readable,
-      purged: (count) => this.#emit({ event: 'purged', consumer: settings.consumer, count }),
+      purged: (count) => this.#emit({ event: 'purged', consumer, count }),
       storeAnswered: () => this.#connections.databaseAnswered(),
       storeFailed,
     })
@@ -102,6 +120,8 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#become('starting')
     await this.#waitForStore(signal)
     this.#subscription = await this.#subscribe(signal)
+    this.#acks.subscription = this.#subscription
+    this.#dispatcher.schedule()
     // A `stop` in the meantime has not seen this subscription, which would keep its messages.
     if (this.#loop.signal.aborted) return await closeSubscription(this.#subscription)
     this.#onBrokerState(this.#subscription.state)
@@ -110,16 +130,35 @@ export class ConsumerShell<Tx> implements Consumer {
   }
 
   async #subscribe(signal: AbortSignal): Promise<Subscription> {
-    const subscribing = this.#dispatcher.subscribe((state) => {
-      // The signal of `start` no longer counts after the start.
-      const isEnding = (this.#subscription === undefined ? signal : this.#loop.signal).aborted
-      if (state.kind === 'open') this.#connections.forgiveBroker()
-      else if (!isEnding) this.#connections.brokerFailed(this.#cannotRead(), state.reason)
-      this.#onBrokerState(state)
-    }, signal)
-    return await watched(subscribing, () => {
+    const { source, prefetch, whenMismatch } = this.#settings
+    const options: SubscriptionOptions = {
+      prefetch,
+      onDelivery: (delivery) => this.#dispatcher.add(examine(delivery, this.#settings)),
+      onLost: (deliveries) => this.#onLost(deliveries),
+      onPart: this.#takeovers?.isSuspected.bind(this.#takeovers),
+      onState: (state) => {
+        // The signal of `start` no longer counts after the start.
+        const isEnding = (this.#subscription === undefined ? signal : this.#loop.signal).aborted
+        if (state.kind === 'open') this.#connections.forgiveBroker()
+        else if (!isEnding) this.#connections.brokerFailed(this.#cannotRead(), state.reason)
+        this.#onBrokerState(state)
+      },
+    }
+    const subscription = await watched(source.subscribe(options, signal), () => {
       if (this.#state !== 'disconnected') this.#connections.brokerIsSilent(this.#cannotRead())
     })
+    if (whenMismatch === 'quarantine' || subscription.reject !== undefined) return subscription
+    await closeSubscription(subscription)
+    this.#dispatcher.clear()
+    throw new TypeError(`whenMismatch: 'dead-letter' needs a source with dead letters; ${quoted(source.name)} has none`)
+  }
+
+  #onLost(deliveries: readonly Delivery[]): void {
+    const { finished, started } = this.#dispatcher.lose(deliveries)
+    const count = deliveries.length - finished.size
+    if (count > 0) this.#emit({ event: 'lost', consumer: this.#settings.consumer, count, started })
+    // A consumer that stops has also let go of the messages that it did not start.
+    if (!this.#loop.signal.aborted) this.#acks.lose(finished)
   }
 
   async drain(options?: ConsumerDrainOptions | AbortSignal): Promise<void> {
@@ -148,9 +187,15 @@ export class ConsumerShell<Tx> implements Consumer {
     const subscription = this.#subscription
     await bounded(Promise.allSettled([subscription?.stop(), this.#polling]), CLOSE_BOUND_MS)
     await this.#dispatcher.stop(this.#settings.stopTimeoutMs)
+    if (!this.#dispatcher.isSuspended) await this.#takeovers?.stop()
     await closeSubscription(subscription)
     this.#become('stopped')
     this.#dispatcher.flush()
+  }
+
+  async depth(signal?: AbortSignal): Promise<Depth> {
+    signalOption('the signal of consumer.depth', signal)
+    return (await this.#settings.source.depth?.(signal ?? AbortSignal.timeout(DEPTH_BOUND_MS))) ?? {}
   }
 
   /** Looks for waiting messages now instead of at the next poll. */

@@ -24,13 +24,14 @@ const IDLE: ConsumerHealth = {
  * @throws {TypeError} naming the option.
  * @throws {OnceError} HORIZON_TOO_SHORT if a repeat can arrive after its mark has expired.
  */
-export function createConsumer<Tx>(options: ConsumerOptions<Tx>, host: ConsumerHost<Tx>): Consumer {
+export function createConsumer<Tx>(options: ConsumerOptions<Tx>, host: ConsumerHost<Tx>): Required<Consumer> {
   const settings = checkedSettings(options, host)
   const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
   return {
     start: (...given) => inBackground(async () => await (await consumer.get()).start(...given)),
     drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),
     stop: async (...given) => await (await consumer.get()).stop(...given),
+    depth: async (signal) => await (await consumer.get()).depth(signal),
     health: () => consumer.value?.health() ?? IDLE,
   }
 }

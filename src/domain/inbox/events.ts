@@ -35,10 +35,10 @@ export type ConsumerReport =
   /** The message was processed before and is skipped. */
   | (About & { readonly event: 'duplicate' })
   /**
-   * The id was used before with other content, so the sender has a fault. The message is in quarantine. Set an alert on this.
-   * `differences` has the paths of the fields that differ, if they are known.
+   * The id was used before with other content, so the sender has a fault. The message is in quarantine, or with
+   * `deadLetter` in the broker's dead letters. Set an alert on this. `differences` has the paths of the fields that differ, if they are known.
    */
-  | (About & { readonly event: 'mismatch'; readonly differences?: readonly string[] })
+  | (About & { readonly event: 'mismatch'; readonly differences?: readonly string[]; readonly deadLetter?: true })
   /**
    * The message waits in the database for its next attempt. `behind`: an earlier message of its key waits, or another
    * process works on this one. `errorName` is the name or code of the error, and `cause` describes it.

@@ -4,13 +4,14 @@
  * @module
  */
 
-import type { Source } from '../../contracts/broker/contract.ts'
+import type { Depth, Source } from '../../contracts/broker/contract.ts'
 import type { InboxStore } from '../../contracts/store/inbox.ts'
 import type { Isolation } from '../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Backoff } from '../../shared/waiting.ts'
+import type { Engine } from '../operation/engine.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { Horizons } from '../retention/horizon.ts'
@@ -184,6 +185,11 @@ export interface ConsumerOptions<Tx> {
    * warn. `keep`: put it in quarantine as `expired`, until a redrive. `ignore`: process it.
    */
   readonly whenExpired?: 'report' | 'keep' | 'ignore' | undefined
+  /**
+   * Where a message goes whose id was used before with other content: to `quarantine` (default), or with `dead-letter` to the
+   * broker's dead letters. Then `start` refuses a source that has none.
+   */
+  readonly whenMismatch?: 'quarantine' | 'dead-letter' | undefined
   /** How long `stop` waits for running handlers, milliseconds. Default 30_000; 0 to 3_600_000. */
   readonly stopTimeoutMs?: number | undefined
   /** Called with events, in place of warnings on the console. They contain no payloads. Its first error causes a warning. */
@@ -194,6 +200,8 @@ export interface ConsumerOptions<Tx> {
 export interface ConsumerHost<Tx> {
   readonly store: InboxStore<Tx>
   readonly outbox: OutboxLimits
+  /** Without it, takeovers of a log's parts are not recorded. */
+  readonly engine?: Engine<Tx> | undefined
   /** Without it, no call joins the transaction of a handler. */
   readonly origin?: Origin | undefined
   /** Default: a mismatch names no members. */
@@ -260,4 +268,11 @@ export interface Consumer {
    */
   stop(): Promise<void>
   health(): ConsumerHealth
+  /**
+   * Asks the broker for the counts of the source, also before `start`. A count that it does not know is missing. Optional
+   * only for consumers that you build.
+   *
+   * @param signal - Default: gives up after 10 seconds.
+   */
+  depth?(signal?: AbortSignal): Promise<Depth>
 }

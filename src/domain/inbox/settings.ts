@@ -94,6 +94,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
   retentionMs: integer(1, YEARS_TEN_MS, 14 * DAY_MS),
   horizonMs: integer(0, YEARS_TEN_MS, 7 * DAY_MS),
   whenExpired: choice(['report', 'keep', 'ignore'], 'report'),
+  whenMismatch: choice(['quarantine', 'dead-letter'], 'quarantine'),
   stopTimeoutMs: integer(0, 3_600_000, 30_000),
   onEvent: CALLBACK,
 }))

@@ -5,6 +5,7 @@
  */
 
 import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { LIST } from '../../shared/command.ts'
 import { type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
 import type { ConsumerReport } from './events.ts'
@@ -102,6 +103,9 @@ export class ConsumerTrouble {
         quarantineWarning(this.#part, type, reason, cause),
         subject + quoted(type) + reason,
       )
+    } else if (event.event === 'mismatch' && event.deadLetter === true) {
+      const moved = `${subject} moved a message of type ${quoted(event.type)} to the broker's dead letters`
+      reporter.trouble('consumer-dead-letter', `${moved}: ${QUARANTINE.mismatch[0]}. ${this.#part.mismatchStep}`, moved)
     } else if (event.event === 'error') {
       const cause = `${subject} cannot store a message and keeps trying: ${event.cause}`
       reporter.trouble(failedCode, `${cause}. Check the log of the database`, subject + event.errorName)
@@ -139,6 +143,13 @@ export class ConsumerTrouble {
     const rows = await read()
     if (forTypes) this.#findUnhandled(rows)
     if (forKeys) this.#findStoppedKeys(rows)
+  }
+
+  takeoverFailed(error: unknown): void {
+    const { subject } = this.#part
+    const cause = `${subject} cannot record that it took over a partition, so its first messages run one by one`
+    const step = 'If this lasts, check its rights on the tables progress and operation'
+    this.#reporters.always.trouble('takeover-unrecorded', `${cause}: ${causeOf(error)}. ${step}`, subject)
   }
 
   lacksKey(error: Error): void {

@@ -5,7 +5,8 @@
  */
 
 import type { AttemptResult, Attempts, Work } from '../apply/attempt.ts'
-import { type Disposition, DONE, type Fallback, LOSSES_MAX, refused } from '../fallback/fallback.ts'
+import { APPLIED, type Disposition } from '../fallback/disposition.ts'
+import { type Fallback, LOSSES_MAX, refused } from '../fallback/fallback.ts'
 import type { MessageEvents } from '../fallback/message-events.ts'
 import type { Envelope } from '../message/envelope.ts'
 
@@ -50,7 +51,7 @@ export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope
     const verdict = result.verdicts[index] ?? 'busy'
     if (verdict === 'new' && result.kind === 'committed') {
       host.events.applied(envelope, result, durationMs)
-      if (!host.fallback.isRequest(envelope)) into.set(envelope, DONE)
+      if (!host.fallback.isRequest(envelope)) into.set(envelope, APPLIED)
       else
         answers.push(
           host.fallback

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ConnectionState, Delivery, Subscription } from '../../../contracts/broker/contract.ts'
+import type { Delivery } from '../../../contracts/broker/contract.ts'
 import type { ClaimDueOptions, ClaimedDue, InboxStore, WaitingClaim } from '../../../contracts/store/inbox.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import { bounded } from '../../../shared/waiting.ts'
@@ -15,9 +15,10 @@ import { Attempts } from '../apply/attempt.ts'
 import { Replies } from '../apply/replies.ts'
 import { OTHER_TYPES } from '../apply/work.ts'
 import type { ConsumerReport } from '../events.ts'
-import { type Disposition, DONE, Fallback, type NotApplied } from '../fallback/fallback.ts'
+import { APPLIED, type Disposition, type Finished } from '../fallback/disposition.ts'
+import { Fallback, type NotApplied } from '../fallback/fallback.ts'
 import { MessageEvents } from '../fallback/message-events.ts'
-import { type Envelope, envelopeOfClaimed, examine, type Refusal } from '../message/envelope.ts'
+import { type Envelope, envelopeOfClaimed, type Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 import { runBatch } from './batch.ts'
@@ -26,7 +27,17 @@ import { type DispatchState, LINGER_MS, next } from './next.ts'
 import type { ClaimHolder, PollerHost } from './poller.ts'
 import { Suspects } from './suspects.ts'
 
+/** Takes the finished deliveries. */
+export interface Outlet {
+  decided(delivery: Delivery, disposition: Finished): void
+  /** Follows `decided`, with the deliveries that were not lost meanwhile. */
+  acknowledge(deliveries: readonly Delivery[]): void
+  /** No work is running, so no further acknowledgement is about to follow. */
+  flush(): void
+}
+
 export interface DispatcherHost {
+  readonly outlet: Outlet
   readonly emit: (event: ConsumerReport) => void
   /** The store is unavailable. The host calls `suspend`, and `resume` when the store is back. */
   readonly storeFailed: (error: unknown) => void
@@ -34,14 +45,11 @@ export interface DispatcherHost {
   readonly pollSoon: () => void
   readonly notReleased: (error: unknown) => void
   readonly readable: NonNullable<PollerHost['readable']>
-  readonly stopping: AbortSignal
+  readonly mayStart: () => boolean
 }
 
 /** Unusable deliveries in one write to quarantine. */
 const REFUSE_MAX = 100
-/** Acknowledgements are collected for this long, or until they make up this share of the prefetch. */
-const ACK_DELAY_MS = 5
-const ACK_SHARE = 1 / 8
 /** How long `stop` waits for aborted work to end. */
 const ABORT_BOUND_MS = 10_000
 
@@ -56,9 +64,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   readonly #events: MessageEvents
   readonly #suspects: Suspects<Tx>
   readonly #queue = new LocalQueue()
-  #subscription: Subscription | undefined
   #refusals: Refusal[] = []
-  readonly #acks: Delivery[] = []
   #running = 0
   #isRefusing = false
   #isSuspended = false
@@ -66,7 +72,6 @@ export class Dispatcher<Tx> implements ClaimHolder {
   #lingered = false
   #lastSettledMs: number | undefined
   #lingerTimer: NodeJS.Timeout | undefined
-  #ackTimer: NodeJS.Timeout | undefined
   readonly #pauseTimers = new Set<NodeJS.Timeout>()
   readonly #idleWaiters = new Set<() => void>()
 
@@ -96,23 +101,14 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   // ---- from the delivery to the acknowledgement
 
-  async subscribe(onState: (state: ConnectionState) => void, signal: AbortSignal): Promise<Subscription> {
-    const { source, prefetch } = this.#settings
-    const onDelivery = (delivery: Delivery) => this.#receive(delivery)
-    const onLost = (deliveries: readonly Delivery[]) => this.#loseDeliveries(deliveries)
-    this.#subscription = await source.subscribe({ prefetch, onDelivery, onLost, onState }, signal)
-    return this.#subscription
-  }
-
-  #receive(delivery: Delivery): void {
-    const examined = examine(delivery, this.#settings)
+  add(examined: Envelope | Refusal): void {
     if ('reason' in examined) this.#refusals.push(examined)
     else this.#queue.add(examined)
-    this.#schedule()
+    this.schedule()
   }
 
   /** Dispatches after this turn of the event loop, so messages that arrive together join one batch. */
-  #schedule(): void {
+  schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
     setImmediate(() => {
@@ -188,7 +184,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
       if (result.kind !== 'committed') return this.#notApplied(envelope, result)
       if (work === OTHER_TYPES.ignore) this.#events.ignored(envelope)
       else this.#events.applied(envelope, result, performance.now() - startedMs)
-      if (!this.#fallback.isRequest(envelope)) return this.#finish([envelope], () => DONE)
+      if (!this.#fallback.isRequest(envelope)) return this.#finish([envelope], () => APPLIED)
       const answering = this.#fallback.answer(envelope, result.results?.get(envelope.mark.id))
       return answering.then((disposition) => this.#finish([envelope], () => disposition))
     })
@@ -198,7 +194,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#running += 1
     const free = () => {
       this.#running -= 1
-      this.#schedule()
+      this.schedule()
     }
     // Not `finally`, which makes three more promises for each message.
     void work.then(free, (error: unknown) => {
@@ -211,8 +207,11 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const done: Envelope[] = []
     const unfinished: Envelope[] = []
     for (const envelope of envelopes) {
-      if (dispositionOf(envelope)?.kind === 'done') done.push(envelope)
-      else unfinished.push(envelope)
+      const disposition = dispositionOf(envelope)
+      if (disposition?.kind === 'done') {
+        if (envelope.delivery !== undefined) this.#host.outlet.decided(envelope.delivery, disposition)
+        done.push(envelope)
+      } else unfinished.push(envelope)
     }
     if (done.length > 0) this.#acknowledge(this.#queue.settle(done))
     // The next waiting row of its key may run now.
@@ -220,21 +219,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
     if (unfinished.length > 0) this.#keep(unfinished, dispositionOf)
   }
 
-  /** Many acknowledgements cost the broker as much as one. A crash during the delay only causes duplicates. */
   #acknowledge(deliveries: readonly Delivery[]): void {
     this.#lastSettledMs = performance.now()
-    for (const delivery of deliveries) this.#acks.push(delivery)
-    if (this.#acks.length >= this.#settings.prefetch * ACK_SHARE) this.#sendAcks()
-    else if (deliveries.length > 0) this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ACK_DELAY_MS)
-  }
-
-  #sendAcks(): void {
-    clearTimeout(this.#ackTimer)
-    this.#ackTimer = undefined
-    const deliveries = this.#acks.splice(0)
-    if (deliveries.length === 0) return
-    const late = deliveries.length - (this.#subscription?.ack(deliveries) ?? 0)
-    if (late > 0) this.#host.emit({ event: 'lateAck', consumer: this.#settings.consumer, count: late })
+    this.#host.outlet.acknowledge(deliveries)
   }
 
   // ---- detours
@@ -247,7 +234,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   #linger(): void {
     this.#lingerTimer ??= setTimeout(() => {
       this.#lingered = true
-      this.#schedule()
+      this.schedule()
     }, LINGER_MS)
   }
 
@@ -281,17 +268,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const timer = setTimeout(() => {
       this.#pauseTimers.delete(timer)
       resume()
-      this.#schedule()
+      this.schedule()
     }, ms)
     this.#pauseTimers.add(timer)
-  }
-
-  #loseDeliveries(deliveries: readonly Delivery[]): void {
-    const started = this.#queue.loseDeliveries(deliveries)
-    const lost = new Set(deliveries)
-    this.#refusals = this.#refusals.filter((refusal) => !lost.has(refusal.delivery))
-    if (lost.size > 0) this.#host.emit({ event: 'lost', consumer: this.#settings.consumer, count: lost.size, started })
-    this.#schedule()
   }
 
   /** Uses one slot, and none during its pause, so deliveries that the store rejects cannot block good messages. */
@@ -299,8 +278,10 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#isRefusing = true
     let pauseMs = 0
     for (const [refusal, disposition] of await this.#fallback.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
-      if (disposition.kind === 'done') this.#acknowledge([refusal.delivery])
-      else this.#refusals.push(refusal)
+      if (disposition.kind === 'done') {
+        this.#host.outlet.decided(refusal.delivery, disposition)
+        this.#acknowledge([refusal.delivery])
+      } else this.#refusals.push(refusal)
       if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
       if (disposition.kind === 'again') pauseMs = disposition.afterMs
     }
@@ -327,7 +308,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   addClaimed({ claimed, suspects }: ClaimedDue): void {
     for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings))
     this.#suspects.inStore ||= suspects
-    this.#schedule()
+    this.schedule()
   }
 
   loseClaims(claims: readonly WaitingClaim[]): void {
@@ -335,6 +316,14 @@ export class Dispatcher<Tx> implements ClaimHolder {
   }
 
   // ---- called by the consumer
+
+  /** These deliveries start no more. Returns those that it did not hold, and how many of the others had started. */
+  lose(deliveries: readonly Delivery[]): { readonly finished: ReadonlySet<Delivery>; readonly started: number } {
+    const finished = new Set(deliveries.filter((delivery) => !this.#queue.holds(delivery)))
+    this.#refusals = this.#refusals.filter(({ delivery }) => !finished.delete(delivery))
+    this.schedule()
+    return { finished, started: this.#queue.loseDeliveries(deliveries) }
+  }
 
   /** `lastSettledMs` is monotonic time, and undefined before the first message. */
   load(): { running: number; queued: number; isIdle: boolean; lastSettledMs: number | undefined } {
@@ -358,19 +347,19 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   resume(): void {
     this.#isSuspended = false
-    this.#schedule()
+    this.schedule()
   }
 
   /** Gives running work `graceMs` to end, then aborts it. Claims of unfinished messages go back to the store. */
   async stop(graceMs: number): Promise<void> {
-    const notStarted = this.#clear()
+    const notStarted = this.clear()
     if ((await bounded(this.#runningEnds(), graceMs)).kind === 'timeout') {
       this.#attempts.stop()
       await bounded(this.#runningEnds(), ABORT_BOUND_MS)
     }
-    const claims = [...notStarted, ...this.#clear()].flatMap((envelope) => envelope.claim ?? [])
+    const claims = [...notStarted, ...this.clear()].flatMap((envelope) => envelope.claim ?? [])
     if (claims.length > 0) await this.#store.release(claims, 0).catch(this.#host.notReleased)
-    this.#sendAcks()
+    this.#host.outlet.flush()
     if (this.#replies !== undefined) await bounded(Promise.allSettled([this.#replies.close()]), ABORT_BOUND_MS)
   }
 
@@ -389,18 +378,20 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   /** Sends the collected acknowledgements, and wakes the callers of `nextIdle`. */
   flush(): void {
-    this.#sendAcks()
+    this.#host.outlet.flush()
     for (const wake of this.#idleWaiters) wake()
   }
 
-  #mayStart(): boolean {
-    return !this.#isSuspended && !this.#host.stopping.aborted
-  }
-
-  #clear(): readonly Envelope[] {
+  /** Removes and returns the messages that are not running. */
+  clear(): readonly Envelope[] {
     for (const timer of this.#pauseTimers) clearTimeout(timer)
+    this.#endLinger()
     this.#refusals = []
     return this.#queue.clear()
+  }
+
+  #mayStart(): boolean {
+    return !this.#isSuspended && this.#host.mayStart()
   }
 
   async #runningEnds(): Promise<void> {

@@ -187,6 +187,10 @@ export class LocalQueue {
     for (const claim of claims) this.#lostClaims.add(claim)
   }
 
+  holds(delivery: Delivery): boolean {
+    return this.#deliveries.has(delivery)
+  }
+
   /** Their channel is gone, so the broker delivers them again. @returns how many of them had started. */
   loseDeliveries(deliveries: readonly Delivery[]): number {
     let started = 0

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type Disposition, DONE, type Fallback } from '../fallback/fallback.ts'
+import { type Disposition, DUPLICATE } from '../fallback/disposition.ts'
+import type { Fallback } from '../fallback/fallback.ts'
 import type { Envelope } from '../message/envelope.ts'
 import type { LocalQueue } from './local-queue.ts'
 
@@ -70,7 +71,7 @@ export class Suspects<Tx> {
     try {
       const duplicates = await this.#fallback.findDuplicates(suspects)
       this.#queue.removeSuspects(duplicates)
-      this.#host.finish(duplicates, DONE)
+      this.#host.finish(duplicates, DUPLICATE)
     } catch (error) {
       this.#host.storeFailed(error)
     }

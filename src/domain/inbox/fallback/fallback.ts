@@ -21,20 +21,9 @@ import { type AttemptResult, isTrouble } from '../apply/attempt.ts'
 import type { Replies } from '../apply/replies.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import { afterFailure, afterVerdict, type Decision, type RetryLimits, type WaitDecision } from './decide.ts'
+import { APPLIED, DEAD_LETTER, type Disposition, DUPLICATE, QUARANTINED, WAITING } from './disposition.ts'
 import type { MessageEvents } from './message-events.ts'
 import { judgeMismatch } from './mismatch.ts'
-
-/**
- * The dispatcher's next move with a message.
- * - `done`: its outcome is committed. Acknowledge it.
- * - `again`: try it again after a pause. With `reclaim` its claim is gone, and it needs a new one.
- * - `trouble`: the store is unavailable. Keep it, unacknowledged.
- * - `stopped`: the consumer has aborted it. Give it back.
- */
-export type Disposition =
-  | { readonly kind: 'done' | 'stopped' }
-  | { readonly kind: 'again'; readonly afterMs: number; readonly reclaim?: boolean }
-  | { readonly kind: 'trouble'; readonly error: unknown }
 
 /**
  * Why a message was not applied. `exhausted`: the process died during its last permitted attempt. `expired`: it is older than
@@ -48,9 +37,9 @@ export interface FallbackSettings extends RetryLimits {
   /** A message that waits for another one is due again after this time. */
   readonly pollMs: number
   readonly secrets?: FingerprintSecrets | undefined
+  readonly whenMismatch: 'quarantine' | 'dead-letter'
 }
 
-export const DONE: Disposition = { kind: 'done' }
 /**
  * This many lost connections during one message count as an outage. Further ones count as failed attempts, because a
  * message that always ends its session must not block the others for ever. (B47, R34)
@@ -96,7 +85,7 @@ export class Fallback<Tx> {
       for (const [index, envelope] of envelopes.entries()) {
         const isMismatch = results[index] === 'mismatch'
         if (!isMismatch) this.#events.waiting(envelope, wait, undefined)
-        into.set(envelope, isMismatch ? await this.settle(envelope, refused('mismatch')) : DONE)
+        into.set(envelope, isMismatch ? await this.settle(envelope, refused('mismatch')) : WAITING)
       }
     } catch (error) {
       // The store may have rejected only one of them.
@@ -114,7 +103,7 @@ export class Fallback<Tx> {
     try {
       await this.#store.quarantine(refusals.map(quarantineRow))
       for (const refusal of refusals) this.#events.refused(refusal)
-      return refusals.map((refusal) => [refusal, DONE])
+      return refusals.map((refusal) => [refusal, QUARANTINED])
     } catch (error) {
       if (isTrouble(error) || refusals.length === 1) return refusals.map((one) => [one, this.#storeFailed(error)])
       const dispositions: [Refusal, Disposition][] = []
@@ -132,7 +121,8 @@ export class Fallback<Tx> {
     try {
       const answer = await this.#store.claimDelivery(envelope.mark, envelope.stored(), { owner, leaseMs })
       if (answer.kind === 'claimed') return answer
-      if (answer.kind === 'stored' || answer.kind === 'quarantined') return DONE
+      if (answer.kind === 'stored') return WAITING
+      if (answer.kind === 'quarantined') return QUARANTINED
       return await this.#verdict(envelope, answer.kind)
     } catch (error) {
       return this.#storeFailed(error, envelope)
@@ -204,7 +194,7 @@ export class Fallback<Tx> {
   }
 
   async #verdict(envelope: Envelope, verdict: InboxVerdict): Promise<Disposition> {
-    if (verdict === 'new') return DONE
+    if (verdict === 'new') return APPLIED
     if (verdict === 'mismatch') return await this.#mismatch(envelope)
     if (verdict === 'busy') envelope.busy += 1
     if (verdict === 'duplicate') this.#events.report(verdict, envelope)
@@ -229,7 +219,10 @@ export class Fallback<Tx> {
   async #mismatch(envelope: Envelope): Promise<Disposition> {
     const judged = await judgeMismatch(this.#store, envelope, this.#settings.secrets)
     if (judged === 'duplicate') return await this.#verdict(envelope, judged)
-    this.#events.mismatch(envelope, judged)
+    // A waiting row has left the broker, so only the quarantine can take it.
+    const isDeadLetter = this.#settings.whenMismatch === 'dead-letter' && envelope.claim === undefined
+    this.#events.mismatch(envelope, judged, isDeadLetter)
+    if (isDeadLetter) return DEAD_LETTER
     return await this.#quarantine(envelope, 'mismatch', undefined, judged)
   }
 
@@ -239,7 +232,7 @@ export class Fallback<Tx> {
    */
   #fenced(envelope: Envelope): Disposition {
     this.#events.report('leaseLost', envelope)
-    return envelope.delivery === undefined ? DONE : { kind: 'again', afterMs: UNRESOLVED_PAUSE_MS, reclaim: true }
+    return envelope.delivery === undefined ? WAITING : { kind: 'again', afterMs: UNRESOLVED_PAUSE_MS, reclaim: true }
   }
 
   async #failed(envelope: Envelope, error: unknown): Promise<Disposition> {
@@ -255,7 +248,7 @@ export class Fallback<Tx> {
     switch (decision.kind) {
       case 'settle':
         if (envelope.claim !== undefined) await this.#store.discard(envelope.claim)
-        return DONE
+        return DUPLICATE
       case 'again':
         envelope.marksFirst = true
         return decision
@@ -276,7 +269,7 @@ export class Fallback<Tx> {
       if (result === 'fenced') return this.#fenced(envelope)
     }
     this.#events.waiting(envelope, wait, error)
-    return DONE
+    return WAITING
   }
 
   /** @param cause - Explains the reason if no error does. */
@@ -296,7 +289,7 @@ export class Fallback<Tx> {
       return this.#fenced(envelope)
     }
     this.#events.quarantined(envelope, reason, attempts, error, cause)
-    return DONE
+    return QUARANTINED
   }
 }
 

@@ -53,8 +53,9 @@ export class MessageEvents {
     this.#emit({ event, ...about(envelope) })
   }
 
-  mismatch(envelope: Envelope, { paths }: Difference): void {
-    this.#emit({ event: 'mismatch', ...about(envelope), ...(paths && { differences: paths }) })
+  mismatch(envelope: Envelope, { paths }: Difference, deadLetter: boolean): void {
+    const more = { ...(paths && { differences: paths }), ...(deadLetter && { deadLetter }) }
+    this.#emit({ event: 'mismatch', ...about(envelope), ...more })
   }
 
   waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
