@@ -9,6 +9,7 @@ import type { Store } from './contracts/store/store.ts'
 import { deprecatedMembers } from './deprecated.ts'
 import { encryptedStore } from './domain/encrypted/store.ts'
 import { createConsumer } from './domain/inbox/create-consumer.ts'
+import { createInbox } from './domain/inbox/hosted/create-inbox.ts'
 import { defineKind } from './domain/job/kind.ts'
 import { rememberRing } from './domain/job/known-rings.ts'
 import { runLeased } from './domain/job/run.ts'
@@ -113,6 +114,17 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     },
   }
   const admin = createAdmin(engine, workers)
+  const consumerHost = {
+    store: store.inbox,
+    engine,
+    secrets: engine.secrets,
+    reporter: engine.reporter,
+    outbox: engine.outboxLimits,
+    origin: engine.flow.origin,
+    afterCommit: engine.flow.afterCommit,
+    horizons: engine.horizons,
+    nowMs: store.nowMs,
+  }
   const once: Once<Tx> = {
     transaction: (operation, work, transactionOptions) => runTransaction(engine, operation, work, transactionOptions),
     statement: (operation, statement, statementOptions) => runStatement(engine, operation, statement, statementOptions),
@@ -135,20 +147,8 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     listen: (...given) =>
       inBackground(async () => await unstarted.after((await listening.get()).listen(engine, wakes, ...given))),
     consumer: (consumerOptions) =>
-      unstarted.follow(
-        createConsumer(consumerOptions, {
-          store: store.inbox,
-          engine,
-          secrets: engine.secrets,
-          reporter: engine.reporter,
-          outbox: engine.outboxLimits,
-          origin: engine.flow.origin,
-          afterCommit: engine.flow.afterCommit,
-          horizons: engine.horizons,
-          nowMs: store.nowMs,
-        }),
-        `consumer "${consumerOptions.name}"`,
-      ),
+      unstarted.follow(createConsumer(consumerOptions, consumerHost), `consumer "${consumerOptions.name}"`),
+    inbox: (inboxOptions) => createInbox(inboxOptions, consumerHost),
     wake: () => store.outbox.bell.ring(),
     migrate: (migrateOptions) => {
       engine.tables.checked ||= migrateOptions?.dryRun !== true

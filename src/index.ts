@@ -72,6 +72,14 @@ export {
   providers,
 } from './domain/effect/provider/index.ts'
 export type { ConsumerEvent } from './domain/inbox/events.ts'
+export type {
+  FailedReceipt,
+  Inbox,
+  InboxCallOptions,
+  InboxMessage,
+  InboxOptions,
+  Receipt,
+} from './domain/inbox/hosted/options.ts'
 export type { Identify } from './domain/inbox/message/identity.ts'
 export type { ReceivedMessage } from './domain/inbox/message/message.ts'
 export type {

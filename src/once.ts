@@ -10,6 +10,7 @@ import type { MigrateOptions, MigrationReport } from './contracts/store/migratio
 import type { UserStatement } from './contracts/store/operation.ts'
 import type { DeprecatedMembers } from './deprecated.ts'
 import type { RefusedEffect } from './domain/effect/failure.ts'
+import type { Inbox, InboxOptions } from './domain/inbox/hosted/options.ts'
 import type { Consumer, ConsumerOptions } from './domain/inbox/options.ts'
 import type { Kind, KindOptions } from './domain/job/kind.ts'
 import type { RunOptions, StopOptions } from './domain/job/settings.ts'
@@ -159,6 +160,14 @@ export interface Once<Tx> extends DeprecatedMembers {
    * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the consumer has forgotten them.
    */
   consumer(options: ConsumerOptions<Tx>): Required<Consumer>
+  /**
+   * A consumer without a loop, for a host that delivers the messages: a function, a framework or your own loop. It shares
+   * marks and quarantine with a consumer of the same name.
+   *
+   * @throws {TypeError} An unknown option, or a value out of range.
+   * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the inbox has forgotten them.
+   */
+  inbox(options: InboxOptions<Tx>): Inbox
   /**
    * Delivers the messages of the outbox to these listeners, without a broker. Call it in every process: each listener
    * still gets a message once. Keep the names, because subscriptions and waiting messages are stored under them.

@@ -12,6 +12,7 @@ import { ONCE_OPTIONS } from '../../src/create-once.ts'
 import { ERASE_OPTIONS } from '../../src/domain/admin/erasure/options.ts'
 import { PURGE_OPTIONS } from '../../src/domain/admin/purge/options.ts'
 import { EFFECT_OPTIONS } from '../../src/domain/effect/settings.ts'
+import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
 import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
 import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/settings.ts'
@@ -83,6 +84,11 @@ const SECTIONS: readonly Section[] = [
     title: 'once.consumer',
     options: ['src/domain/inbox/options.ts', 'ConsumerOptions', CONSUMER_OPTIONS],
     events: ['src/domain/inbox/events.ts', 'ConsumerReport'],
+  },
+  {
+    title: 'once.inbox',
+    text: 'It has the options and events of [`once.consumer`](#onceconsumer), without `source`, `replies`, `prefetch`, `whenMismatch` and `stopTimeoutMs`.',
+    options: ['src/domain/inbox/hosted/options.ts', 'InboxOwnOptions', INBOX_OPTIONS],
   },
   { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions', LISTEN_OPTIONS] },
   { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },

@@ -101,18 +101,20 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     worker: () => once.worker({ kinds: [kind] }),
     relay: () => once.relay({ broker }),
     consumer: () => once.consumer({ name: 'walk', source: broker.source('all'), handle() {} }),
+    inbox: () => once.inbox({ name: 'walk', handle() {} }),
     scheduler: () => once.schedule('walk', { kind, payload: null, everyMs: 3_600_000 }),
     listeners: () => once.listen({ walk: { topics: ['a'], handle() {} } }, { broker }),
   }
+  type Looping = Exclude<keyof typeof make, 'inbox'>
   type Part = { start?(): unknown; drain?(): unknown; health?(): unknown; stop(): Promise<void> }
-  const using = (name: keyof typeof make, member: keyof Part) =>
+  const using = (name: Looping, member: keyof Part) =>
     loop(async () => {
       const part: Part = await make[name]()
       await part.start?.()
       if (member !== 'start') await part[member]?.()
       await part.stop()
     })
-  const loops = (name: keyof typeof make, ...members: (keyof Part)[]) =>
+  const loops = (name: Looping, ...members: (keyof Part)[]) =>
     Object.fromEntries(members.map((member) => [`${name}.${member}`, using(name, member)]))
 
   const by = { actor: 'ann', reason: 'walk' }
@@ -174,6 +176,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.worker': local(make.worker),
     'once.relay': local(make.relay),
     'once.consumer': local(make.consumer),
+    'once.inbox': local(make.inbox),
     'once.schedule': local(make.scheduler),
     'once.listen': using('listeners', 'start'),
     'once.wake': loop(() => once.wake()),
@@ -193,6 +196,9 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     ...loops('relay', 'start', 'drain', 'health', 'stop'),
     ...loops('consumer', 'start', 'drain', 'health', 'stop'),
     'consumer.depth': local(() => make.consumer().depth()),
+    'inbox.receive': refused('inbox.receive', () => make.inbox().receive({ id: 'a', body: 1 })),
+    'inbox.receiveAll': refused('inbox.receiveAll', () => make.inbox().receiveAll([])),
+    'inbox.drain': refused('inbox.drain', () => make.inbox().drain()),
     ...loops('scheduler', 'start', 'stop'),
     ...loops('listeners', 'drain', 'health', 'stop'),
     'steps.claimBatch': loop(() => steps.claimBatch({ limit: 1, leaseMs: 1_000 })),
@@ -267,7 +273,20 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   const [worker, relay, consumer, scheduler] = [make.worker(), make.relay(), make.consumer(), make.scheduler()]
   const unused = { query: pool.query.bind(pool) } as unknown as pg.PoolClient
   const inner = { in: once.in(unused), ledgerIn: ledger.in(unused) }
-  const objects = { once, kind, op, worker, relay, consumer, scheduler, listeners, steps, ledger, ...inner }
+  const objects = {
+    once,
+    kind,
+    op,
+    worker,
+    relay,
+    consumer,
+    inbox: make.inbox(),
+    scheduler,
+    listeners,
+    steps,
+    ledger,
+    ...inner,
+  }
   const end = async () => {
     close()
     await running

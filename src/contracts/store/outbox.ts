@@ -183,6 +183,8 @@ export interface QuarantinedView {
 export interface OutboxBell {
   /** Called after a commit that left messages. Never throws, never waits. */
   ring(): void
+  /** Resolves when the rings so far have left this process, which may then be frozen. Never rejects. */
+  rung?(): Promise<void>
   /**
    * Calls `onRing` for commits of this process, and of others if the store supports that.
    * @param onState - Called when the store stops or starts to hear other processes; polling goes on either way.

@@ -21,16 +21,15 @@ import { Reporter } from '../../shared/reporter.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watch.ts'
-import { requireConstraints } from './apply/already-done.ts'
 import { Acks } from './dispatch/acks.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
-import { Poller, type PollerHost } from './dispatch/poller.ts'
+import { Poller } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
 import { kindOfError } from './fallback/message-events.ts'
-import { withoutUnreadable } from './fallback/unreadable.ts'
 import { examine } from './message/envelope.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import type { ConsumerSettings } from './settings.ts'
+import { probeStore, readableRows } from './store-checks.ts'
 import { Takeovers } from './takeovers.ts'
 import { type ConsumerPart, ConsumerTrouble, consumerPart } from './trouble.ts'
 
@@ -73,12 +72,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#settings = { ...settings, secrets: host.secrets }
     this.#store = host.store
     const storeFailed = (error: unknown) => this.#onStoreFailed(error)
-    const readable: NonNullable<PollerHost['readable']> = (rows) =>
-      withoutUnreadable(rows, {
-        store: host.store,
-        keyMissing: (error) => this.#trouble.lacksKey(error),
-        quarantined: ({ delivery }, cause) => this.#trouble.damaged(delivery.type ?? delivery.topic, cause),
-      })
+    const readable = readableRows(host.store, this.#trouble)
     const { consumer, prefetch, whenMismatch } = settings
     this.#acks = new Acks(prefetch, (count) => this.#emit({ event: 'lateAck', consumer, count }))
     this.#takeovers =
@@ -278,7 +272,7 @@ export class ConsumerShell<Tx> implements Consumer {
       await pause(lookAgainMs(round, this.#settings.pollMs), signal)
       if (signal.aborted) return
       try {
-        await this.#probe()
+        await probeStore(this.#store, this.#settings)
         break
       } catch (error) {
         this.#becomePaused(error)
@@ -300,7 +294,7 @@ export class ConsumerShell<Tx> implements Consumer {
     for (let round = 1; ; round += 1) {
       try {
         await watched(
-          checkAtStart(() => this.#probe()),
+          checkAtStart(() => probeStore(this.#store, this.#settings)),
           () => {
             if (!signal.aborted) this.#connections.databaseIsSilent()
           },
@@ -315,17 +309,6 @@ export class ConsumerShell<Tx> implements Consumer {
       await pause(lookAgainMs(round, this.#settings.pollMs), signal)
       signal.throwIfAborted()
     }
-  }
-
-  async #probe(): Promise<void> {
-    await this.#store.lookup([this.#settings.probe])
-    await this.#store.admit?.()
-    const { constraints, replies, probe } = this.#settings
-    if (replies) {
-      if (this.#store.readResult === undefined) throw new TypeError('replies needs a store with readResult')
-      await this.#store.readResult(probe.id)
-    }
-    if (constraints !== undefined) await requireConstraints(this.#store, constraints)
   }
 
   #becomePaused(error: unknown): void {

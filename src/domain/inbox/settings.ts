@@ -47,7 +47,7 @@ const PREFETCH_MAX = 65_535
 const IDLE_MARGIN_MS = 10_000
 const PURGE = { graceMs: DAY_MS, purgeEveryMs: 600_000, purgeMax: 4_000 }
 
-type Unset =
+export type Unset =
   | 'handle'
   | 'handlers'
   | 'handleBatch'

@@ -25,8 +25,8 @@ export interface ConsumerPart {
   readonly errorStep: string | undefined
 }
 
-export function consumerPart(name: string): ConsumerPart {
-  const subject = `Consumer "${name}"`
+export function consumerPart(name: string, kind: 'Consumer' | 'Inbox' = 'Consumer'): ConsumerPart {
+  const subject = `${kind} "${name}"`
   return {
     subject,
     connections: { subject, databaseCode: 'consumer-database', brokerCode: 'consumer-broker' },

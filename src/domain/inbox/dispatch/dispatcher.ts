@@ -208,7 +208,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const unfinished: Envelope[] = []
     for (const envelope of envelopes) {
       const disposition = dispositionOf(envelope)
-      if (disposition?.kind === 'done') {
+      if (disposition?.kind === 'done' || disposition?.kind === 'returned') {
         if (envelope.delivery !== undefined) this.#host.outlet.decided(envelope.delivery, disposition)
         done.push(envelope)
       } else unfinished.push(envelope)
@@ -278,7 +278,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#isRefusing = true
     let pauseMs = 0
     for (const [refusal, disposition] of await this.#fallback.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
-      if (disposition.kind === 'done') {
+      if (disposition.kind === 'done' || disposition.kind === 'returned') {
         this.#host.outlet.decided(refusal.delivery, disposition)
         this.#acknowledge([refusal.delivery])
       } else this.#refusals.push(refusal)

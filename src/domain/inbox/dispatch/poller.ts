@@ -80,7 +80,7 @@ export class Poller {
 
   /** Resolves after the loop is stopped. */
   async run(): Promise<void> {
-    await Promise.all([this.#poll(), this.#renew()])
+    await Promise.all([this.#poll(), this.renew()])
   }
 
   /** Claims due rows. @returns how many, or undefined if the store was not asked or did not answer. */
@@ -97,7 +97,7 @@ export class Poller {
     const { loop, holder } = this.#host
     while (!loop.signal.aborted) {
       const claimed = (await this.claimNow()) ?? 0
-      await this.#purge()
+      if (performance.now() >= this.#nextPurgeMs && !loop.signal.aborted) await this.purgeNow()
       if (claimed === 0 || holder.claimRoom() <= 0) await loop.wake.sleep(withJitter(this.#settings.pollMs))
     }
   }
@@ -133,7 +133,8 @@ export class Poller {
     return all
   }
 
-  async #renew(): Promise<void> {
+  /** Renews the holder's claims until the loop is stopped. */
+  async renew(): Promise<void> {
     const { store, loop, holder, storeFailed } = this.#host
     const { leaseMs } = this.#settings
     const everyMs = leaseMs / 3
@@ -152,21 +153,23 @@ export class Poller {
     }
   }
 
-  async #purge(): Promise<void> {
-    const { store, loop, purged, storeFailed } = this.#host
+  /** Removes one batch of expired marks. `more`: some are left. */
+  async purgeNow(): Promise<'more' | 'ended'> {
+    const { store, purged, storeFailed } = this.#host
     const { graceMs, purgeEveryMs, purgeMax } = this.#settings
-    if (performance.now() < this.#nextPurgeMs || loop.signal.aborted) return
     try {
       const { removed, after } = await store.purgeMarks({ graceMs, limit: purgeMax })
       if (removed > 0) purged(removed)
       this.#purgeFailures = 0
       // If marks are left, the next poll goes on with them.
       this.#nextPurgeMs = performance.now() + (after === undefined ? withJitter(purgeEveryMs) : 0)
+      return after !== undefined && removed > 0 ? 'more' : 'ended'
     } catch (error) {
       this.#purgeFailures += 1
       const pauseMs = backoffMs(this.#purgeFailures, { minMs: PURGE_AGAIN_MIN_MS, maxMs: purgeEveryMs })
       this.#nextPurgeMs = performance.now() + pauseMs
       storeFailed(error)
+      return 'ended'
     }
   }
 }

@@ -24,6 +24,7 @@ import { afterFailure, afterVerdict, type Decision, type RetryLimits, type WaitD
 import { APPLIED, DEAD_LETTER, type Disposition, DUPLICATE, QUARANTINED, WAITING } from './disposition.ts'
 import type { MessageEvents } from './message-events.ts'
 import { judgeMismatch } from './mismatch.ts'
+import { limitsFor, returned } from './returned.ts'
 
 /**
  * Why a message was not applied. `exhausted`: the process died during its last permitted attempt. `expired`: it is older than
@@ -38,6 +39,8 @@ export interface FallbackSettings extends RetryLimits {
   readonly pollMs: number
   readonly secrets?: FingerprintSecrets | undefined
   readonly whenMismatch: 'quarantine' | 'dead-letter'
+  /** Only an inbox has it. Its caller waits, so a message is not kept in memory for long. */
+  readonly whenFailed?: 'throw' | 'store' | undefined
 }
 
 /**
@@ -80,6 +83,10 @@ export class Fallback<Tx> {
   /** Stores messages that must wait for earlier ones of their keys: in one statement, in their order. */
   async waitTogether(envelopes: readonly Envelope[], into: Map<Envelope, Disposition>): Promise<void> {
     const wait = { kind: 'wait', reason: 'behind', dueInMs: this.#settings.pollMs } as const
+    if (this.#settings.whenFailed === 'throw') {
+      for (const envelope of envelopes) into.set(envelope, await this.#wait(envelope, wait))
+      return
+    }
     try {
       const results = await this.#store.wait(envelopes.map((envelope) => waitingRow(envelope, wait)))
       for (const [index, envelope] of envelopes.entries()) {
@@ -158,6 +165,8 @@ export class Fallback<Tx> {
       case 'connectionLost':
         envelope.losses += 1
         if (envelope.losses > LOSSES_MAX) return await this.#failed(envelope, result.error)
+        // The next connection shows whether the store is down. After a freeze, those of the pool may only be stale.
+        if (this.#settings.whenFailed !== undefined) return { kind: 'again', afterMs: 0 }
         return { kind: 'trouble', error: result.error }
       case 'fenced':
         return this.#fenced(envelope)
@@ -173,6 +182,7 @@ export class Fallback<Tx> {
   #storeFailed(error: unknown, envelope?: Envelope): Disposition {
     if (isTrouble(error)) return { kind: 'trouble', error }
     if (envelope !== undefined) this.#events.error(envelope, error)
+    if (this.#settings.whenFailed !== undefined) return { kind: 'returned', error }
     return { kind: 'again', afterMs: Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs) }
   }
 
@@ -237,11 +247,8 @@ export class Fallback<Tx> {
 
   async #failed(envelope: Envelope, error: unknown): Promise<Disposition> {
     const { undecodable, attempt } = envelope.message
-    return await this.#carryOut(
-      envelope,
-      afterFailure(error, undecodable !== undefined, attempt, this.#settings),
-      error,
-    )
+    const limits = limitsFor(envelope, this.#settings)
+    return await this.#carryOut(envelope, afterFailure(error, undecodable !== undefined, attempt, limits), error)
   }
 
   async #carryOut(envelope: Envelope, decision: Decision, error?: unknown): Promise<Disposition> {
@@ -261,6 +268,7 @@ export class Fallback<Tx> {
 
   async #wait(envelope: Envelope, wait: WaitDecision, error?: unknown): Promise<Disposition> {
     if (envelope.claim === undefined) {
+      if (this.#settings.whenFailed === 'throw') return returned(envelope, wait, error)
       const [result] = await this.#store.wait([waitingRow(envelope, wait, error)])
       if (result === 'mismatch') return await this.#verdict(envelope, result)
     } else {

@@ -48,6 +48,7 @@ export class PostgresBell implements OutboxBell {
   readonly #self = randomUUID()
   #timer: NodeJS.Timeout | undefined
   #sending = false
+  #sent: Promise<void> | undefined
   #again = false
   #lastSentAt = Number.NEGATIVE_INFINITY
   #ear: Ear | undefined
@@ -70,15 +71,26 @@ export class PostgresBell implements OutboxBell {
     // Under load each notification leads to the next, for the commits of all requests.
     detached(() => {
       if (waitMs <= 0) {
-        void this.#send()
+        this.#sent = this.#send()
         return
       }
       this.#timer = setTimeout(() => {
         this.#timer = undefined
-        void this.#send()
+        this.#sent = this.#send()
       }, waitMs)
       this.#timer.unref()
     })
+  }
+
+  async rung(): Promise<void> {
+    // A ring during a notification causes another one.
+    await this.#sent
+    if (this.#timer !== undefined) {
+      clearTimeout(this.#timer)
+      this.#timer = undefined
+      this.#sent = detached(() => this.#send())
+    }
+    await this.#sent
   }
 
   listen(onRing: () => void, onState: (state: BellState) => void = () => {}): BellListener {

@@ -1,0 +1,51 @@
+/**
+ * Headers: reads a message's id, topic, time and ordering key from the headers that a relay has written. Adapters and an
+ * inbox share it, so a message has the same mark in both.
+ *
+ * @module
+ */
+
+import type { Delivery } from './contract.ts'
+
+export const ORDERING_KEY_HEADER = 'eo-ordering-key'
+/** When the message was added, in milliseconds. */
+export const CREATED_AT_HEADER = 'eo-created-at'
+export const ID_HEADER = 'eo-id'
+export const TOPIC_HEADER = 'eo-topic'
+export const CONTENT_TYPE_HEADER = 'content-type'
+
+/** What the broker itself says about a delivery. `topic` is used for a message of another sender. */
+export type Native = Pick<Delivery, 'body' | 'headers' | 'source' | 'topic' | 'redelivered'> & {
+  readonly [Name in keyof Delivery]?: Delivery[Name] | undefined
+}
+
+/** Our headers win over the broker's own fields, because tools that move a message keep only the headers. */
+export function deliveryOf(native: Native): Delivery {
+  const text = (name: string) => headerText(native.headers[name])
+  const topic = text(TOPIC_HEADER)
+  const createdAtMs = Number(text(CREATED_AT_HEADER))
+  return {
+    body: native.body,
+    headers: native.headers,
+    source: native.source,
+    redelivered: native.redelivered,
+    deliveryCount: native.deliveryCount,
+    seenAtMs: native.seenAtMs,
+    topic: topic ?? native.topic,
+    type: topic ?? native.type,
+    messageId: text(ID_HEADER) ?? native.messageId,
+    contentType: text(CONTENT_TYPE_HEADER) ?? native.contentType,
+    contentEncoding: native.contentEncoding,
+    sentAtMs: Number.isSafeInteger(createdAtMs) ? createdAtMs : native.sentAtMs,
+    orderingKey: text(ORDERING_KEY_HEADER) ?? native.orderingKey,
+    replyTo: native.replyTo ?? text('eo-reply-to'),
+    correlationId: native.correlationId ?? text('eo-correlation-id'),
+  }
+}
+
+/** A header that is text or bytes; of a repeated one, the last. Undefined if it is missing or empty. */
+export function headerText(value: unknown): string | undefined {
+  const last: unknown = Array.isArray(value) ? value.at(-1) : value
+  const text = last instanceof Uint8Array ? Buffer.from(last.buffer, last.byteOffset, last.length).toString() : last
+  return typeof text === 'string' && text !== '' ? text : undefined
+}

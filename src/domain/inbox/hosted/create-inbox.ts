@@ -1,0 +1,39 @@
+/**
+ * Makes an inbox. Its code is loaded at its first use.
+ *
+ * @module
+ */
+
+import type { Source } from '../../../contracts/broker/contract.ts'
+import { FirstUse } from '../../../shared/first-use.ts'
+import { choice, OptionTable } from '../../../shared/option-table.ts'
+import type { ConsumerHost } from '../options.ts'
+import { CONSUMER_OPTIONS, checkedSettings, type Unset } from '../settings.ts'
+import type { Inbox, InboxOptions } from './options.ts'
+
+export const INBOX_OPTIONS: OptionTable<InboxOptions<unknown>, Unset> = /* @__PURE__ */ new OptionTable(() => {
+  const { source, replies, prefetch, whenMismatch, stopTimeoutMs, ...rows } = CONSUMER_OPTIONS.rows()
+  return {
+    ...(rows as Omit<ReturnType<typeof INBOX_OPTIONS.rows>, 'whenFailed'>),
+    whenFailed: choice(['throw', 'store'], 'throw'),
+  }
+})
+
+/** The host delivers the messages. */
+const NO_SOURCE: Source = { name: 'inbox', subscribe: () => Promise.reject(new TypeError('an inbox has no source')) }
+
+/**
+ * @throws {TypeError} naming the option.
+ * @throws {OnceError} HORIZON_TOO_SHORT if a repeat can arrive after its mark has expired.
+ */
+export function createInbox<Tx>(options: InboxOptions<Tx>, host: ConsumerHost<Tx>): Inbox {
+  const { whenFailed } = INBOX_OPTIONS.read<typeof options>('inbox', options)
+  const { whenFailed: _, ...shared } = options
+  const settings = { ...checkedSettings({ ...shared, source: NO_SOURCE }, host), whenFailed }
+  const inbox = new FirstUse(async () => new (await import('./inbox.ts')).InboxShell(settings, host))
+  return {
+    receive: async (...given) => await (await inbox.get()).receive(...given),
+    receiveAll: async (...given) => await (await inbox.get()).receiveAll(...given),
+    drain: async (...given) => await (await inbox.get()).drain(...given),
+  }
+}

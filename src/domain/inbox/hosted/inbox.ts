@@ -1,0 +1,107 @@
+/**
+ * Inbox: a consumer for a loop or a function that another program runs. Each call is a short consumer (./call.ts).
+ *
+ * @module
+ */
+
+import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { failureOf, tell } from '../../../shared/listener.ts'
+import { checkAtStart } from '../../../shared/loop.ts'
+import { describe, waitOptions } from '../../../shared/options.ts'
+import { Reporter } from '../../../shared/reporter.ts'
+import { reportersOf } from '../../standstill/connection-trouble.ts'
+import { refuseNesting } from '../../transaction/running.ts'
+import { type Envelope, examine, type Refusal } from '../message/envelope.ts'
+import type { ConsumerHost } from '../options.ts'
+import type { ConsumerSettings } from '../settings.ts'
+import { probeStore } from '../store-checks.ts'
+import { ConsumerTrouble, consumerPart } from '../trouble.ts'
+import { Call, type CallHost } from './call.ts'
+import { incoming } from './incoming.ts'
+import type { FailedReceipt, Inbox, InboxCallOptions, InboxMessage, Receipt } from './options.ts'
+import { InboxTrouble } from './trouble.ts'
+
+export class InboxShell<Tx> implements Inbox {
+  readonly #shared: CallHost<Tx>
+  readonly #trouble: InboxTrouble
+  #isProbed = false
+
+  constructor(given: ConsumerSettings<Tx>, host: ConsumerHost<Tx>) {
+    // Within one call the sender's keys always keep their order. Only `orderBy` also makes a key wait in the store.
+    const settings = { ...given, secrets: host.secrets, orderBy: given.orderBy ?? true }
+    const part = consumerPart(settings.consumer, 'Inbox')
+    const reporters = reportersOf(host.reporter ?? new Reporter({ quiet: true }), settings.onEvent)
+    const trouble = new ConsumerTrouble(reporters, part, settings)
+    const onEventFailed = failureOf(`onEvent of ${part.subject}`, reporters.always)
+    this.#trouble = new InboxTrouble(reporters.always, part.subject, settings, host)
+    this.#shared = {
+      settings,
+      host,
+      trouble,
+      emit(event) {
+        trouble.onEvent(event)
+        tell(settings.onEvent, event, onEventFailed)
+      },
+    }
+  }
+
+  async receive(message: InboxMessage, options?: InboxCallOptions): Promise<Receipt> {
+    const [receipt] = await this.#receive('inbox.receive', [message], options)
+    if (receipt === undefined || receipt.outcome === 'failed') throw receipt?.error
+    return receipt
+  }
+
+  async receiveAll(
+    messages: readonly InboxMessage[],
+    options?: InboxCallOptions,
+  ): Promise<(Receipt | FailedReceipt)[]> {
+    if (!Array.isArray(messages)) throw new TypeError(`inbox.receiveAll takes a list, got ${describe(messages)}`)
+    const receipts = await this.#receive('inbox.receiveAll', messages, options)
+    const failed = receipts.filter((receipt) => receipt.outcome === 'failed')
+    // The host of such an inbox moves on after the call, and would skip the message.
+    if (failed[0] !== undefined && this.#shared.settings.whenFailed === 'store') throw failed[0].error
+    for (const { error } of failed) this.#trouble.failed(error)
+    return receipts
+  }
+
+  async drain(options?: InboxCallOptions): Promise<void> {
+    const signal = await this.#begin('inbox.drain', options)
+    await new Call(this.#shared).drain(signal)
+  }
+
+  async #receive(where: string, messages: readonly InboxMessage[], options: InboxCallOptions | undefined) {
+    const deliveries = messages.map((message) => incoming(where, message))
+    const signal = await this.#begin(where, options)
+    const receipts = await new Call(this.#shared, this.#examined(deliveries)).receive(signal)
+    if (signal?.aborted !== true) await this.#trouble.lookForOverdue()
+    return receipts
+  }
+
+  async #begin(where: string, options: InboxCallOptions | undefined): Promise<AbortSignal | undefined> {
+    const { signal } = waitOptions(where, options, ['signal'])
+    refuseNesting(where)
+    signal?.throwIfAborted()
+    const { host, settings } = this.#shared
+    if (!this.#isProbed) await checkAtStart(() => probeStore(host.store, settings))
+    this.#isProbed = true
+    return signal
+  }
+
+  /**
+   * A suspect is stored before it runs, and after a crash only `drain` runs it again. So with `throw` the host has
+   * `attemptsMax` deliveries to itself. Its count includes outages, so the count alone never quarantines a message. (I15)
+   */
+  #examined(deliveries: readonly Delivery[]): (Envelope | Refusal)[] {
+    const { settings } = this.#shared
+    // Suspects run first, so one must not overtake an ordinary message of its key. (I8)
+    const ordinaryKeys = new Set<string | undefined>()
+    return deliveries.map((delivery) => {
+      const examined = examine(delivery, settings)
+      if ('reason' in examined) return examined
+      if (settings.whenFailed === 'throw') examined.suspect = (delivery.deliveryCount ?? 0) >= settings.attemptsMax
+      if (ordinaryKeys.has(examined.key)) examined.suspect = false
+      if (!examined.suspect && examined.key !== undefined) ordinaryKeys.add(examined.key)
+      return examined
+    })
+  }
+}

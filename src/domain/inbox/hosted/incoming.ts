@@ -1,0 +1,74 @@
+/**
+ * Incoming: a message of a host becomes the delivery that a broker adapter would have made of it.
+ *
+ * @module
+ */
+
+import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { deliveryOf } from '../../../contracts/broker/headers.ts'
+import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
+import type { InboxMessage } from './options.ts'
+
+const TYPES: Readonly<Record<Exclude<keyof InboxMessage, 'id' | 'body'>, string>> = {
+  type: 'string',
+  topic: 'string',
+  headers: 'object',
+  contentType: 'string',
+  contentEncoding: 'string',
+  orderingKey: 'string',
+  deliveryCount: 'number',
+  redelivered: 'boolean',
+  sentAtMs: 'number',
+  seenAtMs: 'number',
+  source: 'string',
+  replyTo: 'string',
+  correlationId: 'string',
+}
+const MEMBERS = ['id', 'body', ...Object.keys(TYPES)]
+
+/** @throws {TypeError} naming the member. */
+export function incoming(where: string, message: InboxMessage): Delivery {
+  refuseUnknownOptions(where, message, MEMBERS)
+  const members: Record<string, unknown> = {}
+  for (const [name, type] of Object.entries(TYPES)) {
+    const value = message[name as keyof typeof TYPES] ?? undefined
+    if (value !== undefined && typeof value !== type) {
+      throw new TypeError(`${where}: ${name} of a message must be of type ${type}, got ${describe(value)}`)
+    }
+    members[name] = value
+  }
+  const given = members as Partial<Delivery>
+  const deliveryCount = finite(given.deliveryCount)
+  return deliveryOf({
+    ...given,
+    messageId: idOf(where, message.id),
+    body: bytesOf(message.body),
+    headers: given.headers ?? {},
+    topic: given.topic ?? given.type ?? '',
+    source: given.source ?? 'inbox',
+    deliveryCount,
+    redelivered: given.redelivered ?? (deliveryCount ?? 0) > 0,
+    sentAtMs: finite(given.sentAtMs),
+    seenAtMs: finite(given.seenAtMs),
+  })
+}
+
+/** Callers compute these from members that a host may leave out. */
+function finite(value: number | undefined): number | undefined {
+  return Number.isFinite(value) ? value : undefined
+}
+
+function idOf(where: string, id: InboxMessage['id']): string | undefined {
+  if (id === undefined || id === null || typeof id === 'string') return id ?? undefined
+  if (id instanceof Uint8Array) return Buffer.from(id).toString()
+  // A larger number may have been rounded to the id of another message.
+  if (typeof id === 'number') return Number.isSafeInteger(id) ? String(id) : undefined
+  throw new TypeError(`${where}: id of a message takes text, bytes or a number, got ${describe(id)}`)
+}
+
+function bytesOf(body: unknown): Uint8Array {
+  if (ArrayBuffer.isView(body)) return Buffer.from(body.buffer, body.byteOffset, body.byteLength)
+  if (body instanceof ArrayBuffer) return Buffer.from(body)
+  if (body === undefined || body === null) return Buffer.alloc(0)
+  return Buffer.from(typeof body === 'string' ? body : JSON.stringify(body))
+}

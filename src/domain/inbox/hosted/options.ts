@@ -1,0 +1,70 @@
+/**
+ * Options of an inbox, the messages that it takes, and its answers.
+ *
+ * @module
+ */
+
+import type { Delivery } from '../../../contracts/broker/contract.ts'
+import type { ConsumerOptions } from '../options.ts'
+
+export interface InboxOwnOptions {
+  /**
+   * What happens to a message that cannot be applied now. `throw` (default): the call fails, and the host retries it. After
+   * `attemptsMax` deliveries the inbox takes over. `store`: it waits in the database for `drain`, and may be acknowledged.
+   */
+  readonly whenFailed?: 'throw' | 'store' | undefined
+}
+
+/** The options of a consumer, without those of a subscription. */
+export interface InboxOptions<Tx>
+  extends Omit<ConsumerOptions<Tx>, 'source' | 'replies' | 'prefetch' | 'whenMismatch' | 'stopTimeoutMs'>,
+    InboxOwnOptions {}
+
+type Optional<Members> = { readonly [Name in keyof Members]?: Members[Name] | null | undefined }
+
+/**
+ * A message as its host has delivered it. The headers of this package's relay win over `id`, `type` and `orderingKey`.
+ * `deliveryCount` counts earlier deliveries, so it is 0 for the first.
+ */
+export interface InboxMessage extends Optional<Omit<Delivery, 'body' | 'messageId'>> {
+  /** The same on every delivery and resend. Optional if the headers, a CloudEvent or `identify` give one. */
+  readonly id?: string | number | Uint8Array | null | undefined
+  /** Bytes or text as received. Another value counts as parsed JSON. Null and undefined are an empty body. */
+  readonly body: unknown
+}
+
+/** The message may be acknowledged. `waiting`: it is in the database, and `drain` runs it. */
+export interface Receipt {
+  readonly outcome: 'applied' | 'duplicate' | 'quarantined' | 'waiting'
+}
+
+/** The host must deliver the message again. */
+export interface FailedReceipt {
+  readonly outcome: 'failed'
+  readonly error: unknown
+}
+
+export interface InboxCallOptions {
+  /** Rolls back the running handlers. The call then rejects with its reason. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** No call leaves a timer or a query of the inbox behind, so the host may freeze the process after it. */
+export interface Inbox {
+  /**
+   * Applies a message once. If the call resolves, acknowledge the message. If it rejects, let the host deliver it again.
+   *
+   * @throws The error of the handler, unless `whenFailed` is `store`.
+   * @throws {OnceError} STORE_UNAVAILABLE and the like, at once. OPERATION_IN_PROGRESS if another process works on it.
+   */
+  receive(message: InboxMessage, options?: InboxCallOptions): Promise<Receipt>
+  /**
+   * Applies several messages, those of one ordering key in their order, and returns a receipt for each. After a `failed`
+   * message the rest of its key fails too. With `whenFailed: 'store'` no receipt is `failed`: the call rejects instead.
+   *
+   * @throws {OnceError} STORE_UNAVAILABLE and the like, at once. Let the host deliver all messages again.
+   */
+  receiveAll(messages: readonly InboxMessage[], options?: InboxCallOptions): Promise<(Receipt | FailedReceipt)[]>
+  /** Runs the waiting and redriven messages that are due, then deletes expired marks. Call it on a schedule. */
+  drain(options?: InboxCallOptions): Promise<void>
+}

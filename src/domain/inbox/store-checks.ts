@@ -1,0 +1,33 @@
+/**
+ * Store checks: what a consumer and an inbox verify before a handler runs.
+ *
+ * @module
+ */
+
+import type { InboxStore } from '../../contracts/store/inbox.ts'
+import { requireConstraints } from './apply/already-done.ts'
+import type { PollerHost } from './dispatch/poller.ts'
+import { withoutUnreadable } from './fallback/unreadable.ts'
+import type { ConsumerSettings } from './settings.ts'
+import type { ConsumerTrouble } from './trouble.ts'
+
+/** @throws The error of a store that is unavailable, or that lacks something which the settings need. */
+export async function probeStore<Tx>(store: InboxStore<Tx>, settings: ConsumerSettings<Tx>): Promise<void> {
+  const { constraints, replies, probe } = settings
+  await store.lookup([probe])
+  await store.admit?.()
+  if (replies) {
+    if (store.readResult === undefined) throw new TypeError('replies needs a store with readResult')
+    await store.readResult(probe.id)
+  }
+  if (constraints !== undefined) await requireConstraints(store, constraints)
+}
+
+export function readableRows<Tx>(store: InboxStore<Tx>, trouble: ConsumerTrouble): NonNullable<PollerHost['readable']> {
+  return (rows) =>
+    withoutUnreadable(rows, {
+      store,
+      keyMissing: (error) => trouble.lacksKey(error),
+      quarantined: ({ delivery }, cause) => trouble.damaged(delivery.type ?? delivery.topic, cause),
+    })
+}
