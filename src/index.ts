@@ -81,7 +81,7 @@ export type {
   Receipt,
 } from './domain/inbox/hosted/options.ts'
 export type { Identify } from './domain/inbox/message/identity.ts'
-export type { ReceivedMessage } from './domain/inbox/message/message.ts'
+export type { Decode, ReceivedMessage } from './domain/inbox/message/message.ts'
 export type {
   BatchContext,
   BatchHandler,

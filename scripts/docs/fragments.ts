@@ -26,6 +26,9 @@ declare class PrismaClient {
 }
 declare const prisma: PrismaClient, data: object
 const confirmation = once.define('order.confirm', { handler: async () => {} })`,
+  'docs/reference/messages.md': `
+import { unprocessable } from 'effectively-once'
+declare const registry: { typeOf(schemaId: number): Promise<{ fromBuffer(bytes: Buffer): unknown }> }`,
   'docs/reference/effects.md': `
 declare const key: Uint8Array, handler: ${HANDLER}`,
   'docs/guides/first-deployment.md': `

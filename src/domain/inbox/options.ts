@@ -18,7 +18,7 @@ import type { Horizons } from '../retention/horizon.ts'
 import type { Origin } from '../transaction/joined.ts'
 import type { ConsumerEvent, ConsumerState } from './events.ts'
 import type { Identify } from './message/identity.ts'
-import type { ReceivedMessage } from './message/message.ts'
+import type { Decode, ReceivedMessage } from './message/message.ts'
 
 /** The argument of a handler. */
 export interface HandlerContext<Tx> {
@@ -116,8 +116,11 @@ export interface ConsumerOptions<Tx> {
    * Default none.
    */
   readonly ignoreMembers?: readonly string[] | undefined
-  /** Format of the bodies. With `json`, a message with an invalid body goes to quarantine. Default `json`. */
-  readonly decode?: 'json' | 'text' | 'bytes' | undefined
+  /**
+   * Format of the bodies, or a function that reads them, for example as Avro. A message with an invalid body goes to
+   * quarantine. Default `json`.
+   */
+  readonly decode?: 'json' | 'text' | 'bytes' | Decode | undefined
   /**
    * Largest size of a compressed body after it is inflated, bytes. A larger one goes to quarantine. Default 16_777_216;
    * 1 to 268_435_456.

@@ -9,7 +9,7 @@ import type { InboxMark } from '../../contracts/store/inbox.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../../shared/option-table.ts'
-import { describe, functionOption, shown } from '../../shared/options.ts'
+import { choiceOption, describe, functionOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
@@ -75,7 +75,11 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
   contentOf: CALLBACK,
   timeOf: CALLBACK,
   ignoreMembers: IGNORE_MEMBERS,
-  decode: choice(['json', 'text', 'bytes'], 'json'),
+  decode: {
+    default: 'json',
+    check: (name, value) =>
+      typeof value === 'function' ? value : choiceOption(name, value, ['json', 'text', 'bytes'], 'json'),
+  },
   inflatedBytesMax: integer(1, 268_435_456, 16_777_216),
   eager: { default: false, check: checkFlag },
   concurrency: ({ handleBatch }) => integer(1, 1_000, handleBatch === undefined ? 10 : 2),

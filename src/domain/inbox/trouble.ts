@@ -95,6 +95,7 @@ export class ConsumerTrouble {
     if (event.event === 'waiting') {
       if (event.reason === 'failed') this.#failed(event)
       else if (event.reason === 'no-handler') this.#noHandler(event.type)
+      else if (event.errorName !== undefined) this.#notDecoded(event)
       else this.#mayHaveStoppedKey = this.#settings.stopKeyOnWaiting
     } else if (event.event === 'quarantined') {
       const { type, reason, cause } = event
@@ -192,6 +193,13 @@ export class ConsumerTrouble {
     const failed = `${subject} failed on a message of type ${quoted(type)}`
     const message = `${failed} (attempt ${attempt} of ${this.#settings.attemptsMax}) and tries again: ${cause}. ${step}`
     this.#reporters.unlessHeard.trouble(failedCode, message, failed + errorName)
+  }
+
+  /** Also reported beside `onEvent`: the message waits without end if its body is the cause. */
+  #notDecoded({ type, errorName, cause }: Extract<ConsumerReport, { event: 'waiting' }>): void {
+    const failed = `${this.#part.subject} cannot decode a message of type ${quoted(type)} and keeps trying`
+    const step = 'Check the schema registry. For a bad body, decode must reject with unprocessable()'
+    this.#reporters.always.trouble(this.#part.failedCode, `${failed}: ${cause}. ${step}`, failed + errorName)
   }
 
   /** Also reported beside `onEvent`, which would count it as applied. One count for all types, because a backlog has many. */

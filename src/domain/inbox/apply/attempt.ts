@@ -15,10 +15,12 @@ import { handled } from '../../../shared/forgotten.ts'
 import { pause } from '../../../shared/waiting.ts'
 import type { WorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
+import type { BodySettings } from '../message/compression.ts'
 import type { Envelope } from '../message/envelope.ts'
 import type { BatchContext, ConsumerHost } from '../options.ts'
 import { Unprocessable } from '../unprocessable.ts'
 import { keepEventIds, violates } from './already-done.ts'
+import { decodeBodies } from './decoding.ts'
 import type { Replies, Results } from './replies.ts'
 
 type Verdicts = readonly InboxVerdict[]
@@ -41,7 +43,7 @@ export type AttemptResult =
 /** Ends that call for a new transaction. `doubtful`: a batch that did not wait for its marks has a known message. */
 type Repeat = { readonly kind: 'doubtful' } | { readonly kind: 'conflict'; readonly error: unknown }
 
-export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'> {
+export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'>, Pick<BodySettings, 'decode'> {
   readonly consumer: string
   readonly handlerTimeoutMs: number
   readonly stopKeyOnWaiting: boolean
@@ -54,7 +56,11 @@ export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'> {
 }
 
 /** Calls the handler with the messages that are new. */
-export type Work<Tx> = (context: Required<WorkContext<Tx>>, ifNewer: IfNewer, fresh: readonly Envelope[]) => unknown
+export interface Work<Tx> {
+  (context: Required<WorkContext<Tx>>, ifNewer: IfNewer, fresh: readonly Envelope[]): unknown
+  /** Not set for a type without a handler, whose body may have any format. */
+  readonly readsBodies?: boolean
+}
 export type IfNewer = BatchContext<unknown>['ifNewer']
 
 const CONFLICTS_MAX = 5
@@ -90,6 +96,10 @@ export class Attempts<Tx> implements StopSource {
     let eager = this.#needsMarksFirst(envelopes)
     this.#running.push(envelopes)
     try {
+      if (typeof this.#settings.decode === 'function' && work.readsBodies === true) {
+        await decodeBodies(envelopes, timeoutMs, this)
+        if (this.#reason !== undefined) return { kind: 'stopped' }
+      }
       for (let conflicts = 0; ; ) {
         const guard = new MessageGuard(this.#host, envelopes, work, this.#settings, this, eager)
         const result = await runGuarded(this.#host, guard, { eager, timeoutMs, workKind: 'consumer' })
@@ -196,6 +206,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     if (verdicts !== undefined && overtakesBusy(this.#envelopes, verdicts)) throw OVERTAKES
     const fresh =
       verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
+    for (const { message } of fresh) if (message.notDecoded !== undefined) throw message.notDecoded.error
     const { unmarked, constraints } = this.#settings
     if (unmarked === true) keepEventIds(context.outbox, fresh, constraints === undefined)
     const value = this.#work(context, (entity, version) => handled(this.#ifNewer(transaction, entity, version)), fresh)

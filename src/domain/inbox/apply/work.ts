@@ -28,13 +28,18 @@ export const OTHER_TYPES = {
 
 /** A handler for single messages as the work of an attempt. */
 export function workOf<Tx>(handler: HandlerOf<HandlerContext<Tx>>): Work<Tx> {
-  return (context, ifNewer, [envelope]) =>
-    envelope === undefined ? undefined : handler(new MessageContext(context, ifNewer, envelope))
+  return readingBodies((context, ifNewer, [envelope]) =>
+    envelope === undefined ? undefined : handler(new MessageContext(context, ifNewer, envelope)),
+  )
 }
 
 /** A handler for batches as the work of an attempt. */
 export function batchWorkOf<Tx>(handler: HandlerOf<BatchContext<Tx>>): Work<Tx> {
-  return (context, ifNewer, fresh) => handler(new MessagesContext(context, ifNewer, fresh))
+  return readingBodies((context, ifNewer, fresh) => handler(new MessagesContext(context, ifNewer, fresh)))
+}
+
+function readingBodies<Tx>(work: Work<Tx>): Work<Tx> {
+  return Object.assign(work, { readsBodies: true })
 }
 
 /** Classes with `signal` on the prototype, for the reason given in ../../transaction/context.ts. */

@@ -49,7 +49,7 @@ export interface FallbackSettings extends RetryLimits {
  */
 export const LOSSES_MAX = 3
 const UNRESOLVED_PAUSE_MS = 200
-/** Longest pause of a message that the store rejects. */
+/** Longest pause of a message that the store rejects, or that waits for `decode`. */
 const REJECTED_PAUSE_MS_MAX = 5_000
 
 export class Fallback<Tx> {
@@ -246,7 +246,11 @@ export class Fallback<Tx> {
   }
 
   async #failed(envelope: Envelope, error: unknown): Promise<Disposition> {
-    const { undecodable, attempt } = envelope.message
+    const { undecodable, notDecoded, attempt } = envelope.message
+    if (notDecoded !== undefined) {
+      const dueInMs = Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs)
+      return await this.#wait(envelope, { kind: 'wait', reason: 'behind', dueInMs }, notDecoded.error)
+    }
     const limits = limitsFor(envelope, this.#settings)
     return await this.#carryOut(envelope, afterFailure(error, undecodable !== undefined, attempt, limits), error)
   }

@@ -18,7 +18,7 @@ export function limitsFor(envelope: Envelope, settings: RetryLimits & { readonly
 }
 
 export function returned({ message }: Envelope, { reason }: WaitDecision, error: unknown): Disposition {
-  if (reason === 'failed') return { kind: 'returned', error }
+  if (reason === 'failed' || error !== undefined) return { kind: 'returned', error }
   if (reason === 'behind') {
     const why = 'Another process works on this message, or an earlier one of its ordering key waits'
     return { kind: 'returned', error: new OnceError('OPERATION_IN_PROGRESS', why) }

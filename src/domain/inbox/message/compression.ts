@@ -10,7 +10,7 @@ import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { readJson, UndecodableBody } from './body.ts'
 
 export interface BodySettings {
-  readonly decode: 'json' | 'text' | 'bytes'
+  readonly decode: 'json' | 'text' | 'bytes' | ((...given: never) => unknown)
   readonly inflatedBytesMax: number
 }
 
@@ -41,8 +41,9 @@ export function inflatedBody(delivery: Delivery, { decode, inflatedBytesMax }: B
     formatNamed(delivery.contentEncoding) ??
     formatNamed(headers['compression']) ??
     formatNamed(headers['content-encoding'] ?? headers['Content-Encoding'])
-  // Earlier releases stored no encoding with a quarantined message, so the first bytes count too.
-  const format = named ?? formatOf(body)
+  // Earlier releases stored no encoding with a quarantined message, so the first bytes count too. Not for a function:
+  // Protobuf's field 1 with the value 29 looks like zlib.
+  const format = named ?? (typeof decode === 'function' ? undefined : formatOf(body))
   if (format === undefined) return body
   // A service that inflates and forwards a message often keeps its properties.
   if (named === undefined ? isUtf8(body) : isJson(body)) return body

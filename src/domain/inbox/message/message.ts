@@ -5,6 +5,8 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { describeError, inOwnWords } from '../../../shared/error-name.ts'
+import { Unprocessable } from '../unprocessable.ts'
 import { readJson, readText, UndecodableBody } from './body.ts'
 import { cloudEventAttribute, type StructuredEvent } from './cloud-event.ts'
 import { type BodySettings, inflatedBody } from './compression.ts'
@@ -21,8 +23,9 @@ export interface ReceivedMessage {
   /** Routing key, topic or subject. */
   readonly topic: string
   /**
-   * The body in the form that `decode` selects. With `json` and `text`, a compressed body is inflated. An invalid body
-   * throws, and the message goes to quarantine even if the handler catches the error.
+   * The body in the form that `decode` selects. Except with `bytes`, a compressed body is inflated. An invalid body
+   * throws, and the message goes to quarantine even if the handler catches the error. With `json`, an empty body without a
+   * content type, such as a tombstone of Kafka, is null.
    */
   readonly body: unknown
   /** The body as received, never inflated. */
@@ -45,6 +48,12 @@ export interface ReceivedMessage {
   readonly correlationId?: string | undefined
 }
 
+/**
+ * Returns the body of a message, or a promise of it. If it throws, or rejects with `unprocessable`, the message goes to
+ * quarantine. Any other rejection counts as an outage: the message waits, and uses up no attempt.
+ */
+export type Decode = (bytes: Buffer, message: Omit<ReceivedMessage, 'body'>) => unknown
+
 export class DeliveredMessage implements ReceivedMessage {
   readonly id: string
   readonly source: string
@@ -59,6 +68,9 @@ export class DeliveredMessage implements ReceivedMessage {
   redelivered: boolean
   /** Set when the body was asked for and could not be read. */
   undecodable: UndecodableBody | undefined
+  /** Set if the promise of `decode` was rejected or is late. The body may be good, so no handler gets the message. */
+  notDecoded: { readonly error: unknown } | undefined
+  #decoding: Promise<void> | undefined
   readonly #delivery: Delivery
   readonly #settings: BodySettings
   readonly #event: StructuredEvent | undefined
@@ -89,16 +101,27 @@ export class DeliveredMessage implements ReceivedMessage {
   }
 
   get body(): unknown {
+    void this.startDecoding()
     if (this.#read) return this.#body
-    if (this.undecodable !== undefined) throw this.undecodable
+    throw this.undecodable ?? inOwnWords(new TypeError('decode returns a promise, so only a handler can read the body'))
+  }
+
+  get isDecoding(): boolean {
+    return this.#decoding !== undefined
+  }
+
+  /** Decodes the body once. Returns a promise, which never rejects, while that goes on. */
+  startDecoding(): Promise<void> | undefined {
+    if (this.#read || (this.undecodable ?? this.notDecoded) !== undefined) return undefined
+    if (this.#decoding !== undefined) return this.#decoding
     try {
-      this.#body = this.#decoded()
+      const body = this.#decoded()
+      if (isThenable(body)) this.#decoding = this.#await(body)
+      else this.#keep(body)
     } catch (error) {
-      if (error instanceof UndecodableBody) this.undecodable = error
-      throw error
+      this.undecodable = undecodable(error)
     }
-    this.#read = true
-    return this.#body
+    return this.#decoding
   }
 
   get sentAt(): Date | undefined {
@@ -117,9 +140,36 @@ export class DeliveredMessage implements ReceivedMessage {
   #decoded(): unknown {
     const { decode } = this.#settings
     if (decode === 'bytes') return this.bytes
-    if (decode === 'text') return readText(inflatedBody(this.#delivery, this.#settings))
-    return this.#event === undefined ? readJson(inflatedBody(this.#delivery, this.#settings)) : this.#event.data
+    if (decode === 'json' && this.#event !== undefined) return this.#event.data
+    const bytes = inflatedBody(this.#delivery, this.#settings)
+    if (decode === 'json') return bytes.byteLength === 0 && this.contentType === undefined ? null : readJson(bytes)
+    if (decode === 'text') return readText(bytes)
+    return (decode as Decode)(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength), this)
   }
+
+  async #await(body: PromiseLike<unknown>): Promise<void> {
+    try {
+      this.#keep(await body)
+    } catch (error) {
+      if (error instanceof Unprocessable) this.undecodable = undecodable(error)
+      else this.notDecoded = { error: error ?? inOwnWords(new Error('decode was rejected')) }
+    }
+    this.#decoding = undefined
+  }
+
+  #keep(body: unknown): void {
+    this.#body = body
+    this.#read = true
+  }
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+}
+
+/** A decoder's own message may quote the body. */
+function undecodable(error: unknown): UndecodableBody {
+  return error instanceof UndecodableBody ? error : new UndecodableBody(`decode failed: ${describeError(error)}`)
 }
 
 function typeOf(delivery: Delivery, event: StructuredEvent | undefined, headers: boolean): string {

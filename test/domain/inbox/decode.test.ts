@@ -1,0 +1,117 @@
+/** `decode` as a function: Avro, a schema registry that fails, and empty bodies. */
+import { gzipSync } from 'node:zlib'
+import avro from 'avsc'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import type { Delivery } from '../../../src/contracts/broker/contract.ts'
+import { DeliveredMessage } from '../../../src/domain/inbox/message/message.ts'
+import { type Decode, type Handler, unprocessable } from '../../../src/index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { delivered } from '../../support/scenes/delivered.ts'
+import { openScene, type Scene, type SceneOptions, STORES } from '../../support/scenes/inbox.ts'
+
+const PAYMENT = avro.Type.forSchema({ type: 'record', name: 'Payment', fields: [{ name: 'cents', type: 'int' }] })
+const BAD = Buffer.of(0xff)
+const payment = (cents: number) => ({
+  id: `m-${cents}`,
+  payload: PAYMENT.toBuffer({ cents }),
+  contentType: 'avro/binary',
+  orderingKey: 'account',
+})
+const fromAvro: Decode = (bytes) => PAYMENT.fromBuffer(bytes)
+
+function bodyOf(parts: Partial<Delivery>, decode: NonNullable<SceneOptions['decode']>): unknown {
+  const settings = { decode, inflatedBytesMax: 1_000 }
+  return new DeliveredMessage(delivered(parts), undefined, { id: 'm', source: '' }, settings).body
+}
+
+test('a tombstone is null as JSON and empty otherwise, and a function decides for itself', () => {
+  const tombstone = { body: Buffer.of(), contentType: undefined }
+  const bodies = (['json', 'text', 'bytes', (bytes: Buffer) => bytes.length] as const).map((as) =>
+    bodyOf(tombstone, as),
+  )
+  expect(bodies).toEqual([null, '', Buffer.of(), 0])
+  expect(() => bodyOf({ ...tombstone, contentType: 'application/json' }, 'json')).toThrow('not JSON')
+})
+
+test('a function gets a body inflated only if its sender names the compression', () => {
+  const likeZlib = Buffer.of(0x08, 0x1d, 0x10, 0xff, 0x01)
+  expect(bodyOf({ body: likeZlib }, (bytes) => bytes)).toEqual(likeZlib)
+  expect(bodyOf({ body: gzipSync(likeZlib), contentEncoding: 'gzip' }, (bytes) => bytes)).toEqual(likeZlib)
+})
+
+describe.each(Object.entries(STORES))('on %s', (_, harness) => {
+  let scene: Scene
+  let paid: number[]
+  beforeEach(async () => {
+    scene = await openScene(harness)
+    paid = []
+  })
+  afterEach(() => scene.close())
+
+  const centsOf = ({ body }: { readonly body: unknown }) => (body as { cents: number }).cents
+  const handle: Handler<unknown> = ({ message }) => paid.push(centsOf(message))
+  const quarantined = () => scene.inbox.listQuarantine({ limit: 10 })
+
+  test('Avro is applied once and compared by its bytes, and a bad body is quarantined without its content', async () => {
+    const decode: Decode = (bytes, message) => {
+      if (message.id === 'bad') throw new Error('card 4242')
+      return fromAvro(bytes, message)
+    }
+    const consumer = await scene.consume({ decode, handle, orderBy: () => 'one' })
+    await scene.publish(payment(1), payment(1), { ...payment(2), id: 'm-1' }, { id: 'bad', payload: BAD }, payment(3))
+    await scene.settled()
+    await consumer.stop()
+    expect(paid).toEqual([1, 3])
+    const entries = await quarantined()
+    expect(entries.map(({ reason }) => reason).sort()).toEqual(['mismatch', 'undecodable'])
+    expect(JSON.stringify([entries, scene.events])).not.toContain('card')
+    const ids = entries.filter(({ messageId }) => messageId === 'bad').map(({ id }) => id)
+    await scene.inbox.redrive(ids, { actor: 'ann', reason: 'decoder mended', override: false })
+    await (await scene.consume({ decode: (bytes) => ({ cents: bytes[0] }), handle })).drain({ quietMs: 0 })
+    expect(paid).toEqual([1, 3, 0xff])
+  })
+
+  test.each<[string, () => SceneOptions]>([
+    ['handle', () => ({ handle })],
+    ['handleBatch', () => ({ handleBatch: ({ messages }) => paid.push(...messages.map(centsOf)) })],
+  ])('%s: an outage of the registry uses up no attempt and keeps the order of a key', async (_, handlers) => {
+    let isDown = true
+    const decode: Decode = async (bytes, message) => {
+      if (message.id === 'm-1' && isDown) throw new TypeError('fetch failed')
+      if (message.id === 'bad') throw unprocessable('not Avro')
+      return fromAvro(bytes, message)
+    }
+    await scene.publish(payment(1), payment(2), { id: 'bad', payload: BAD })
+    await scene.consume({ decode, attemptsMax: 1, orderBy: true, ...handlers() })
+    const failures = () => scene.reported('waiting').filter(({ errorName }) => errorName === 'TypeError')
+    await eventually('it has failed three times', () => failures().length >= 3)
+    await scene.settled()
+    expect(paid).toEqual([])
+    isDown = false
+    await eventually('both are applied', () => scene.reported('applied').length === 2)
+    expect(paid).toEqual([1, 2])
+    expect(await quarantined()).toMatchObject([{ messageId: 'bad', reason: 'undecodable' }])
+  })
+
+  test('a registry that never answers makes a message wait, and does not hold up an ignored type or the stop', async () => {
+    const decode = () => new Promise(() => {})
+    const options = { decode, handlers: { paid: handle }, otherTypes: 'ignore', attemptsMax: 1 } as const
+    await scene.publish({ ...payment(1), topic: 'paid' })
+    const impatient = await scene.consume({ ...options, handlerTimeoutMs: 10 })
+    await eventually('it waits', () => scene.reported('waiting').some(({ cause }) => cause?.includes('decode has not')))
+    await impatient.stop()
+    const patient = await scene.consume({ ...options, stopTimeoutMs: 0 })
+    await scene.publish({ topic: 'other' })
+    await eventually('the other is ignored', () => scene.reported('applied').length === 1)
+    await eventually('the first is decoded again', () => patient.health().running === 1)
+    await patient.stop()
+    expect([patient.health().running, await quarantined()]).toEqual([0, []])
+  })
+
+  test('orderBy cannot read a body that comes as a promise, and the quarantine says so', async () => {
+    await scene.consume({ decode: async () => Promise.reject(new Error()), orderBy: (one) => String(one.body) })
+    await scene.publish(payment(1))
+    await scene.settled()
+    expect(await quarantined()).toMatchObject([{ lastError: expect.stringContaining('decode returns a promise') }])
+  })
+})
