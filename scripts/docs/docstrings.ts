@@ -28,6 +28,9 @@ import pg from 'pg'
 import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 const pool = new pg.Pool()`,
+  'src/adapters/brokers/kafka/index.ts': `
+import { kafka, kafkaTopic } from 'effectively-once/kafka'
+import { Kafka } from 'kafkajs'`,
   'src/adapters/brokers/rabbitmq/index.ts': `
 import amqp from 'amqplib'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from 'effectively-once/rabbitmq'

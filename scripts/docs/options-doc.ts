@@ -6,6 +6,7 @@
  */
 
 import ts from 'typescript'
+import { KAFKA_OPTIONS, KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
@@ -97,6 +98,8 @@ const SECTIONS: readonly Section[] = [
     title: 'rabbitmqQueue',
     options: ['src/adapters/brokers/rabbitmq/options.ts', 'RabbitQueueOptions', QUEUE_OPTIONS],
   },
+  { title: 'kafka', options: ['src/adapters/brokers/kafka/options.ts', 'KafkaBrokerOptions', KAFKA_OPTIONS] },
+  { title: 'kafkaTopic', options: ['src/adapters/brokers/kafka/options.ts', 'KafkaTopicOptions', KAFKA_TOPIC_OPTIONS] },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
   { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
   { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CACHE, fromConda, fromMaven, type Installed } from '../versions/install.ts'
+import { installConfluent } from './confluent.ts'
 
 const KAFKA = '4.4.0'
 const LOG4J = ['log4j-slf4j2-impl', 'log4j-core'].map((name) => `org.apache.logging.log4j:${name}:2.25.4`)
@@ -15,6 +16,7 @@ interface Program {
 
 export const PROGRAMS: Readonly<Record<string, Program>> = {
   kafka: { install: () => fromMaven('kafka', [...ofKafka('kafka_2.13', 'kafka-tools'), ...LOG4J]) },
+  confluent: { install: installConfluent, isForRelease: true },
 
   moto: { install: () => fromConda('moto=5.1.22', 'flask', 'flask-cors') },
 }

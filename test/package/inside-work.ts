@@ -53,6 +53,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
   './pglite': 'pglite',
   './ledger': 'createLedger transfer',
+  './kafka': 'kafka kafkaTopic',
   './rabbitmq': 'quorumQueue rabbitmq rabbitmqQueue topicExchange',
   './client': `ClientError createOperation indexedDbStorage localStorageStorage memoryStorage pendingOperations
     resumeOperations retryAfterMs retryBudget`,

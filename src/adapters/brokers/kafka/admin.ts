@@ -1,0 +1,87 @@
+/**
+ * Admin: questions about topics and the group. Each has a connection of its own, because Event Hubs closes one that asks for
+ * a feature that it lacks.
+ *
+ * @module
+ */
+
+import type { Depth } from '../../../contracts/broker/contract.ts'
+import { duration } from '../../../shared/duration.ts'
+import { bounded } from '../../../shared/waiting.ts'
+import type { Session } from '../kit/link.ts'
+import type { Admin } from './client.ts'
+import type { SourceSettings } from './reader.ts'
+import { CODES, codeOf, missingTopic } from './trouble.ts'
+
+/** Kafka's default of `retention.ms`. */
+export const RETENTION_DEFAULT_MS: number = 7 * 86_400_000
+const TOPIC_RESOURCE = 2
+const OPTIONAL_MS = 5_000
+
+/** Rejects if a topic is missing. Warns if one keeps records for longer than the horizon assumes. */
+export function checkTopics(settings: SourceSettings, session: Session): Promise<void> {
+  return withAdmin(settings, session.signal, async (admin) => {
+    for (const topic of settings.topics) {
+      await admin.fetchTopicMetadata({ topics: [topic] }).catch((error: unknown) => {
+        throw codeOf(error) === CODES.unknownTopic ? new Error(missingTopic(topic)) : error
+      })
+    }
+    if (settings.topicRetentionMs !== undefined) return
+    const configNames = ['retention.ms', 'cleanup.policy']
+    const resources = settings.topics.map((name) => ({ type: TOPIC_RESOURCE, name, configNames }))
+    const described = await optional(async () => await admin.describeConfigs?.({ resources }))
+    for (const { resourceName: topic, configEntries } of described?.resources ?? []) {
+      const [ms, policy] = configNames.map((name) => configEntries.find((one) => one.configName === name)?.configValue)
+      const isEndless = Number(ms) < 0 || policy === 'compact'
+      if (!isEndless && !(Number(ms) > RETENTION_DEFAULT_MS)) continue
+      session.warn(
+        topic,
+        `Topic "${topic}" keeps records ${isEndless ? 'without a time limit' : `for ${duration(Number(ms))}`}, so a reset of the offsets can bring back messages whose marks are gone. Set topicRetentionMs of kafkaTopic to the longest replay that you allow.`,
+      )
+    }
+  })
+}
+
+export function depthOf(settings: SourceSettings, signal: AbortSignal): Promise<Depth> {
+  const { group, topics } = settings
+  return withAdmin(settings, signal, async (admin) => {
+    const offsets = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
+    let lag = 0
+    for (const topic of topics) {
+      const committed = offsets.find((one) => one.topic === topic)?.partitions ?? []
+      for (const { partition, low, high } of await admin.fetchTopicOffsets(topic)) {
+        const offset = committed.find((one) => one.partition === partition)?.offset ?? low
+        lag += Math.max(0, Number(high) - Math.max(Number(low), Number(offset)))
+      }
+    }
+    const described = await optional(() => admin.describeGroups([group]))
+    return { lag, consumers: described?.groups[0]?.members.length }
+  })
+}
+
+/** The user may lack the right to ask, or the broker the request. */
+async function optional<Answer>(ask: () => Promise<Answer>): Promise<Answer | undefined> {
+  const answer = await bounded(ask(), OPTIONAL_MS).catch(() => undefined)
+  return answer?.kind === 'done' ? answer.value : undefined
+}
+
+/** The clients take no signal, so after an abort the work ends by itself and then closes its connection. */
+function withAdmin<Result>(
+  { dialect }: SourceSettings,
+  signal: AbortSignal,
+  work: (admin: Admin) => Promise<Result>,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted()
+    const abort = () => reject(signal.reason)
+    const admin = dialect.admin()
+    signal.addEventListener('abort', abort)
+    void admin
+      .connect()
+      .then(() => work(admin))
+      .then(resolve, reject)
+      .then(() => signal.removeEventListener('abort', abort))
+      .then(() => admin.disconnect())
+      .catch(() => {})
+  })
+}

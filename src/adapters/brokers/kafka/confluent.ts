@@ -1,0 +1,127 @@
+/**
+ * The dialect of `KafkaJS` in Confluent's client, which is librdkafka.
+ *
+ * @module
+ */
+
+import { Gate } from '../../../contracts/broker/gate.ts'
+import { bounded, pause } from '../../../shared/waiting.ts'
+import {
+  type Admin,
+  type Batch,
+  type Connectable,
+  type Dialect,
+  FETCH_WAIT_MS,
+  heartbeatMs,
+  type KafkaClient,
+  METADATA_AGE_MS,
+  type Member,
+  type Membership,
+  type Position,
+  type TopicPartition,
+} from './client.ts'
+import { kafkaReason } from './trouble.ts'
+
+interface Confluent {
+  producer(config: object): Connectable & { send(request: object): Promise<unknown> }
+  consumer(config: object): ConfluentConsumer
+  admin(config: object): Admin
+}
+
+interface ConfluentConsumer extends Connectable {
+  subscribe(options: object): Promise<void>
+  run(options: { eachBatch(payload: { readonly batch: Batch }): Promise<void> }): Promise<void>
+  commitOffsets(positions: Position[]): Promise<void>
+  committed(partitions: TopicPartition[], timeoutMs: number): Promise<unknown>
+}
+
+/** librdkafka's ERR__ASSIGN_PARTITIONS. */
+const ASSIGN = -175
+/** The client takes part in a rebalance only between batches, so a member without room holds up its group. */
+const TAKE_MS_MAX = 300_000
+/** After this time without a fetch the client empties its cache and seeks, and can skip records by that. */
+const CACHE_EXPIRY_MS = 1_800_000
+const CACHE_MS = 200
+/** librdkafka only logs an outage. */
+const PROBE_MS = 10_000
+const RECORD_OVERHEAD_BYTES = 1_000
+
+export function confluentDialect(given: KafkaClient): Dialect {
+  const client = given as Confluent
+  return {
+    sendsOnce: false,
+    admin: () => client.admin({}),
+    producer({ timeoutMs, recordBytesMax }) {
+      // librdkafka's own names win over those in `kafkaJS`, also if the user has set either on the `Kafka` object.
+      const producer = client.producer({
+        acks: -1,
+        // Without it, a batch could overtake one that has failed.
+        'enable.idempotence': true,
+        retries: 2 ** 31 - 1,
+        partitioner: 'murmur2_random',
+        'allow.auto.create.topics': false,
+        'message.timeout.ms': timeoutMs,
+        'message.max.bytes': recordBytesMax + RECORD_OVERHEAD_BYTES,
+        'topic.metadata.refresh.interval.ms': METADATA_AGE_MS,
+      })
+      return {
+        connect: () => producer.connect(),
+        disconnect: () => producer.disconnect(),
+        // The client writes into the records that it gets.
+        send: (topic, records) => producer.send({ topic, messages: records.map((record) => ({ ...record })) }),
+      }
+    },
+    member: (membership) => memberOf(client, membership),
+  }
+}
+
+function memberOf(client: Confluent, membership: Membership): Member {
+  const { topics, group, sessionTimeoutMs, prefetch, session } = membership
+  const joining = new Gate()
+  let hasJoined = false
+  const consumer = client.consumer({
+    'group.id': group,
+    'group.protocol': 'classic',
+    'session.timeout.ms': sessionTimeoutMs,
+    'heartbeat.interval.ms': heartbeatMs(sessionTimeoutMs),
+    'max.poll.interval.ms': CACHE_EXPIRY_MS,
+    'fetch.wait.max.ms': FETCH_WAIT_MS,
+    'topic.metadata.refresh.interval.ms': METADATA_AGE_MS,
+    'allow.auto.create.topics': false,
+    'isolation.level': 'read_committed',
+    'auto.offset.reset': 'earliest',
+    'enable.auto.commit': false,
+    'js.consumer.max.batch.size': prefetch,
+    'js.consumer.max.cache.size.per.worker.ms': CACHE_MS,
+    // The default keeps 64 MB in memory, and waits a second when that is full.
+    'queued.max.messages.kbytes': 16_384,
+    'fetch.queue.backoff.ms': 10,
+    async rebalance_cb({ code }: { readonly code: number }, partitions: readonly TopicPartition[]) {
+      if (code !== ASSIGN) return await membership.revoked(partitions)
+      membership.assigned(partitions)
+      hasJoined = true
+      joining.wake()
+    },
+  })
+  const eachBatch = async ({ batch }: { readonly batch: Batch }) => {
+    const taken = await bounded(membership.take(batch), TAKE_MS_MAX)
+    if (taken.kind === 'timeout') session.lose(`the consumer had no room for a batch within ${TAKE_MS_MAX} ms`)
+  }
+  const probe = async () => {
+    const partitions = topics.slice(0, 1).map((topic) => ({ topic, partition: 0 }))
+    for (await pause(PROBE_MS, session.signal); !session.signal.aborted; await pause(PROBE_MS, session.signal)) {
+      await consumer.committed(partitions, sessionTimeoutMs)
+    }
+  }
+  return {
+    async join() {
+      await consumer.connect()
+      await consumer.subscribe({ topics: [...topics] })
+      await consumer.run({ eachBatch })
+      await joining.until(() => hasJoined, session.signal)
+      probe().catch((error: unknown) => session.lose(kafkaReason(error)))
+    },
+    commit: (positions) => consumer.commitOffsets(positions),
+    leave: () => consumer.disconnect(),
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Apache Kafka for the relay and the consumer.
+ *
+ * You hand in the `Kafka` object of kafkajs or of Confluent's client, with your brokers and login. The adapter makes its own
+ * producer and consumer from it, because their settings decide whether a message can be lost.
+ *
+ * @module
+ */
+
+import type { Broker, Source } from '../../../contracts/broker/contract.ts'
+import { batchPublisher } from '../kit/publisher.ts'
+import { depthOf, RETENTION_DEFAULT_MS } from './admin.ts'
+import type { Dialect, KafkaClient } from './client.ts'
+import { confluentDialect } from './confluent.ts'
+import { kafkajsDialect } from './kafkajs.ts'
+import {
+  isTopic,
+  KAFKA_OPTIONS,
+  KAFKA_TOPIC_OPTIONS,
+  type KafkaBrokerOptions,
+  type KafkaTopicOptions,
+  TOPIC_RULE,
+} from './options.ts'
+import { kafkaSender } from './sender.ts'
+import { subscribe } from './subscription.ts'
+import { advise } from './trouble.ts'
+
+export type { KafkaClient } from './client.ts'
+export type { KafkaBrokerOptions, KafkaTopicOptions } from './options.ts'
+
+/**
+ * Creates a broker for a relay. A message's ordering key becomes the key of its record.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * const broker = kafka(new Kafka({ brokers: ['127.0.0.1:9092'] }), { topic: 'orders' })
+ */
+export function kafka(client: KafkaClient, options: KafkaBrokerOptions): Broker {
+  const dialect = dialectOf('kafka', client)
+  const settings = KAFKA_OPTIONS.read('kafka', options ?? {}, 'kafka ')
+  if (typeof settings.topic !== 'function' && !isTopic(settings.topic)) {
+    throw new TypeError(`kafka needs topic: a function, or ${TOPIC_RULE}`)
+  }
+  return {
+    name: 'kafka',
+    advise,
+    refusesAtMostOnce: () => !dialect.sendsOnce,
+    openPublisher: (given) => batchPublisher(kafkaSender(dialect, settings, given.publishTimeoutMs), given),
+  }
+}
+
+/**
+ * Creates a source for a consumer: one topic or several, read as a member of a consumer group. A new group starts at the
+ * oldest record.
+ *
+ * @throws {TypeError} An option is missing, unknown or out of range.
+ * @example
+ * const source = kafkaTopic(new Kafka({ brokers: ['127.0.0.1:9092'] }), 'orders', { group: 'billing' })
+ */
+export function kafkaTopic(
+  client: KafkaClient,
+  topics: string | readonly string[],
+  options: KafkaTopicOptions,
+): Source {
+  const dialect = dialectOf('kafkaTopic', client)
+  const checked = KAFKA_TOPIC_OPTIONS.read('kafkaTopic', options ?? {}, 'kafkaTopic ')
+  const names = [...new Set([topics].flat())]
+  if (names.length === 0 || !names.every(isTopic)) {
+    throw new TypeError(`kafkaTopic needs a topic or a list of them, each of ${TOPIC_RULE}`)
+  }
+  if (typeof checked.group !== 'string' || checked.group === '') throw new TypeError('kafkaTopic needs group, as text')
+  const settings = { ...checked, dialect, topics: names, name: names.join(',') }
+  return {
+    name: settings.name,
+    advise,
+    horizon: [{ name: `retention of topic "${settings.name}"`, ms: checked.topicRetentionMs ?? RETENTION_DEFAULT_MS }],
+    subscribe: (given, signal) => subscribe(settings, given, signal),
+    depth: (signal) => depthOf(settings, signal),
+  }
+}
+
+function dialectOf(where: string, client: KafkaClient): Dialect {
+  if ([client?.producer, client?.consumer, client?.admin].some((member) => typeof member !== 'function')) {
+    throw new TypeError(`${where}: client must be a Kafka object of kafkajs or of Confluent's KafkaJS`)
+  }
+  // Only kafkajs has a logger on this object.
+  return 'logger' in client ? kafkajsDialect(client) : confluentDialect(client)
+}

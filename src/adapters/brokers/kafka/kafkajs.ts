@@ -1,0 +1,151 @@
+/**
+ * The dialect of kafkajs 2.
+ *
+ * @module
+ */
+
+import { bounded } from '../../../shared/waiting.ts'
+import {
+  type Admin,
+  type Batch,
+  type Connectable,
+  type Dialect,
+  FETCH_WAIT_MS,
+  heartbeatMs,
+  type KafkaClient,
+  METADATA_AGE_MS,
+  type Member,
+  type Membership,
+  type Position,
+  type TopicPartition,
+} from './client.ts'
+import { mended } from './kafkajs-mends.ts'
+import { createPartitioner } from './partitioner.ts'
+import { CODES, codeOf, kafkaReason } from './trouble.ts'
+
+interface Kafkajs {
+  producer(config: object): Connectable & { send(request: object): Promise<unknown> }
+  consumer(config: object): KafkajsConsumer
+  admin(config: object): Admin
+}
+
+interface Events {
+  'consumer.crash': { readonly error: unknown }
+  'consumer.rebalancing': unknown
+  'consumer.fetch_start': unknown
+  'consumer.heartbeat': unknown
+  'consumer.group_join': { readonly memberAssignment: Readonly<Record<string, readonly number[]>> }
+  'consumer.end_batch_process': TopicPartition & { readonly lastOffset: string }
+}
+
+interface KafkajsConsumer extends Connectable {
+  on<Name extends keyof Events>(name: Name, listener: (event: { readonly payload: Events[Name] }) => void): unknown
+  subscribe(options: object): Promise<void>
+  run(options: { autoCommit: false; eachBatch(payload: BatchPayload): Promise<void> }): Promise<void>
+  commitOffsets(positions: Position[]): Promise<void>
+}
+
+interface BatchPayload {
+  readonly batch: Batch
+  readonly heartbeat: () => Promise<void>
+}
+
+const REBALANCE_TIMEOUT_MS = 60_000
+/** Joining needs retries while other members come and go. After them the link makes a new consumer. */
+const MEMBER_RETRY = { retries: 5, initialRetryTime: 100, maxRetryTime: 1_000, restartOnFailure: async () => false }
+
+export function kafkajsDialect(given: KafkaClient): Dialect {
+  const client = given as Kafkajs
+  return {
+    sendsOnce: true,
+    admin: () => client.admin({ retry: { retries: 0 } }),
+    producer({ timeoutMs }) {
+      // After a lost answer the idempotent producer reuses sequence numbers, and Kafka confirms the next batch without storing it.
+      const producer = client.producer({
+        idempotent: false,
+        retry: { retries: 0 },
+        allowAutoTopicCreation: false,
+        metadataMaxAge: METADATA_AGE_MS,
+        createPartitioner,
+      })
+      return {
+        connect: () => producer.connect(),
+        disconnect: () => producer.disconnect(),
+        send: (topic, messages) => producer.send({ topic, messages, acks: -1, timeout: timeoutMs }),
+      }
+    },
+    member: (membership) => memberOf(client, membership),
+  }
+}
+
+function memberOf(client: Kafkajs, membership: Membership): Member {
+  const { topics, group, sessionTimeoutMs, session } = membership
+  const consumer = mended(client).consumer({
+    groupId: group,
+    sessionTimeout: sessionTimeoutMs,
+    heartbeatInterval: heartbeatMs(sessionTimeoutMs),
+    rebalanceTimeout: REBALANCE_TIMEOUT_MS,
+    maxWaitTimeInMs: FETCH_WAIT_MS,
+    metadataMaxAge: METADATA_AGE_MS,
+    allowAutoTopicCreation: false,
+    readUncommitted: false,
+    retry: MEMBER_RETRY,
+  })
+  follow(consumer, membership)
+
+  /** kafkajs sends heartbeats only between batches, or on request. */
+  const eachBatch = async ({ batch, heartbeat }: BatchPayload) => {
+    const taking = membership.take(batch)
+    try {
+      while ((await bounded(taking, heartbeatMs(sessionTimeoutMs) / 3)).kind === 'timeout') await heartbeat()
+    } catch (error) {
+      // kafkajs would fetch the batch again while its records are still being delivered.
+      if (codeOf(error) === CODES.rebalancing) await membership.revoked()
+      else session.lose(kafkaReason(error))
+      throw error
+    }
+  }
+  return {
+    async join() {
+      await consumer.connect()
+      await consumer.subscribe({ topics: [...topics], fromBeginning: true })
+      session.signal.throwIfAborted()
+      // A `disconnect` before this has resolved would leave a consumer that keeps its partitions.
+      await consumer.run({ autoCommit: false, eachBatch })
+    },
+    commit: (positions) => consumer.commitOffsets(positions),
+    leave: () => consumer.disconnect(),
+  }
+}
+
+/**
+ * kafkajs announces a rebalance after all its fetches have ended. It also joins without that, while a batch of the earlier
+ * assignment is on its way. That batch would look like the start of the new one, and records before it would be skipped.
+ */
+function follow(consumer: KafkajsConsumer, membership: Membership): void {
+  const { session, sessionTimeoutMs } = membership
+  const silentMs = sessionTimeoutMs + REBALANCE_TIMEOUT_MS
+  const stuck = setTimeout(() => session.lose(`kafkajs has sent no heartbeat for ${silentMs} ms`), silentMs).unref()
+  session.signal.addEventListener('abort', () => clearTimeout(stuck))
+  let isJoining = true
+
+  consumer.on('consumer.crash', ({ payload }) => session.lose(kafkaReason(payload.error)))
+  consumer.on('consumer.heartbeat', () => stuck.refresh())
+  consumer.on('consumer.rebalancing', () => {
+    isJoining = true
+    void membership.revoked()
+  })
+  consumer.on('consumer.fetch_start', () => {
+    if (isJoining) session.lose('kafkajs could not join the group again')
+  })
+  consumer.on('consumer.group_join', ({ payload }) => {
+    if (!isJoining) return session.lose('the membership in the group has ended, or partitions were added')
+    isJoining = false
+    stuck.refresh()
+    const assignment = Object.entries(payload.memberAssignment)
+    membership.assigned(assignment.flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition }))))
+  })
+  consumer.on('consumer.end_batch_process', ({ payload: { topic, partition, lastOffset } }) =>
+    membership.passed({ topic, partition, offset: String(Number(lastOffset) + 1) }),
+  )
+}

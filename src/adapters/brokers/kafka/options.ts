@@ -1,0 +1,57 @@
+/**
+ * Options of `kafka` and `kafkaTopic`.
+ *
+ * @module
+ */
+
+import type { OutgoingMessage } from '../../../contracts/broker/contract.ts'
+import { AS_GIVEN, boolean, integer, OptionTable } from '../../../shared/option-table.ts'
+
+export interface KafkaBrokerOptions {
+  /** The Kafka topic of all messages, or a function that returns it for each. The message's own `topic` is its type. */
+  readonly topic: string | ((message: OutgoingMessage) => string)
+  /**
+   * A larger message is quarantined without being sent. Keep it at or below `max.message.bytes` of the topics. Default
+   * 1_000_000; 1_000 to 100_000_000.
+   */
+  readonly recordBytesMax?: number | undefined
+}
+
+export interface KafkaTopicOptions {
+  /** The consumer group. Use one for each `name` of a consumer. */
+  readonly group: string
+  /**
+   * A record without an id gets its topic, partition, offset and time as one. That recognises a redelivery, but not a message
+   * that its producer has sent twice. Default false: such a record is quarantined.
+   */
+  readonly idFromOffset?: boolean | undefined
+  /** The partitions of a crashed process wait this long for another one, milliseconds. Default 30_000; 1_000 to 300_000. */
+  readonly sessionTimeoutMs?: number | undefined
+  /**
+   * The oldest record that a reset of the offsets can bring back, milliseconds: `retention.ms` of the topics. Only for the
+   * horizon. Default: 7 days, and a warning if kafkajs finds a longer one; 0 to 10 years.
+   */
+  readonly topicRetentionMs?: number | undefined
+}
+
+const YEARS_TEN_MS = 3_650 * 86_400_000
+
+export const KAFKA_OPTIONS: OptionTable<KafkaBrokerOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  topic: AS_GIVEN,
+  recordBytesMax: integer(1_000, 100_000_000, 1_000_000),
+}))
+
+export const KAFKA_TOPIC_OPTIONS: OptionTable<KafkaTopicOptions, 'topicRetentionMs'> = /* @__PURE__ */ new OptionTable(
+  () => ({
+    group: AS_GIVEN,
+    idFromOffset: boolean(false),
+    sessionTimeoutMs: integer(1_000, 300_000, 30_000),
+    topicRetentionMs: integer(0, YEARS_TEN_MS, undefined),
+  }),
+)
+
+export const TOPIC_RULE = '1 to 249 letters, digits, dots, hyphens and underscores'
+
+export function isTopic(name: unknown): name is string {
+  return typeof name === 'string' && /^(?!\.\.?$)[\w.-]{1,249}$/.test(name)
+}

@@ -1,0 +1,95 @@
+/**
+ * Partition: the offsets of one partition, for as long as this member owns it.
+ *
+ * Handlers finish in any order, and transactions and compaction leave gaps. So the position to commit is the first delivered
+ * offset that is not acknowledged, never a count.
+ *
+ * @module
+ */
+
+import type { TopicPartition } from './client.ts'
+
+/** How many times `prefetch` records a partition is read carefully after a crash. */
+const CAREFUL_WINDOWS = 100
+
+export const partName = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`
+
+export class Partition implements TopicPartition {
+  readonly topic: string
+  readonly partition: number
+  /** Set when the partition is revoked. */
+  isGone = false
+  #isStarted = false
+  /** Delivered and not acknowledged, in ascending order. */
+  readonly #open = new Set<number>()
+  #next = -1
+  #committed = -1
+  #prefetch = 0
+  #suspectsLeft = 0
+  #carefulLeft = 0
+  /** Delivered while careful, and not yet committed. */
+  #uncommitted: number[] = []
+
+  constructor({ topic, partition }: TopicPartition) {
+    this.topic = topic
+    this.partition = partition
+  }
+
+  get isStarted(): boolean {
+    return this.#isStarted
+  }
+
+  /** No record before this offset is expected any more. */
+  get next(): number {
+    return this.#next
+  }
+
+  /**
+   * Commits usually lag behind, so a record that kills its process may lie far beyond the suspects. A careful partition stays
+   * within `prefetch` records of its committed offset, and after the next crash that record is among them.
+   */
+  get isCareful(): boolean {
+    return this.#carefulLeft > 0
+  }
+
+  get hasRoom(): boolean {
+    return !this.isCareful || this.#uncommitted.length < this.#prefetch
+  }
+
+  /** The position to commit; undefined if Kafka has it. */
+  get due(): number | undefined {
+    const [position = this.#next] = this.#open
+    return position > this.#committed ? position : undefined
+  }
+
+  start(hasCrashed: boolean, prefetch: number): void {
+    this.#isStarted = true
+    this.#prefetch = prefetch
+    this.#suspectsLeft = hasCrashed ? prefetch : 0
+    this.#carefulLeft = hasCrashed ? CAREFUL_WINDOWS * prefetch : 0
+  }
+
+  /** @returns Whether the record may have crashed an earlier owner. */
+  deliver(offset: number): boolean {
+    this.#open.add(offset)
+    this.#next = offset + 1
+    if (!this.isCareful) return false
+    this.#uncommitted.push(offset)
+    this.#carefulLeft -= 1
+    this.#suspectsLeft -= 1
+    return this.#suspectsLeft >= 0
+  }
+
+  pass(position: number): void {
+    this.#next = Math.max(this.#next, position)
+  }
+
+  acknowledge(offset: number): void {
+    this.#open.delete(offset)
+  }
+
+  committed(position: number): void {
+    this.#committed = Math.max(this.#committed, position)
+    this.#uncommitted = this.#uncommitted.filter((offset) => offset >= position)
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Record: a record of any producer as a delivery.
+ *
+ * @module
+ */
+
+import { isUtf8 } from 'node:buffer'
+import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { deliveryOf, headerText } from '../kit/headers.ts'
+import type { IncomingRecord } from './client.ts'
+
+/** A delivery has no members for these two. */
+const KEY_HEADER = 'eo-kafka-key'
+const POSITION_HEADER = 'eo-kafka-position'
+const EMPTY = Buffer.alloc(0)
+
+export interface Origin {
+  readonly source: string
+  readonly topic: string
+  /** As `topic/partition`. */
+  readonly part: string
+  readonly idFromOffset: boolean
+}
+
+export function deliveryOfRecord(record: IncomingRecord, origin: Origin, redelivered: boolean): Delivery {
+  const { key = null, timestamp } = record
+  const headers: Record<string, unknown> = { ...record.headers }
+  for (const name in headers) headers[name] = readable(headers[name])
+  const position = `${origin.part}/${record.offset}`
+  headers[POSITION_HEADER] = position
+  if (key !== null) headers[KEY_HEADER] = key
+  // A topic that is created again repeats its offsets, but not their times.
+  const byOffset = origin.idFromOffset ? `${position}@${timestamp}` : undefined
+  return deliveryOf({
+    body: record.value ?? EMPTY,
+    headers,
+    source: origin.source,
+    topic: origin.topic,
+    redelivered,
+    // Debezium's outbox router writes `id`, and MassTransit `MessageId`.
+    messageId: headerText(headers['id']) ?? headerText(headers['MessageId']) ?? byOffset,
+    contentEncoding: headerText(headers['content-encoding']),
+    sentAtMs: Number(timestamp) > 0 ? Number(timestamp) : undefined,
+    orderingKey: key === null || key.length === 0 ? undefined : keyText(key),
+  })
+}
+
+/** Java writes a number as bytes, mostly zeros, and PostgreSQL stores no such text. */
+function keyText(key: Buffer): string {
+  return key.toString(isUtf8(key) && !key.includes(0) ? 'utf8' : 'hex')
+}
+
+/** Kafka's headers are bytes, and nearly all of them are text. A repeated one is a list. */
+function readable(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(readable)
+  if (!Buffer.isBuffer(value)) return value
+  const text = value.toString()
+  return text.includes('\ufffd') && !isUtf8(value) ? value : text
+}

@@ -1,0 +1,126 @@
+/**
+ * Subscription: keeps one reader in the group, and makes a new one after each failure.
+ *
+ * @module
+ */
+
+import type {
+  ConnectionState,
+  Delivery,
+  Subscription,
+  SubscriptionOptions,
+} from '../../../contracts/broker/contract.ts'
+import { Gate } from '../../../contracts/broker/gate.ts'
+import { integerOption } from '../../../shared/options.ts'
+import { Held } from '../kit/held.ts'
+import { Link, type Session } from '../kit/link.ts'
+import { checkTopics } from './admin.ts'
+import { type Handle, Reader, type ReaderHost, type SourceSettings } from './reader.ts'
+import { kafkaReason } from './trouble.ts'
+
+/** A group takes a new member only after its other members have joined again, or their sessions have ended. */
+const JOIN_MARGIN_MS = 90_000
+
+export async function subscribe(
+  settings: SourceSettings,
+  options: SubscriptionOptions,
+  signal: AbortSignal,
+): Promise<Subscription> {
+  integerOption('prefetch', options.prefetch, { min: 1, max: 65_535, default: 1 })
+  signal.throwIfAborted()
+  const subscription = new KafkaSubscription(settings, options)
+  try {
+    await subscription.opened(signal)
+    return subscription
+  } catch (error) {
+    await subscription.close()
+    throw error
+  }
+}
+
+class KafkaSubscription implements Subscription {
+  readonly #held: Held<Handle>
+  readonly #room = new Gate()
+  readonly #link: Link<Reader>
+  #closing: Promise<void> | undefined
+
+  constructor(settings: SourceSettings, options: SubscriptionOptions) {
+    this.#held = new Held(options)
+    const host = { options, held: this.#held, room: this.#room, isOpen: () => this.#link.open !== undefined }
+    this.#link = new Link(
+      {
+        connect: (session) => connect(settings, host, session),
+        close: (reader) => reader.leave(),
+        openTimeoutMs: settings.sessionTimeoutMs + JOIN_MARGIN_MS,
+      },
+      {
+        onState: (state) => {
+          options.onState?.(state)
+          this.#room.wake()
+        },
+      },
+    )
+  }
+
+  get state(): ConnectionState {
+    return this.#link.state
+  }
+
+  opened(signal: AbortSignal): Promise<void> {
+    return this.#link.opened(signal)
+  }
+
+  ack(deliveries: readonly Delivery[]): number {
+    const handles = this.#held.take(deliveries)
+    for (const { partition, offset } of handles) partition.acknowledge(offset)
+    this.#link.open?.connection.commitSoon()
+    this.#room.wake()
+    return handles.length
+  }
+
+  /** A log cannot take a record back. The offset stays before it, and the next owner of the partition reads it. */
+  release(deliveries: readonly Delivery[]): number {
+    const { length } = this.#held.take(deliveries)
+    if (length > 0 && this.#held.flow !== 'stopped') this.#link.open?.session.lose('deliveries were released')
+    return length
+  }
+
+  async pause(): Promise<void> {
+    this.#held.pause()
+  }
+
+  async resume(): Promise<void> {
+    this.#held.resume()
+    this.#room.wake()
+  }
+
+  async stop(): Promise<void> {
+    this.#held.stop()
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    this.#held.stop()
+    this.release([...this.#held.handles.keys()])
+    await this.#link.open?.connection.commitLast()
+    await this.#link.stop()
+  }
+}
+
+async function connect(settings: SourceSettings, host: ReaderHost, session: Session): Promise<Reader> {
+  let reader: Reader | undefined
+  try {
+    await checkTopics(settings, session)
+    session.signal.throwIfAborted()
+    reader = new Reader(settings, host, session)
+    await reader.join()
+    return reader
+  } catch (error) {
+    await reader?.leave().catch(() => {})
+    throw new Error(kafkaReason(error), { cause: error })
+  }
+}

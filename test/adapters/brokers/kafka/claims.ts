@@ -1,0 +1,175 @@
+/** What the adapter does with either client, through relay and consumer. */
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { test } from 'vitest'
+import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
+import type { ReceivedMessage } from '../../../../src/index.ts'
+import { Latch } from '../../../support/http/latch.ts'
+import { createTopic, withAdmin } from '../../../support/kafka.ts'
+import { type ClientName, clientOf } from '../../../support/kafka-clients.ts'
+import { kafkaScene, numbered, overtaken, upTo } from '../../../support/scenes/kafka.ts'
+import { apply, type Handled, numberOf } from '../../../support/scenes/kafka-handler.ts'
+import { KAFKA_LOGIN, type KafkaAddresses, kafkaJava } from '../../../support/services/kafka.ts'
+
+export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
+  test('R31: the offset stays before a running handler while later records are applied', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(50).map((n) => numbered(n)))
+    const slow = new Latch()
+    const handle = async (handled: Handled) => {
+      if (numberOf(handled.message) === 3) await slow.wait()
+      await apply(handled)
+    }
+    await scene.consumer({ handle }).start()
+    await scene.hasApplied(49)
+    await scene.until('the offset is at the hole', async () => (await scene.committed())?.[0] === 3)
+    context.expect(await scene.source().depth?.(context.signal)).toEqual({ lag: 47, consumers: 1 })
+    slow.open()
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual(upTo(50))
+  })
+
+  test('a rebalance under handlers applies each message once, in the order of its key', async (context) => {
+    const scene = await kafkaScene(name, context, { partitions: 4 })
+    await scene.add(40)
+    await scene.relay()
+    const slow = new Latch()
+    const source = () => scene.source({ sessionTimeoutMs: 6_000 })
+    const handle = async (handled: Handled) => {
+      await apply(handled)
+      await slow.wait()
+    }
+    // kafkajs also follows a rebalance while the consumer has no room.
+    const first = scene.consumer({ source: source(), handle, concurrency: 3, prefetch: name === 'kafkajs' ? 5 : 100 })
+    await first.start()
+    await scene.until('a handler runs', () => first.health().running > 0)
+    const second = scene.consumer({ source: source(), concurrency: 3 })
+    await second.start()
+    await scene.until('the first consumer loses its deliveries', () => first.count('lost') > 0)
+    slow.open()
+    await scene.add(40)
+    await scene.hasApplied(80)
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual(upTo(80))
+    context.expect(overtaken(await scene.applied())).toEqual([])
+    context.expect(second.count('applied')).toBeGreaterThan(0)
+  })
+
+  test('R31: a process that is killed between its commit and the offset commit has no effect twice', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(30).map((n) => numbered(n)))
+    await (await scene.process({ KILL_AFTER: '12' })).ended
+    context.expect((await scene.committed())?.[0]).toBeLessThanOrEqual(12)
+    const consumer = scene.consumer()
+    await consumer.start()
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual(upTo(30))
+    context.expect(consumer.count('duplicate')).toBeGreaterThan(0)
+  })
+
+  test("Java's aborted transactions are never delivered, and keys land on the partitions that Java chooses", async (context) => {
+    const scene = await kafkaScene(name, context)
+    const keyed = await createTopic({ partitions: 7 })
+    const keys = ['a', 'ab', 'abc', 'abcd', 'order-17', 'Ngân hàng', '🏦', ...upTo(12).map((n) => `ü-${n * 997}`)]
+    const hex = keys.map((key) => Buffer.from(key).toString('hex'))
+    const program = ['test/adapters/brokers/kafka/Producers.java', ...node.brokers, scene.topic, keyed, ...hex]
+    const { stdout } = await promisify(execFile)('java', [...kafkaJava(), ...program], { signal: context.signal })
+
+    await scene.consumer().start()
+    await scene.hasApplied(4)
+    // librdkafka does not report the markers after the last record, which would stay as lag.
+    if (name === 'confluent') await scene.produce([numbered(3, { key: Buffer.alloc(4) })])
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual([0, 1, 2, 3])
+
+    await scene.add(keys.length, (n) => ({ orderingKey: keys[n] }))
+    await scene.relay({ broker: kafka(scene.client, { topic: keyed }) })
+    const ours: string[] = []
+    const handle = ({ message }: Handled) => {
+      const [, partition] = String(message.headers['eo-kafka-position']).split('/')
+      if (message.type === 'order.created.v1') ours[numberOf(message)] = `partition ${partition}`
+    }
+    await scene.consumer({ name: 'keys', source: kafkaTopic(scene.client, keyed, { group: keyed }), handle }).start()
+    await scene.until('all keys arrive', () => Object.keys(ours).length === keys.length)
+    context.expect(ours).toEqual(stdout.match(/^partition \d+$/gm))
+  })
+
+  test('bad records are quarantined with their bytes, a tombstone has its key, and the partition goes on', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const garbage = Buffer.from([0xff, 0x00, 0xfe])
+    await scene.produce([
+      numbered(0, { value: garbage, key: garbage, headers: { id: 'garbage', bytes: garbage, twice: ['a', 'b'] } }),
+      numbered(1, { headers: {} }),
+      numbered(2, { value: null, key: 'customer-7' }),
+      numbered(3, { headers: { id: 'record-3', constructor: 'x', toString: 'y', '': '' } }),
+    ])
+    const tombstones: ReceivedMessage[] = []
+    const handle = (handled: Handled) =>
+      handled.message.bytes.length === 0 ? void tombstones.push(handled.message) : apply(handled)
+    await scene.consumer({ handle }).start()
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual([3])
+    context
+      .expect(tombstones.map(({ orderingKey, type }) => [orderingKey, type]))
+      .toEqual([['customer-7', scene.topic]])
+    const { rows } = await scene.pool.query(
+      'select reason, body from effectively_once.inbox_quarantine order by reason',
+    )
+    context.expect(rows).toEqual([
+      { reason: 'no-identity', body: Buffer.from('{"n":1}') },
+      { reason: 'undecodable', body: garbage },
+    ])
+  })
+
+  test('after a reset of the offsets nothing is applied again, also with idFromOffset', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce([numbered(0), numbered(1, { headers: {} }), numbered(1, { headers: {} })])
+    const counts = async () => {
+      const consumer = scene.consumer({ source: scene.source({ idFromOffset: true }) })
+      await consumer.start()
+      await scene.hasNoLag()
+      await consumer.stop()
+      return [consumer.count('applied'), consumer.count('duplicate')]
+    }
+    context.expect(await counts()).toEqual([3, 0])
+    const reset = { groupId: scene.group, topic: scene.topic, partitions: [{ partition: 0, offset: '0' }] }
+    await withAdmin(scene.plain, (admin) => admin.setOffsets(reset))
+    context.expect(await counts()).toEqual([0, 3])
+  })
+
+  test('relay and consumer wait for a missing topic, name it, and go on when it is created', async (context) => {
+    const scene = await kafkaScene(name, context, { withoutTopic: true })
+    await scene.add(10)
+    const relay = await scene.relay()
+    const consumer = scene.consumer()
+    const starting = consumer.start()
+    const missing = `topic "${scene.topic}" does not exist`
+    await scene.until('the consumer names the topic', () => consumer.health().reason === missing)
+    await scene.until('the relay parks', () => relay.events.some(({ event }) => event === 'waiting'))
+    await scene.create()
+    await starting
+    await scene.hasApplied(10)
+    context.expect(await scene.numbers()).toEqual(upTo(10))
+  })
+
+  test.for(['plain', 'scram-sha-512'] as const)('SASL %s carries a message', async (mechanism, context) => {
+    const scene = await kafkaScene(name, context)
+    const client = clientOf(name, node.saslBrokers, { mechanism, ...KAFKA_LOGIN })
+    await scene.add(1)
+    await scene.relay({ broker: kafka(client, { topic: scene.topic }) })
+    await scene.consumer({ source: kafkaTopic(client, scene.topic, { group: scene.group }) }).start()
+    await scene.hasApplied(1)
+  })
+
+  test('a refused login has a reason and a next step, without the password', async (context) => {
+    const client = clientOf(name, node.saslBrokers, { mechanism: 'plain', username: 'shop', password: 'mistyped' })
+    const broker = kafka(client, { topic: 'orders' })
+    const refusal = new Latch()
+    const publisher = broker.openPublisher({ publishTimeoutMs: 1_000, onState: refusal.open })
+    context.onTestFinished(() => publisher.close())
+    await refusal.wait()
+    const reason = 'reason' in publisher.state ? publisher.state.reason : ''
+    context.expect(reason).not.toContain('mistyped')
+    context.expect(broker.advise?.(reason), reason).toContain('password')
+  })
+}

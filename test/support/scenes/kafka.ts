@@ -1,0 +1,166 @@
+/** A database, a Kafka topic and a group of their own, with relays and consumers that stop when the test ends. */
+import { spawn } from 'node:child_process'
+import { once as eventOf } from 'node:events'
+import type { Message } from 'kafkajs'
+import { Partitioners } from 'kafkajs'
+import pg from 'pg'
+import type { TestContext } from 'vitest'
+import { type KafkaTopicOptions, kafka, kafkaTopic } from '../../../src/adapters/brokers/kafka/index.ts'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import {
+  type ConsumerEvent,
+  type ConsumerOptions,
+  createOnce,
+  type RelayEvent,
+  type RelayOptions,
+} from '../../../src/index.ts'
+import { migratedDatabase } from '../database.ts'
+import { eventually } from '../eventually.ts'
+import { createTopic, kafkaClient, kafkaName, sharedKafka, type TopicOptions, withAdmin } from '../kafka.ts'
+import { type ClientName, clientOf } from '../kafka-clients.ts'
+import { programOf } from '../processes/program.ts'
+import { APPLIED, apply } from './kafka-handler.ts'
+
+const WAIT_MS = 110_000
+
+export interface KafkaSceneOptions extends TopicOptions {
+  /** Default: the run's node. */
+  readonly brokers?: string[]
+  readonly withoutTopic?: true
+}
+
+export type KafkaScene = Awaited<ReturnType<typeof kafkaScene>>
+
+export async function kafkaScene(name: ClientName, context: TestContext, options: KafkaSceneOptions = {}) {
+  const { brokers = sharedKafka?.brokers ?? [] } = options
+  const plain = kafkaClient({ brokers })
+  const [topic, group] = [kafkaName('orders'), kafkaName('billing')]
+  const create = () => createTopic({ ...options, name: topic }, plain)
+  if (options.withoutTopic !== true) await create()
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url, max: 12 })
+  await pool.query(APPLIED)
+  const once = createOnce({ store: postgres(pool), quiet: true })
+  const client = clientOf(name, brokers)
+  const endings: (() => unknown)[] = []
+  context.onTestFinished(async () => {
+    await Promise.all(endings.map(async (end) => await end()))
+    await pool.end()
+    await database.drop()
+  })
+  const source = (more: Partial<KafkaTopicOptions> = {}) => kafkaTopic(client, topic, { group, ...more })
+  const until = (what: string, holds: () => boolean | Promise<boolean>) => eventually(what, holds, WAIT_MS)
+  const applied = async () =>
+    (await pool.query<{ n: number; key: string | null }>('select n, key from applied order by seq')).rows
+  let added = 0
+
+  return {
+    once,
+    pool,
+    client,
+    plain,
+    topic,
+    group,
+    source,
+    create,
+    until,
+    applied,
+    numbers: async () => (await applied()).map(({ n }) => n).sort((a, b) => a - b),
+    hasApplied: (count: number) => until(`${count} are applied`, async () => (await applied()).length >= count),
+    hasNoLag: () =>
+      until(
+        'no lag',
+        async () =>
+          (
+            await source()
+              .depth?.(AbortSignal.timeout(WAIT_MS))
+              .catch(() => {})
+          )?.lag === 0,
+      ),
+    committed: () =>
+      withAdmin(plain, async (admin) => {
+        const [offsets] = await admin.fetchOffsets({ groupId: group, topics: [topic] })
+        return offsets?.partitions.toSorted((a, b) => a.partition - b.partition).map(({ offset }) => Number(offset))
+      }),
+
+    /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
+    async add(count: number, membersOf: (n: number) => object = (n) => ({ orderingKey: `key-${n % 7}` })) {
+      const numbers = upTo(count).map((index) => added + index)
+      added += count
+      await once.transaction({ scope: 'orders', key: `k-${added}`, payload: null }, async ({ outbox }) => {
+        for (const n of numbers) await outbox.add({ topic: 'order.created.v1', payload: { n }, ...membersOf(n) })
+      })
+    },
+
+    /** Sends records as another producer would. */
+    async produce(messages: Message[], compression: number = 0) {
+      const producer = plain.producer({ createPartitioner: Partitioners.DefaultPartitioner })
+      await producer.connect()
+      await producer.send({ topic, messages, compression })
+      await producer.disconnect()
+    },
+
+    async relay(more: Partial<RelayOptions> = {}) {
+      const events: RelayEvent[] = []
+      const usual = { pollMs: 50, backoff: { minMs: 50, maxMs: 200 }, broker: kafka(client, { topic }) }
+      const relay = once.relay({ ...usual, onEvent: (event) => void events.push(event), ...more })
+      endings.push(() => relay.stop())
+      await relay.start()
+      return Object.assign(relay, { events })
+    },
+
+    /** Not started. */
+    consumer(more: Partial<ConsumerOptions<pg.PoolClient>> = {}) {
+      const events: ConsumerEvent[] = []
+      const onEvent = (event: ConsumerEvent) => void events.push(event)
+      const consumer = once.consumer({
+        name: 'billing',
+        source: source(),
+        handle: apply,
+        orderBy: true,
+        onEvent,
+        ...more,
+      })
+      endings.push(() => consumer.stop())
+      return Object.assign(consumer, {
+        events,
+        count: (what: string) => events.filter(({ event }) => event === what).length,
+      })
+    },
+
+    /** Starts ../processes/kafka-consumer.ts. */
+    async process(env: Readonly<Record<string, string>> = {}) {
+      const own = { DATABASE_URL: database.url, CLIENT: name, BROKERS: brokers.join(), TOPIC: topic, GROUP: group }
+      const child = spawn(process.execPath, [await programOf('kafka-consumer.ts')], {
+        env: { ...process.env, ...own, ...env },
+        stdio: ['pipe', 'pipe', 'inherit'],
+      })
+      let output = ''
+      child.stdout.on('data', (bytes: Buffer) => {
+        output += bytes.toString()
+      })
+      const ended = eventOf(child, 'close')
+      endings.push(() => child.kill('SIGKILL') && ended)
+      return { child, ended, hasPrinted: (line: string) => output.includes(`${line}\n`) }
+    },
+  }
+}
+
+export const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index)
+
+/** A record with an id, as Debezium writes it. */
+export const numbered = (n: number, more: Partial<Message> = {}): Message => ({
+  value: JSON.stringify({ n }),
+  headers: { id: `record-${n}` },
+  ...more,
+})
+
+/** The rows that came after a later message of their key. */
+export function overtaken(rows: readonly { n: number; key: string | null }[]): number[] {
+  const last = new Map<string | null, number>()
+  return rows.flatMap(({ n, key }) => {
+    const isLate = key !== null && n < (last.get(key) ?? -1)
+    last.set(key, n)
+    return isLate ? [n] : []
+  })
+}
