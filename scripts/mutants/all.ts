@@ -1,3 +1,4 @@
+import { brokerKitMutants } from './broker-kit.ts'
 import { consumerMutants } from './consumers.ts'
 import { drillResultMutants } from './drill-results.ts'
 import { drillServiceMutants } from './drill-services.ts'
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...leasedMutants,
   ...joinedMutants,
   ...messageMutants,
+  ...brokerKitMutants,
   ...consumerMutants,
   ...listenerMutants,
   ...httpMutants,

@@ -5,8 +5,10 @@
  * @module
  */
 
+import { Buffer, isUtf8 } from 'node:buffer'
 import type { Delivery } from './contract.ts'
 
+/** Header with the ordering key. Consistent-hash exchanges can route by it. */
 export const ORDERING_KEY_HEADER = 'eo-ordering-key'
 /** When the message was added, in milliseconds. */
 export const CREATED_AT_HEADER = 'eo-created-at'
@@ -43,9 +45,15 @@ export function deliveryOf(native: Native): Delivery {
   }
 }
 
-/** A header that is text or bytes; of a repeated one, the last. Undefined if it is missing or empty. */
+/**
+ * A header that is text or bytes; of a repeated one, the last. Undefined if it is missing, empty or not UTF-8: two binary ids
+ * could give the same text.
+ */
 export function headerText(value: unknown): string | undefined {
   const last: unknown = Array.isArray(value) ? value.at(-1) : value
-  const text = last instanceof Uint8Array ? Buffer.from(last.buffer, last.byteOffset, last.length).toString() : last
+  const text =
+    last instanceof Uint8Array && isUtf8(last)
+      ? Buffer.from(last.buffer, last.byteOffset, last.length).toString()
+      : last
   return typeof text === 'string' && text !== '' ? text : undefined
 }

@@ -31,7 +31,8 @@ export class Held<Handle> {
   /** Gives the delivery to the consumer, at once or when the subscription resumes. */
   add(delivery: Delivery, handle: Handle): void {
     this.#handles.set(delivery, handle)
-    if (this.#flow === 'running') callApart(this.#options.onDelivery, delivery)
+    // While `resume` hands on earlier deliveries, this one goes after them.
+    if (this.#flow === 'running' && this.#withheld.size === 0) callApart(this.#options.onDelivery, delivery)
     else this.#withheld.add(delivery)
   }
 

@@ -4,10 +4,11 @@
  * @module
  */
 
+import { setMaxListeners } from 'node:events'
 import type { ConnectionState } from '../../../contracts/broker/contract.ts'
 import { Gate } from '../../../contracts/broker/gate.ts'
 import { type Backoff, backoffMs, bounded, pause } from '../../../shared/waiting.ts'
-import { reasonOf } from './reason.ts'
+import { callApart, reasonOf } from './reason.ts'
 
 const OPEN_TIMEOUT_MS = 10_000
 const CLOSE_TIMEOUT_MS = 5_000
@@ -16,7 +17,7 @@ const RECONNECT: Backoff = { minMs: 100, maxMs: 10_000 }
 const STABLE_MS = 30_000
 export const CLOSED_BY_USER = 'closed by its user'
 
-/** The life of one connection. After it has ended, its methods do nothing. */
+/** The life of one connection. After it has ended, `lose` and `block` do nothing. */
 export interface Session {
   /** Aborts when the connection is given up. */
   readonly signal: AbortSignal
@@ -24,8 +25,8 @@ export interface Session {
   lose(reason: string): void
   /** The broker takes no messages for this reason; undefined when it does again. */
   block(reason: string | undefined): void
-  /** Shows a risky setting of the broker in `health()`. A later warning of the same kind replaces it. */
-  warn(kind: string, warning: string): void
+  /** Shows a risky setting of the broker in `health()`. It outlives the session; a later one of its kind replaces it, or undefined. */
+  warn(kind: string, warning: string | undefined): void
 }
 
 export interface Connector<Connection> {
@@ -133,6 +134,8 @@ export class Link<Connection> {
 
   #begin(): Session {
     const ending = new AbortController()
+    // Each request in flight may listen.
+    setMaxListeners(0, ending.signal)
     const session: Session = {
       signal: ending.signal,
       lose: (reason) => {
@@ -141,7 +144,7 @@ export class Link<Connection> {
         this.#open = undefined
         this.#set({ kind: 'closed', reason })
         ending.abort(new Error(reason))
-        this.#listener.onLost?.(reason)
+        callApart(() => this.#listener.onLost?.(reason), undefined)
       },
       block: (reason) => {
         if (this.#session !== session) return
@@ -149,7 +152,8 @@ export class Link<Connection> {
         this.#show()
       },
       warn: (kind, warning) => {
-        this.#warnings.set(kind, warning)
+        if (warning === undefined) this.#warnings.delete(kind)
+        else this.#warnings.set(kind, warning)
         this.#show()
       },
     }
@@ -171,7 +175,7 @@ export class Link<Connection> {
   #set(state: ConnectionState): void {
     const isSame = JSON.stringify(this.#state) === JSON.stringify(state)
     this.#state = state
-    if (!isSame) this.#listener.onState?.(state)
+    if (!isSame) callApart(() => this.#listener.onState?.(state), undefined)
     this.#gate.wake()
   }
 }

@@ -1,16 +1,18 @@
 /**
  * Locks: renews the time for which the broker hides each held delivery from other consumers.
  *
- * A lock is renewed after a third of its time, so a failed renewal can be repeated. Instants are monotonic milliseconds.
+ * A lock is renewed after a third of its time, so a renewal that fails or hangs can be repeated. Instants are monotonic
+ * milliseconds.
  *
  * @module
  */
 
 export interface Lock {
   readonly lockMs: number
-  /** When the delivery arrived, or its last renewal was asked for. */
+  /** When the delivery arrived, or its last successful renewal was asked for. */
   lockedAt: number
-  isRenewing: boolean
+  /** When the renewal that has no answer yet was asked for. */
+  askedAt?: number | undefined
 }
 
 export interface LockHolder<Locked extends Lock> {
@@ -21,6 +23,8 @@ export interface LockHolder<Locked extends Lock> {
 }
 
 const LOOKS_PER_LOCK = 12
+/** A broker whose clock differs from ours can report a lock of any length. */
+const LOOK_MS = { min: 10, max: 60_000 }
 
 export class Locks<Locked extends Lock> {
   readonly #holder: LockHolder<Locked>
@@ -33,8 +37,10 @@ export class Locks<Locked extends Lock> {
 
   /** Call it for each new lock. */
   watch({ lockMs }: Lock): void {
-    const everyMs = lockMs / LOOKS_PER_LOCK
-    if (everyMs >= this.#everyMs) return
+    if (!Number.isFinite(lockMs)) return
+    const everyMs = Math.min(Math.max(Math.floor(lockMs / LOOKS_PER_LOCK), LOOK_MS.min), LOOK_MS.max)
+    // A new timer delays the next look, so locks that shrink a little with each delivery must not start one.
+    if (everyMs > 0.8 * this.#everyMs) return
     this.stop()
     this.#everyMs = everyMs
     this.#timer = setInterval(() => void this.#look(), everyMs).unref()
@@ -48,13 +54,17 @@ export class Locks<Locked extends Lock> {
   async #look(): Promise<void> {
     const now = performance.now()
     this.#holder.lose([...this.#holder.held()].filter(({ lockedAt, lockMs }) => now >= lockedAt + lockMs))
-    const due = [...this.#holder.held()].filter((one) => !one.isRenewing && now >= one.lockedAt + one.lockMs / 3)
+    const held = [...this.#holder.held()]
+    if (held.length === 0) return this.stop()
+    const due = held.filter(
+      ({ lockedAt, askedAt, lockMs }) => now >= (askedAt === undefined ? lockedAt + lockMs / 3 : askedAt + lockMs / 4),
+    )
     if (due.length === 0) return
-    for (const one of due) one.isRenewing = true
+    for (const one of due) one.askedAt = now
     const refused = await this.#holder.renew(due).catch(() => undefined)
     for (const one of due) {
-      one.isRenewing = false
-      if (refused !== undefined) one.lockedAt = now
+      if (one.askedAt === now || refused !== undefined) one.askedAt = undefined
+      if (refused !== undefined) one.lockedAt = Math.max(one.lockedAt, now)
     }
     this.#holder.lose(refused ?? [])
   }

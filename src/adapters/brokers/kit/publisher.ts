@@ -91,7 +91,13 @@ class BatchPublisher<Connection, Wire> implements Publisher {
     integerOption('publishTimeoutMs', publishTimeoutMs, { min: 1, max: 3_600_000, default: 10_000 })
     this.#sender = sender
     this.#unconfirmed = new Unconfirmed(publishTimeoutMs, (overdue, reason) => this.#onOverdue(overdue, reason))
-    this.#link = new Link(sender, { onState: (state) => onState?.(state), onLost: (reason) => this.#onLost(reason) })
+    this.#link = new Link(sender, {
+      onState: (state) => {
+        this.#flushSoon()
+        onState?.(state)
+      },
+      onLost: (reason) => this.#giveUpAll(reason),
+    })
   }
 
   get state(): ConnectionState {
@@ -145,7 +151,7 @@ class BatchPublisher<Connection, Wire> implements Publisher {
   #flush(): void {
     this.#willFlush = false
     const { open } = this.#link
-    if (open === undefined) return
+    if (open === undefined || this.#link.state.kind === 'blocked') return
     for (const [name, destination] of this.#destinations) {
       while (destination.requests.size < (this.#sender.requestsMax ?? 1)) {
         const entries = this.#nextBatch(destination)
@@ -204,6 +210,9 @@ class BatchPublisher<Connection, Wire> implements Publisher {
 
   /** If later messages were confirmed, the connection works, and one silent destination must not stop the others. (B45) */
   #onOverdue(overdue: readonly Entry<Wire>[], reason: string): void {
+    const { state } = this.#link
+    // A new connection would be blocked as well.
+    if (state.kind === 'blocked') return this.#giveUpAll(`${reason}; ${state.reason}`)
     if (overdue.some(({ position }) => position > this.#confirmedPosition)) return this.#link.open?.session.lose(reason)
     for (const entry of overdue) {
       entry.request?.ending.abort(new Error(reason))
@@ -215,7 +224,7 @@ class BatchPublisher<Connection, Wire> implements Publisher {
     this.#flushSoon()
   }
 
-  #onLost(reason: string): void {
+  #giveUpAll(reason: string): void {
     const requests = [...this.#destinations.values()].flatMap((destination) => [...destination.requests])
     this.#destinations.clear()
     for (const { ending } of requests) ending.abort(new Error(reason))

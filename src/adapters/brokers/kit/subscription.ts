@@ -12,11 +12,12 @@ import type {
 } from '../../../contracts/broker/contract.ts'
 import { Gate } from '../../../contracts/broker/gate.ts'
 import { integerOption } from '../../../shared/options.ts'
-import { bounded } from '../../../shared/waiting.ts'
+import { bounded, pause } from '../../../shared/waiting.ts'
 import { Held } from './held.ts'
-import { type Connector, Link, type Open } from './link.ts'
+import { type Connector, Link, type Open, type Session } from './link.ts'
 import { type Lock, Locks } from './locks.ts'
 import { callApart, reasonOf } from './reason.ts'
+import { within } from './within.ts'
 
 export interface Received<Handle> {
   readonly delivery: Delivery
@@ -31,18 +32,21 @@ type Act<Connection, Handle> = (connection: Connection, handles: readonly Handle
 
 /** If `receive`, `ack`, `release` or `reject` rejects, the connection is given up, and its deliveries are lost. */
 export interface Receiver<Connection, Handle> extends Connector<Connection> {
-  /** Waits for up to `count` messages, and may resolve with none. It must end soon after `signal` aborts. */
+  /**
+   * Waits for up to `count` messages, and may resolve with none. It must end soon after `signal` aborts, which it does at a stop,
+   * with the connection, and after 90 seconds.
+   */
   receive(connection: Connection, count: number, signal: AbortSignal): Promise<readonly Received<Handle>[]>
   readonly ack: Act<Connection, Handle>
   /** Lets the broker deliver them again at once. */
   readonly release: Act<Connection, Handle>
   /** Moves them to the broker's dead letters. */
   reject?(connection: Connection, handles: readonly Handle[], reason: string): Promise<readonly Handle[]>
-  /** Needed with `lockMs`. */
+  /** Without it, a delivery is lost after its `lockMs`. */
   readonly renew?: Act<Connection, Handle> | undefined
   /** Most messages of one `receive`. Default: `prefetch`. */
   readonly receiveMax?: number | undefined
-  /** Calls of `receive` at the same time, while each gets all that it asks for. Default 1. */
+  /** Calls of `receive` at the same time, while each gets all that it asks for. Default 1; more can change the order. */
   readonly receivesMax?: number | undefined
 }
 
@@ -51,9 +55,15 @@ interface Holding<Handle> extends Lock {
   readonly handle: Handle
 }
 
-/** For an answer to `ack`, `release` or `reject`, and for the end of the last `receive`. */
+/** For an answer to `ack`, `release` or `reject`, and for the end of a `receive` that was aborted. */
 const ANSWER_TIMEOUT_MS = 10_000
-const CLOSE_TIMEOUT_MS = 2_000
+/** A long poll on a dead socket would never end. */
+const RECEIVE_TIMEOUT_MS = 90_000
+/** A client that answers at once with no message must not be asked in a busy loop. */
+const EMPTY_RECEIVE_MS = 50
+/** Together they stay below the bound that a consumer gives `close`. */
+const CLOSE_RECEIVES_MS = 2_000
+const CLOSE_SETTLEMENTS_MS = 5_000
 
 /** Use it as `subscribe: (options, signal) => pullSubscription(receiver, options, signal)`. */
 export async function pullSubscription<Connection, Handle>(
@@ -80,12 +90,13 @@ class PullSubscription<Connection, Handle> implements Subscription {
   readonly #link: Link<Connection>
   readonly #held: Held<Holding<Handle>>
   readonly #locks: Locks<Holding<Handle>>
-  readonly #stopping = new AbortController()
   readonly #gate = new Gate()
   /** The acknowledgements of this turn, which travel together. */
   #acks: Holding<Handle>[] = []
-  /** Of the present connection: deliveries that are asked for or being settled, and calls of `receive`. */
-  #busy = { deliveries: 0, receives: 0 }
+  /** The calls of `receive` on the present connection, and how many deliveries each has asked for. */
+  readonly #receives = new Map<AbortController, number>()
+  /** Deliveries that the broker has not answered for, after `ack`, `release` or `reject`. */
+  #settling = 0
   #hasBacklog = false
   #closing: Promise<void> | undefined
 
@@ -103,7 +114,7 @@ class PullSubscription<Connection, Handle> implements Subscription {
     })
     this.#link = new Link(receiver, {
       onState: (state) => {
-        options.onState?.(state)
+        callApart(options.onState, state)
         this.#pull()
       },
       onLost: () => this.#onLost(),
@@ -144,7 +155,7 @@ class PullSubscription<Connection, Handle> implements Subscription {
 
   async stop(): Promise<void> {
     this.#held.stop()
-    this.#stopping.abort()
+    for (const receive of this.#receives.keys()) receive.abort()
   }
 
   close(): Promise<void> {
@@ -156,11 +167,11 @@ class PullSubscription<Connection, Handle> implements Subscription {
   async #close(): Promise<void> {
     await this.stop()
     this.#sendAcks()
-    const until = (holds: () => boolean) =>
-      this.#gate.until(holds, AbortSignal.timeout(CLOSE_TIMEOUT_MS)).catch(() => {})
-    await until(() => this.#busy.receives === 0)
+    const until = (holds: () => boolean, ms: number) => bounded(this.#gate.until(holds), ms)
+    await until(() => this.#receives.size === 0, CLOSE_RECEIVES_MS)
+    this.#sendAcks()
     this.release([...this.#held.handles.keys()])
-    await until(() => this.#busy.deliveries === 0)
+    await until(() => this.#settling === 0, CLOSE_SETTLEMENTS_MS)
     await this.#link.stop()
   }
 
@@ -168,45 +179,55 @@ class PullSubscription<Connection, Handle> implements Subscription {
     const { prefetch } = this.#options
     const { receiveMax = prefetch, receivesMax = 1 } = this.#receiver
     for (let open = this.#link.open; open !== undefined && this.#held.flow === 'running'; open = this.#link.open) {
-      const room = prefetch - this.#held.handles.size - this.#acks.length - this.#busy.deliveries
-      if (room <= 0 || this.#busy.receives >= (this.#hasBacklog ? receivesMax : 1)) return
+      if (this.#receives.size >= (this.#hasBacklog ? receivesMax : 1)) return
+      let room = prefetch - this.#held.handles.size - this.#acks.length - this.#settling
+      for (const asked of this.#receives.values()) room -= asked
+      if (room <= 0) return
       void this.#receive(open, Math.min(room, receiveMax))
     }
   }
 
   async #receive({ connection, session }: Open<Connection>, count: number): Promise<void> {
-    const busy = this.#busy
-    busy.deliveries += count
-    busy.receives += 1
-    // AbortSignal.any would leave a reference on the long-lived signals for each call.
     const ending = new AbortController()
-    const signals = [session.signal, this.#stopping.signal]
-    const abort = () => ending.abort()
-    for (const signal of signals) signal.addEventListener('abort', abort)
-    try {
-      const received = await this.#receiver.receive(connection, count, ending.signal)
-      this.#hasBacklog = received.length === count
-      if (!session.signal.aborted) this.#link.healthy()
-      for (const one of received) if (!session.signal.aborted) this.#hold(one)
-    } catch (error) {
-      if (!ending.signal.aborted) session.lose(reasonOf(error))
+    this.#receives.set(ending, count)
+    const startedAt = performance.now()
+    const timer = setTimeout(() => ending.abort(), RECEIVE_TIMEOUT_MS)
+    const receiving = async () => {
+      try {
+        return await this.#receiver.receive(connection, count, ending.signal)
+      } catch (error) {
+        if (ending.signal.aborted) return undefined
+        throw error
+      }
     }
-    for (const signal of signals) signal.removeEventListener('abort', abort)
-    busy.deliveries -= count
-    busy.receives -= 1
+    try {
+      const limitMs = RECEIVE_TIMEOUT_MS + ANSWER_TIMEOUT_MS
+      const received = await within('no end of a receive', receiving(), limitMs, session.signal)
+      this.#hasBacklog = received?.length === count
+      for (const one of received ?? []) if (!session.signal.aborted) this.#hold(one)
+      if (received?.length === 0 && !session.signal.aborted) {
+        this.#link.healthy()
+        const restMs = startedAt + EMPTY_RECEIVE_MS - performance.now()
+        if (restMs > 0) await pause(restMs, ending.signal)
+      }
+    } catch (error) {
+      session.lose(reasonOf(error))
+    }
+    clearTimeout(timer)
+    this.#receives.delete(ending)
     this.#gate.wake()
     // A client that answers without I/O must not keep the event loop from turning.
-    setImmediate(() => this.#pull())
+    if (this.#held.flow === 'running') setImmediate(() => this.#pull())
   }
 
   #hold({ delivery, handle, lockMs = Number.POSITIVE_INFINITY }: Received<Handle>): void {
-    const holding = { delivery, handle, lockMs, lockedAt: performance.now(), isRenewing: false }
+    const holding = { delivery, handle, lockMs, lockedAt: performance.now() }
     this.#locks.watch(holding)
     this.#held.add(delivery, holding)
   }
 
   #renew(connection: Connection, handles: readonly Handle[]): Promise<readonly Handle[]> {
-    return this.#receiver.renew?.(connection, handles) ?? Promise.resolve(handles)
+    return this.#receiver.renew?.(connection, handles) ?? Promise.reject(new Error('the adapter renews no locks'))
   }
 
   #sendAcks(): void {
@@ -216,26 +237,28 @@ class PullSubscription<Connection, Handle> implements Subscription {
   #settle(taken: readonly Holding<Handle>[], act: Act<Connection, Handle>): number {
     const { open } = this.#link
     if (open === undefined || taken.length === 0) return 0
-    const busy = this.#busy
-    busy.deliveries += taken.length
-    const settling = async () => {
-      const answer = await bounded(this.#refusedOf(taken, act), ANSWER_TIMEOUT_MS)
-      if (answer.kind === 'timeout') throw new Error(`no answer to a settlement within ${ANSWER_TIMEOUT_MS} ms`)
-      return answer.value
-    }
-    const failed = (error: unknown) => {
-      open.session.lose(reasonOf(error))
-      return taken
-    }
-    void settling()
-      .catch(failed)
-      .then((refused) => {
-        busy.deliveries -= taken.length
-        this.#report(refused)
-        this.#gate.wake()
-        this.#pull()
-      })
+    void this.#awaitAnswer(open.session, taken, this.#refusedOf(taken, act))
     return taken.length
+  }
+
+  async #awaitAnswer(
+    session: Session,
+    taken: readonly Holding<Handle>[],
+    answer: Promise<Holding<Handle>[]>,
+  ): Promise<void> {
+    this.#settling += taken.length
+    let refused = taken
+    try {
+      refused = await within('no answer to a settlement', answer, ANSWER_TIMEOUT_MS, session.signal)
+      // Not after a delivery: without the right to settle, the link would connect again and again without a pause.
+      this.#link.healthy()
+    } catch (error) {
+      session.lose(reasonOf(error))
+    }
+    this.#settling -= taken.length
+    this.#report(refused)
+    this.#gate.wake()
+    this.#pull()
   }
 
   async #refusedOf(holdings: readonly Holding<Handle>[], act: Act<Connection, Handle>): Promise<Holding<Handle>[]> {
@@ -254,7 +277,8 @@ class PullSubscription<Connection, Handle> implements Subscription {
   }
 
   #onLost(): void {
-    this.#busy = { deliveries: 0, receives: 0 }
+    for (const receive of this.#receives.keys()) receive.abort()
+    this.#receives.clear()
     this.#locks.stop()
     this.#report(this.#acks.splice(0))
     this.#held.lose()

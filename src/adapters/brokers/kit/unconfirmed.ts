@@ -17,6 +17,7 @@ export class Unconfirmed<Entry extends Ticket> {
   readonly #entries = new Set<Entry>()
   readonly #timeoutMs: number
   readonly #onOverdue: (overdue: readonly Entry[], reason: string) => void
+  /** Keeps the process alive only while a result is due. */
   #timer: NodeJS.Timeout | undefined
   #onEmpty: (() => void) | undefined
 
@@ -38,13 +39,16 @@ export class Unconfirmed<Entry extends Ticket> {
   add(entry: Entry): void {
     this.#entries.add(entry)
     if (this.#timer === undefined) this.#watch()
+    else if (this.#entries.size === 1) this.#timer.ref()
   }
 
   /** Later results of the same entry are ignored. Not for use inside `publish`: see `settleSoon`. */
   settle(entry: Entry, result: PublishResult): void {
     if (!this.#entries.delete(entry)) return
     callApart(entry.settled, result)
-    if (this.#entries.size === 0) this.#onEmpty?.()
+    if (this.#entries.size > 0) return
+    this.#timer?.unref()
+    this.#onEmpty?.()
   }
 
   settleAll(result: PublishResult): void {
@@ -56,7 +60,6 @@ export class Unconfirmed<Entry extends Ticket> {
     if (this.#entries.size > 0) {
       await new Promise<void>((resolve) => {
         this.#onEmpty = resolve
-        this.#timer?.ref()
       })
     }
     clearTimeout(this.#timer)
@@ -66,7 +69,6 @@ export class Unconfirmed<Entry extends Ticket> {
     const [oldest] = this.#entries
     if (oldest === undefined) return
     this.#timer = setTimeout(() => this.#look(), Math.max(1, Math.ceil(oldest.deadlineMs - performance.now())))
-    if (this.#onEmpty === undefined) this.#timer.unref()
   }
 
   #look(): void {

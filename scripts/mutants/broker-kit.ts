@@ -1,0 +1,24 @@
+/** Mutants of the kit for broker adapters. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const PUBLISHER = 'test/adapters/brokers/kit/publisher.test.ts'
+const SUBSCRIPTION = 'test/adapters/brokers/kit/subscription.test.ts'
+
+export const brokerKitMutants: readonly Mutant[] = [
+  ...inFile('src/adapters/brokers/kit/publisher.ts', {
+    'kit-sends-one-key-in-two-requests': [
+      'entry.key !== null && busyKeys.has(entry.key)',
+      'false',
+      PUBLISHER,
+      'under random faults each message settles once',
+    ],
+  }),
+  ...inFile('src/adapters/brokers/kit/locks.ts', {
+    'kit-holds-a-delivery-whose-renewal-was-refused': [
+      'this.#holder.lose(refused ?? [])',
+      '',
+      SUBSCRIPTION,
+      'under random faults each delivery is settled or lost once',
+    ],
+  }),
+]

@@ -1,0 +1,28 @@
+/**
+ * Within: a wait for a broker's client, which ends with its time limit or with its connection.
+ *
+ * @module
+ */
+
+/** Rejects with the signal's reason, or with the text `what` and the limit. It leaves no timer, and ignores a late rejection. */
+export async function within<Value>(
+  what: string,
+  promise: Promise<Value>,
+  ms: number,
+  signal: AbortSignal,
+): Promise<Value> {
+  let timer: NodeJS.Timeout | undefined
+  let abort = () => {}
+  const ended = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`${what} within ${ms} ms`)), ms)
+    abort = () => reject(signal.reason)
+    if (signal.aborted) abort()
+    signal.addEventListener('abort', abort)
+  })
+  try {
+    return await Promise.race([promise, ended])
+  } finally {
+    clearTimeout(timer)
+    signal.removeEventListener('abort', abort)
+  }
+}

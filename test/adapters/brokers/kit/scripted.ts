@@ -1,0 +1,43 @@
+/** A simulated clock, and clients whose calls a test answers by hand. */
+import { afterEach, beforeEach, vi } from 'vitest'
+import type { Connector, Session } from '../../../../src/adapters/brokers/index.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+
+export function useSimulatedClock(): void {
+  beforeEach(() => {
+    vi.useFakeTimers({
+      toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'setImmediate', 'performance'],
+    })
+    // The jitter of the backoff.
+    vi.spyOn(Math, 'random').mockImplementation(seededRandom(1))
+  })
+  afterEach(() => {
+    vi.useRealTimers()
+    vi.restoreAllMocks()
+  })
+}
+
+export const pass = (ms: number = 1): Promise<unknown> => vi.advanceTimersByTimeAsync(ms)
+
+export interface Call<Given, Answer> {
+  readonly given: Given
+  readonly answer: (value: Answer) => void
+  readonly fail: (error: Error) => void
+}
+
+/** Records a call, which ends when the test answers it. */
+export function called<Given, Answer>(calls: Call<Given, Answer>[], given: Given): Promise<Answer> {
+  return new Promise((answer, fail) => void calls.push({ given, answer, fail }))
+}
+
+/** Connects at once. A connection is its number. */
+export function connector(): Connector<number> & { readonly sessions: Session[]; readonly closed: number[] } {
+  const sessions: Session[] = []
+  const closed: number[] = []
+  return {
+    sessions,
+    closed,
+    connect: async (session) => sessions.push(session),
+    close: async (one) => closed.push(one),
+  }
+}
