@@ -58,6 +58,7 @@ async function openSetup(dial: () => Promise<amqp.ChannelModel>, own?: OwnNodeFa
       await declaring.close()
       return source
     },
+    deadLetters: async ({ name }) => rabbitmqQueue(tracked, `${name}.dead`, { reconnect }),
     async disconnect() {
       for (const connection of connections) socketOf(connection).destroy(new Error('network failure made by a test'))
     },

@@ -1,10 +1,16 @@
 import { describe } from 'vitest'
-import { brokerConformance } from '../../../tools/conformance/broker/index.ts'
+import { brokerCases } from '../../../tools/conformance/broker/index.ts'
 import { rabbitHarness } from '../../support/harnesses/rabbitmq.ts'
 import { amqpUrl } from '../../support/rabbitmq.ts'
 import { runConformance } from './run.ts'
 
 // Each case has an exchange and queues of its own.
 describe.skipIf(amqpUrl === null).concurrent('with a broker', () => {
-  runConformance(brokerConformance, { 'broker contract on RabbitMQ': rabbitHarness() })
+  const cases = brokerCases({
+    countsDeliveries: true,
+    atMostOnce: 'sends',
+    rejects: true,
+    depth: ['ready', 'consumers', 'deadLetters'],
+  })
+  runConformance(cases, { 'broker contract on RabbitMQ': rabbitHarness() })
 })

@@ -4,13 +4,13 @@
  * @module
  */
 
+import { reasonOf } from '../kit/reason.ts'
 import type { AmqpError } from './amqp.ts'
 
 const BASIC_CLASS = 60
 const PUBLISH_METHOD = 40
 const PRECONDITION_FAILED = 406
 const ACCESS_REFUSED = 403
-const REASON_LENGTH_MAX = 300
 
 /**
  * Whose fault a lost channel was.
@@ -53,18 +53,7 @@ export function consumerTimeoutMs(reason: string): number | undefined {
 
 /** RabbitMQ closes the socket without a reason if it refuses the client's frame size. The error says when that happened. */
 export function connectError(error: unknown): unknown {
-  const reason = amqpReason(error)
+  const reason = reasonOf(error)
   if (!/ECONNRESET|Socket closed abruptly during opening handshake/.test(reason)) return error
   return new Error(`the connection was closed during the handshake: ${reason}`, { cause: error })
-}
-
-/** One line for people. AMQP errors name things and codes, never a payload. */
-export function amqpReason(error: unknown): string {
-  if (!(error instanceof Error)) return 'unknown error'
-  // A host with several addresses fails with one error for each, and without a message of its own.
-  if (error instanceof AggregateError && error.errors.length > 0) return amqpReason(error.errors.at(-1))
-  const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name
-  // The application's `connect` may quote its URL.
-  const words = error.message.replace(/(amqps?:\/\/)\S*@/gi, '$1')
-  return (words === '' ? code : words).replace(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX)
 }

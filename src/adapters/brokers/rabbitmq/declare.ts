@@ -4,8 +4,8 @@
  * @module
  */
 
+import { reasonOf } from '../kit/reason.ts'
 import { type AmqpChannel, type AmqpConnection, onOwnChannel, peerFacts } from './amqp.ts'
-import { amqpReason } from './classify.ts'
 import { DEAD_LETTER_LIMIT, limitsDeliveries } from './delivery-limit.ts'
 import type { QueueSpec, Topology } from './topology.ts'
 
@@ -46,7 +46,7 @@ async function assertUnlimited(connection: AmqpConnection, queue: QueueSpec): Pr
     await onOwnChannel(connection, (channel) => assertQueue(channel, unlimited))
     return 'unlimited'
   } catch (error) {
-    if (!amqpReason(error).includes("inequivalent arg 'x-delivery-limit'")) throw error
+    if (!reasonOf(error).includes("inequivalent arg 'x-delivery-limit'")) throw error
     return 'limited'
   }
 }

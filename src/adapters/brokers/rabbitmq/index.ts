@@ -20,8 +20,10 @@ import {
 } from './options.ts'
 import { RabbitPublisher } from './publisher.ts'
 import { RabbitSource } from './source.ts'
+import type { QueueSpec } from './topology.ts'
 import { advise } from './trouble.ts'
 
+export { CREATED_AT_HEADER, ORDERING_KEY_HEADER } from '../kit/headers.ts'
 export type {
   AmqpChannel,
   AmqpConfirm,
@@ -35,7 +37,6 @@ export type {
   AmqpReturn,
   AmqpTag,
 } from './amqp.ts'
-export { CREATED_AT_HEADER, ORDERING_KEY_HEADER } from './message.ts'
 export type { RabbitBrokerOptions, RabbitConnectOptions, RabbitQueueOptions } from './options.ts'
 export {
   type ExchangeSpec,
@@ -91,5 +92,6 @@ export function rabbitmqQueue(connect: AmqpConnect, queue: string, options: Rabb
   const isConfigured = checked.deadLetters === 'configured'
   const deadLetters = isConfigured ? 'kept' : deadLettersOf(queue, settings.topology)
   const horizon = queueHorizon(queue, settings.topology, checked)
-  return new RabbitSource({ queue, deadLetters, isConfigured, horizon, connect: settings })
+  const spec = settings.topology.find((item): item is QueueSpec => item.kind === 'queue' && item.name === queue)
+  return new RabbitSource({ queue, spec, deadLetters, isConfigured, horizon, connect: settings })
 }

@@ -9,12 +9,8 @@
 
 import { Buffer } from 'node:buffer'
 import type { Delivery, OutgoingMessage } from '../../../contracts/broker/contract.ts'
+import { CREATED_AT_HEADER, ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import type { AmqpMessage, AmqpPublishOptions } from './amqp.ts'
-
-/** Header with the ordering key. Consistent-hash exchanges can route by it. */
-export const ORDERING_KEY_HEADER = 'eo-ordering-key'
-/** Header with the time at which the message was added, in milliseconds. AMQP's own timestamp only has seconds. */
-export const CREATED_AT_HEADER = 'eo-created-at'
 
 /** Replies to this address pass no queue, so RabbitMQ returns a mandatory one although it was delivered. */
 const DIRECT_REPLY_TO = 'amq.rabbitmq.reply-to'

@@ -16,33 +16,32 @@ import type {
   PublishResult,
 } from '../../../contracts/broker/contract.ts'
 import { integerOption } from '../../../shared/options.ts'
+import { CLOSED_BY_USER, Link } from '../kit/link.ts'
+import { reasonOf } from '../kit/reason.ts'
+import { settleSoon, type Ticket, Unconfirmed } from '../kit/unconfirmed.ts'
 import type { AmqpConfirm, AmqpConfirmChannel, AmqpConnection, AmqpError, AmqpReturn } from './amqp.ts'
 import { peerFacts } from './amqp.ts'
-import { amqpReason, type Blame, blameOf, isDamagedAddress } from './classify.ts'
+import { Channels } from './channels.ts'
+import { type Blame, blameOf, isDamagedAddress } from './classify.ts'
 import { assertTopology } from './declare.ts'
-import { Link } from './link.ts'
 import { encode, type WireLimits } from './message.ts'
 import type { ConnectOptions } from './options.ts'
 
-/** A message that is accepted. */
-interface Accepted {
-  readonly settled: (result: PublishResult) => void
-  readonly deadlineMs: number
-}
-
-/** One that is not written yet. */
-interface Waiting extends Accepted {
-  readonly message: OutgoingMessage
-}
-
-/** One that is written, without its content: thousands of them are alive at once. */
-interface Entry extends Accepted {
+/** An accepted message, without its content: thousands of them are alive at once. */
+interface Entry extends Ticket {
   readonly id: string
   readonly topic: string
   readonly queue: string | undefined
-  readonly bytes: number
+  /** Both are 0 until it is written. */
+  tag: number
+  bytes: number
   /** Why the broker gave it back; its confirm follows. */
   returned: string | undefined
+}
+
+interface Waiting {
+  readonly entry: Entry
+  readonly message: OutgoingMessage
 }
 
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
@@ -53,11 +52,13 @@ export class RabbitPublisher implements Publisher {
   readonly #exchange: string
   readonly #options: PublisherOptions
   readonly #connectOptions: ConnectOptions
+  readonly #channels: Channels<AmqpConfirmChannel>
+  readonly #unconfirmed: Unconfirmed<Entry>
   readonly #link: Link<AmqpConfirmChannel>
   /** Sent and not confirmed, by delivery tag, in the order of sending. */
   readonly #window = new Map<number, Entry>()
   /** Accepted and not yet written, because the write buffer is full. All are younger than those in the window. */
-  #waiting: Waiting[] = []
+  readonly #waiting: Waiting[] = []
   #channel: AmqpConfirmChannel | undefined
   #lastTag = 0
   /** Highest tag that was confirmed on this channel. */
@@ -66,24 +67,20 @@ export class RabbitPublisher implements Publisher {
   #limits: WireLimits = { payloadBytesMax: Number.POSITIVE_INFINITY, frameBytesMax: FRAME_BYTES_DEFAULT }
   /** Messages still to be sent one at a time, to find the one that the broker closes the channel for. */
   #suspects = 0
-  #timer: NodeJS.Timeout | undefined
   #closing: Promise<void> | undefined
-  #emptied: (() => void) | undefined
 
   constructor(exchange: string, connectOptions: ConnectOptions, options: PublisherOptions) {
     integerOption('publishTimeoutMs', options.publishTimeoutMs, { min: 1, max: 3_600_000, default: 10_000 })
     this.#exchange = exchange
     this.#options = options
     this.#connectOptions = connectOptions
-    this.#link = new Link<AmqpConfirmChannel>({
-      connect: connectOptions.connect,
-      reconnect: connectOptions.reconnect,
-      openTimeoutMs: connectOptions.openTimeoutMs,
+    this.#unconfirmed = new Unconfirmed(options.publishTimeoutMs, (overdue, reason) => this.#onOverdue(overdue, reason))
+    this.#channels = new Channels(connectOptions, {
       openChannel: (connection) => connection.createConfirmChannel(),
       setUp: (channel, connection) => this.#setUp(channel, connection),
       onLost: (channel, reason, error) => this.#onLost(channel, reason, error),
-      onState: (state) => this.#onState(state),
     })
+    this.#link = new Link(this.#channels, { onState: (state) => this.#onState(state) })
   }
 
   get state(): ConnectionState {
@@ -93,13 +90,15 @@ export class RabbitPublisher implements Publisher {
   publish(message: OutgoingMessage, settled: (result: PublishResult) => void): void {
     const { state } = this.#link
     if (state.kind !== 'open' || this.#closing !== undefined) {
-      soon(settled, { kind: 'disconnected', reason: state.kind === 'open' ? 'closed by its user' : state.reason })
+      settleSoon(settled, { kind: 'disconnected', reason: state.kind === 'open' ? CLOSED_BY_USER : state.reason })
       return
     }
-    const deadlineMs = performance.now() + this.#options.publishTimeoutMs
-    if (this.#waiting.length === 0 && this.#mayWrite) this.#write(message, settled, deadlineMs)
-    else this.#waiting.push({ message, settled, deadlineMs })
-    if (this.#timer === undefined) this.#watchDeadline()
+    const { id, topic, queue } = message
+    const { deadlineMs } = this.#unconfirmed
+    const entry = { settled, deadlineMs, id, topic, queue, tag: 0, bytes: 0, returned: undefined }
+    this.#unconfirmed.add(entry)
+    if (this.#waiting.length === 0 && this.#mayWrite) this.#write(entry, message)
+    else this.#waiting.push({ entry, message })
   }
 
   ready(signal: AbortSignal): Promise<void> {
@@ -112,13 +111,9 @@ export class RabbitPublisher implements Publisher {
   }
 
   async #close(): Promise<void> {
-    if (this.#window.size + this.#waiting.length > 0) {
-      await new Promise<void>((resolve) => {
-        this.#emptied = resolve
-      })
-    }
+    await this.#unconfirmed.emptied()
     await this.#link.stop()
-    clearTimeout(this.#timer)
+    await this.#channels.closeConnection()
   }
 
   async #setUp(channel: AmqpConfirmChannel, connection: AmqpConnection): Promise<void> {
@@ -146,41 +141,33 @@ export class RabbitPublisher implements Publisher {
     return this.#writable && (this.#suspects === 0 || this.#window.size === 0)
   }
 
-  #write(message: OutgoingMessage, settled: Accepted['settled'], deadlineMs: number): void {
-    const { id, topic, queue } = message
+  #write(entry: Entry, message: OutgoingMessage): void {
     const encoded = encode(message, this.#limits)
-    if ('invalid' in encoded) {
-      soon(settled, { kind: 'invalid', reason: encoded.invalid })
-      this.#whenEmpty()
-      return
-    }
+    if ('invalid' in encoded) return this.#failSoon(entry, { kind: 'invalid', reason: encoded.invalid })
     const { content, options } = encoded
     try {
       if (this.#channel === undefined) throw new Error('the channel is gone')
-      this.#writable = this.#channel.publish(this.#exchange, queue ?? topic, content, options)
+      this.#writable = this.#channel.publish(this.#exchange, entry.queue ?? entry.topic, content, options)
       this.#lastTag += 1
-      this.#window.set(this.#lastTag, {
-        settled,
-        deadlineMs,
-        id,
-        topic,
-        queue,
-        bytes: content.length,
-        returned: undefined,
-      })
+      entry.tag = this.#lastTag
+      entry.bytes = content.length
+      this.#window.set(entry.tag, entry)
     } catch (error) {
       // A closed channel throws too; the rest are values that AMQP cannot carry.
       const gone = this.#channel === undefined || (error instanceof Error && error.name === 'IllegalOperationError')
-      soon(settled, { kind: gone ? 'disconnected' : 'invalid', reason: amqpReason(error) })
-      this.#whenEmpty()
+      this.#failSoon(entry, { kind: gone ? 'disconnected' : 'invalid', reason: reasonOf(error) })
     }
+  }
+
+  #failSoon(entry: Entry, result: PublishResult): void {
+    queueMicrotask(() => this.#unconfirmed.settle(entry, result))
   }
 
   #flush(): void {
     while (this.#mayWrite) {
       const next = this.#waiting.shift()
       if (next === undefined) return
-      this.#write(next.message, next.settled, next.deadlineMs)
+      this.#write(next.entry, next.message)
     }
   }
 
@@ -205,11 +192,8 @@ export class RabbitPublisher implements Publisher {
     this.#window.delete(tag)
     if (this.#suspects > 0) this.#suspects -= 1
     const { returned } = entry
-    call(
-      entry.settled,
-      returned === undefined || result !== CONFIRMED ? result : { kind: 'returned', reason: returned },
-    )
-    this.#whenEmpty()
+    const isReturned = returned !== undefined && result === CONFIRMED
+    this.#unconfirmed.settle(entry, isReturned ? { kind: 'returned', reason: returned } : result)
   }
 
   /** The same id may be on its way twice; returns come in the order of publishing, so the oldest is meant. */
@@ -225,11 +209,7 @@ export class RabbitPublisher implements Publisher {
 
   #onState(state: ConnectionState): void {
     // A blocked broker takes no more messages, but it may still confirm those already written.
-    if (state.kind === 'blocked') {
-      const waiting = this.#waiting
-      this.#waiting = []
-      this.#settleAll(waiting, { kind: 'disconnected', reason: state.reason })
-    }
+    if (state.kind === 'blocked') this.#failWaiting(state.reason)
     this.#options.onState?.(state)
   }
 
@@ -237,14 +217,10 @@ export class RabbitPublisher implements Publisher {
     if (channel !== this.#channel) return
     this.#channel = undefined
     const sent = [...this.#window.values()]
-    const waiting = this.#waiting
     this.#window.clear()
-    this.#waiting = []
     const faults = this.#blame(sent, reason, error)
-    for (const entry of sent) {
-      this.#settleAll([entry], faults.get(entry) ?? { kind: 'disconnected', reason })
-    }
-    this.#settleAll(waiting, { kind: 'disconnected', reason })
+    for (const entry of sent) this.#unconfirmed.settle(entry, faults.get(entry) ?? { kind: 'disconnected', reason })
+    this.#failWaiting(reason)
   }
 
   /** The messages that the broker closed the channel for, as far as it can be known. */
@@ -270,58 +246,24 @@ export class RabbitPublisher implements Publisher {
     return faults
   }
 
-  #settleAll(entries: readonly Accepted[], result: PublishResult): void {
-    for (const entry of entries) call(entry.settled, result)
-    this.#whenEmpty()
+  #failWaiting(reason: string): void {
+    for (const { entry } of this.#waiting.splice(0)) this.#unconfirmed.settle(entry, { kind: 'disconnected', reason })
   }
 
-  #whenEmpty(): void {
-    if (this.#emptied !== undefined && this.#window.size + this.#waiting.length === 0) this.#emptied()
-  }
-
-  get #oldest(): Accepted | undefined {
-    for (const entry of this.#window.values()) return entry
-    return this.#waiting[0]
-  }
-
-  /** One timer for the oldest message; it is looked at again when it fires. */
-  #watchDeadline(): void {
-    if (this.#timer !== undefined) return
-    const oldest = this.#oldest
-    if (oldest === undefined) return
-    const waitMs = Math.max(1, Math.ceil(oldest.deadlineMs - performance.now()))
-    this.#timer = setTimeout(() => {
-      this.#timer = undefined
-      this.#onDeadline()
-      this.#watchDeadline()
-    }, waitMs)
-    this.#timer.unref()
-  }
-
-  /** If the channel works and one queue does not confirm, only that queue's messages fail. The connection stays. */
-  #refuseOvertaken(now: number): void {
-    for (const [tag, entry] of this.#window) {
-      if (tag >= this.#confirmedTag || entry.deadlineMs > now) return
-      this.#window.delete(tag)
-      this.#settleAll([entry], { kind: 'refused', reason: OVERTAKEN })
-    }
-  }
-
-  #onDeadline(): void {
-    const now = performance.now()
-    this.#refuseOvertaken(now)
-    const oldest = this.#oldest
-    if (oldest === undefined || oldest.deadlineMs > now) return
-    const reason = `no confirm within ${this.#options.publishTimeoutMs} ms`
-    if (this.#link.state.kind === 'blocked') {
-      // A new connection would be blocked as well. Late confirms are ignored.
-      for (const [tag, entry] of this.#window) {
-        if (entry.deadlineMs > now) break
-        this.#window.delete(tag)
-        this.#settleAll([entry], { kind: 'disconnected', reason: `${reason}; ${this.#link.state.reason}` })
+  /**
+   * If the channel works and one queue does not confirm, only that queue's messages fail, and the connection stays. A blocked
+   * one stays too, because a new one would be blocked as well. Late confirms are ignored.
+   */
+  #onOverdue(overdue: readonly Entry[], reason: string): void {
+    for (const entry of overdue) {
+      const { state } = this.#link
+      const isOvertaken = entry.tag !== 0 && entry.tag < this.#confirmedTag
+      if (!isOvertaken && state.kind !== 'blocked') return this.#channels.abandon(reason)
+      this.#window.delete(entry.tag)
+      if (isOvertaken) this.#unconfirmed.settle(entry, { kind: 'refused', reason: OVERTAKEN })
+      else if (state.kind === 'blocked') {
+        this.#unconfirmed.settle(entry, { kind: 'disconnected', reason: `${reason}; ${state.reason}` })
       }
-    } else {
-      this.#link.abandon(reason)
     }
   }
 }
@@ -332,19 +274,4 @@ const NACKED = 'nacked by the broker: a queue is full or could not store it'
 function returnReason(fields: object): string {
   const text: unknown = Reflect.get(fields, 'replyText')
   return `unroutable: ${typeof text === 'string' ? text.slice(0, 100) : 'returned by the broker'}`
-}
-
-function soon(settled: (result: PublishResult) => void, result: PublishResult): void {
-  queueMicrotask(() => settled(result))
-}
-
-/** A callback that throws must not keep the results of other messages from their callers, nor break the client. */
-function call(settled: (result: PublishResult) => void, result: PublishResult): void {
-  try {
-    settled(result)
-  } catch (error) {
-    process.nextTick(() => {
-      throw error
-    })
-  }
 }

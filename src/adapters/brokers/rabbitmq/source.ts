@@ -11,6 +11,7 @@
 import type {
   ConnectionState,
   Delivery,
+  Depth,
   Publisher,
   PublisherOptions,
   Source,
@@ -19,6 +20,9 @@ import type {
 } from '../../../contracts/broker/contract.ts'
 import { integerOption } from '../../../shared/options.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
+import { Held } from '../kit/held.ts'
+import { Link } from '../kit/link.ts'
+import { reasonOf } from '../kit/reason.ts'
 import {
   type AmqpChannel,
   type AmqpConnection,
@@ -28,14 +32,16 @@ import {
   onOwnChannel,
   peerFacts,
 } from './amqp.ts'
-import { amqpReason, consumerTimeoutMs } from './classify.ts'
+import { Channels } from './channels.ts'
+import { consumerTimeoutMs } from './classify.ts'
 import { assertTopology } from './declare.ts'
 import { limitHeaderDepth } from './deep-headers.ts'
 import { countWarning, type DeadLetters, deadLetterWarning, startWarning } from './delivery-limit.ts'
-import { Link } from './link.ts'
+import { depthOf } from './depth.ts'
 import { decode } from './message.ts'
 import type { ConnectOptions } from './options.ts'
 import { RabbitPublisher } from './publisher.ts'
+import type { QueueSpec } from './topology.ts'
 import { advise } from './trouble.ts'
 
 /** Bound for the broker's answer to cancelling or starting a consumer, milliseconds. */
@@ -53,6 +59,8 @@ const TIMEOUT_REMEDY =
 
 export interface SourceSettings {
   readonly queue: string
+  /** Undefined if the topology does not declare the queue. */
+  readonly spec: QueueSpec | undefined
   readonly deadLetters: DeadLetters
   /** The user has set a policy for delivery limits. */
   readonly isConfigured: boolean
@@ -77,6 +85,11 @@ export class RabbitSource implements Source {
     return new RabbitPublisher('', { ...this.#settings.connect, topology: [] }, options)
   }
 
+  depth(signal: AbortSignal): Promise<Depth> {
+    const { queue, spec, connect } = this.#settings
+    return depthOf(queue, spec, connect, signal)
+  }
+
   async subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription> {
     integerOption('prefetch', options.prefetch, { min: 1, max: PREFETCH_MAX, default: 1 })
     signal.throwIfAborted()
@@ -91,13 +104,9 @@ export class RabbitSource implements Source {
   }
 }
 
-/** The deliveries of one channel. */
+/** The life of one channel. */
 interface Epoch {
   readonly channel: AmqpChannel
-  /** Tags of the unsettled deliveries, in the order of arrival; those of another channel are not in here. */
-  readonly unsettled: Map<Delivery, number>
-  /** Arrived during a pause, and handed on after it. */
-  readonly held: Delivery[]
   /** Tag of the consumer; undefined while there is none. */
   consumerTag: string | undefined
   /** Settling frames sent so far. */
@@ -106,11 +115,16 @@ interface Epoch {
 }
 
 class RabbitSubscription implements Subscription {
+  readonly reject?: (deliveries: readonly Delivery[]) => number
   readonly #settings: SourceSettings
   readonly #options: SubscriptionOptions
+  readonly #channels: Channels<AmqpChannel>
+  /** With their tags on the present channel. */
+  readonly #held: Held<number>
   readonly #link: Link<AmqpChannel>
   #epoch: Epoch | undefined
-  #flow: 'running' | 'paused' | 'stopped' = 'running'
+  /** Deliveries that arrive before the broker confirms the cancel are still handed on, so the consumer releases them. */
+  #isStopped = false
   /** The broker cancelled the last consumer while it had unsettled deliveries. */
   #wasCancelledBusy = false
   /** Starts and cancels of the consumer, one after the other. */
@@ -120,15 +134,20 @@ class RabbitSubscription implements Subscription {
     this.#settings = settings
     this.#options = options
     const { connect } = settings
-    this.#link = new Link<AmqpChannel>({
-      connect: async () => limitHeaderDepth(await connect.connect()),
-      reconnect: connect.reconnect,
-      openTimeoutMs: connect.openTimeoutMs,
-      openChannel: (connection) => connection.createChannel(),
-      setUp: (channel, connection) => this.#setUp(channel, connection),
-      onLost: (channel, reason) => this.#onLost(channel, reason),
-      onState: (state) => options.onState?.(state),
-    })
+    this.#held = new Held(options)
+    this.#channels = new Channels(
+      { ...connect, connect: async () => limitHeaderDepth(await connect.connect()) },
+      {
+        openChannel: (connection) => connection.createChannel(),
+        setUp: (channel, connection) => this.#setUp(channel, connection),
+        onLost: (channel, reason) => this.#onLost(channel, reason),
+      },
+    )
+    this.#link = new Link(this.#channels, { onState: (state) => options.onState?.(state) })
+    // RabbitMQ deletes a rejected message if its queue has no dead letters, and AMQP does not show a policy.
+    if (settings.spec?.arguments['x-dead-letter-exchange'] === undefined) return
+    this.reject = (deliveries) =>
+      this.#settle(deliveries, (channel, tag, multiple) => channel.nack(tag, multiple, false))
   }
 
   get state(): ConnectionState {
@@ -154,20 +173,17 @@ class RabbitSubscription implements Subscription {
    * gives each new consumer a full prefetch, so repeated pauses would load the whole queue into memory.
    */
   pause(): Promise<void> {
-    if (this.#flow === 'running') this.#flow = 'paused'
+    if (!this.#isStopped) this.#held.pause()
     return Promise.resolve()
   }
 
   resume(): Promise<void> {
-    if (this.#flow === 'paused') {
-      this.#flow = 'running'
-      for (const delivery of this.#epoch?.held.splice(0) ?? []) this.#handOn(delivery)
-    }
+    if (!this.#isStopped) this.#held.resume()
     return this.#adjustAsked()
   }
 
   stop(): Promise<void> {
-    this.#flow = 'stopped'
+    this.#isStopped = true
     return this.#adjustAsked()
   }
 
@@ -176,27 +192,21 @@ class RabbitSubscription implements Subscription {
     const epoch = this.#epoch
     if (epoch !== undefined && !epoch.lost && epoch.frames > FRAMES_AT_ONCE_MAX) await pause(CLOSE_QUIET_MS)
     await this.#link.stop()
+    await this.#channels.closeConnection()
   }
 
   async #setUp(channel: AmqpChannel, connection: AmqpConnection): Promise<void> {
     const { queue, deadLetters, isConfigured, connect } = this.#settings
-    const epoch: Epoch = {
-      channel,
-      unsettled: new Map(),
-      held: [],
-      consumerTag: undefined,
-      frames: 0,
-      lost: false,
-    }
+    const epoch: Epoch = { channel, consumerTag: undefined, frames: 0, lost: false }
     this.#epoch = epoch
     await this.#explainCancel(connection)
     const limited = await assertTopology(channel, connection, connect.topology)
     await channel.prefetch(this.#options.prefetch)
     await this.#adjust()
     const warning = startWarning(queue, deadLetters, peerFacts(connection).version)
-    if (warning !== undefined) this.#link.warn('limit', warning)
+    if (warning !== undefined) this.#channels.warn('limit', warning)
     const dead = limited.find((name) => name === `${queue}.dead` || name === queue)
-    if (dead !== undefined && !isConfigured) this.#link.warn('dead letters', deadLetterWarning(dead))
+    if (dead !== undefined && !isConfigured) this.#channels.warn('dead letters', deadLetterWarning(dead))
   }
 
   /**
@@ -211,7 +221,7 @@ class RabbitSubscription implements Subscription {
     const found = await onOwnChannel(connection, check).catch(() => undefined)
     // A queue that is being deleted is still found, but empty. After a time-out it has the message, or another consumer has.
     if (found === undefined || found.messageCount + found.consumerCount === 0) return
-    this.#link.warn(
+    this.#channels.warn(
       'timeout',
       `the broker cancelled the consumer, as it does if a message is not acknowledged in time (consumer_timeout); ${TIMEOUT_REMEDY}`,
     )
@@ -223,7 +233,7 @@ class RabbitSubscription implements Subscription {
     try {
       await this.#adjust()
     } catch (error) {
-      if (epoch !== undefined && epoch === this.#epoch && !epoch.lost) this.#link.replaceChannel(amqpReason(error))
+      if (epoch !== undefined && epoch === this.#epoch && !epoch.lost) this.#channels.replace(reasonOf(error))
     }
   }
 
@@ -238,15 +248,16 @@ class RabbitSubscription implements Subscription {
     const epoch = this.#epoch
     if (epoch === undefined || epoch.lost) return
     // No consumer is started during a pause, so that another process can take the messages in their order.
-    const wanted = this.#flow === 'running'
-    if (this.#flow === 'paused' || wanted === (epoch.consumerTag !== undefined)) return
+    const wanted = !this.#isStopped
+    if ((wanted && this.#held.flow === 'paused') || wanted === (epoch.consumerTag !== undefined)) return
     const { channel } = epoch
     const answer = await bounded(
       epoch.consumerTag === undefined ? this.#startConsumer(epoch) : channel.cancel(epoch.consumerTag),
       CONSUMER_TIMEOUT_MS,
     )
     if (!wanted) epoch.consumerTag = undefined
-    if (answer.kind === 'timeout') this.#link.abandon(`no answer about the consumer within ${CONSUMER_TIMEOUT_MS} ms`)
+    if (answer.kind === 'timeout')
+      this.#channels.abandon(`no answer about the consumer within ${CONSUMER_TIMEOUT_MS} ms`)
   }
 
   async #startConsumer(epoch: Epoch): Promise<void> {
@@ -261,31 +272,17 @@ class RabbitSubscription implements Subscription {
     if (message === null) {
       // The queue was deleted or moved, or (RabbitMQ 4.3 and up) a delivery was held too long.
       epoch.consumerTag = undefined
-      this.#wasCancelledBusy = epoch.unsettled.size > 0
-      this.#link.replaceChannel(`the broker cancelled the consumer of queue "${queue}"`)
+      this.#wasCancelledBusy = this.#held.handles.size > 0
+      this.#channels.replace(`the broker cancelled the consumer of queue "${queue}"`)
       return
     }
     const tag = message.fields.deliveryTag
     if (tag === undefined) return
     this.#link.healthy()
     const delivery = decode(message, queue)
-    epoch.unsettled.set(delivery, tag)
     const warning = countWarning(queue, deadLetters, delivery.deliveryCount)
-    if (warning !== undefined) this.#link.warn('deliveries', warning)
-    if (this.#flow === 'paused') epoch.held.push(delivery)
-    else this.#handOn(delivery)
-  }
-
-  #handOn(delivery: Delivery): void {
-    try {
-      this.#options.onDelivery(delivery)
-    } catch (error) {
-      // Thrown inside the client, the error would close the channel again and again. It is the caller's bug, so it is
-      // rethrown outside.
-      process.nextTick(() => {
-        throw error
-      })
-    }
+    if (warning !== undefined) this.#channels.warn('deliveries', warning)
+    this.#held.add(delivery, tag)
   }
 
   #onLost(channel: AmqpChannel, reason: string): void {
@@ -294,15 +291,12 @@ class RabbitSubscription implements Subscription {
     epoch.lost = true
     const timeoutMs = consumerTimeoutMs(reason)
     if (timeoutMs !== undefined) {
-      this.#link.warn(
+      this.#channels.warn(
         'timeout',
         `the broker closed the channel because a message was not acknowledged within ${timeoutMs} ms (consumer_timeout); ${TIMEOUT_REMEDY}`,
       )
     }
-    for (const delivery of epoch.held.splice(0)) epoch.unsettled.delete(delivery)
-    const lost = [...epoch.unsettled.keys()]
-    epoch.unsettled.clear()
-    if (lost.length > 0) this.#options.onLost?.(lost)
+    this.#held.lose()
   }
 
   /**
@@ -312,14 +306,8 @@ class RabbitSubscription implements Subscription {
   #settle(deliveries: readonly Delivery[], send: SendSettle): number {
     const epoch = this.#epoch
     if (epoch === undefined || epoch.lost) return 0
-    const tags: number[] = []
-    for (const delivery of deliveries) {
-      const tag = epoch.unsettled.get(delivery)
-      if (tag === undefined) continue
-      epoch.unsettled.delete(delivery)
-      tags.push(tag)
-    }
-    const [oldest = Number.POSITIVE_INFINITY] = epoch.unsettled.values()
+    const tags = this.#held.take(deliveries)
+    const [oldest = Number.POSITIVE_INFINITY] = this.#held.handles.values()
     let upTo = 0
     try {
       for (const tag of tags) {

@@ -4,7 +4,7 @@
 import type amqp from 'amqplib'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import type { AmqpConfirmChannel, AmqpConnection } from '../../../../src/adapters/brokers/rabbitmq/amqp.ts'
-import { amqpReason, blameOf, consumerTimeoutMs } from '../../../../src/adapters/brokers/rabbitmq/classify.ts'
+import { blameOf, consumerTimeoutMs } from '../../../../src/adapters/brokers/rabbitmq/classify.ts'
 import { countWarning, deadLettersOf, startWarning } from '../../../../src/adapters/brokers/rabbitmq/delivery-limit.ts'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../../../src/adapters/brokers/rabbitmq/index.ts'
 import { decode, encode } from '../../../../src/adapters/brokers/rabbitmq/message.ts'
@@ -131,12 +131,6 @@ describe('RabbitMQ errors', () => {
     [amqpError('read ECONNRESET', { code: 'ECONNRESET' }), { kind: 'none' }],
   ])('B55: %s is blamed on %o', (error, blame) => {
     expect(blameOf(error)).toEqual(blame)
-  })
-
-  test('a reason is one line, also for errors without a message', () => {
-    expect(amqpReason(Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' }))).toBe('ECONNREFUSED')
-    expect(amqpReason(new Error('a\nb'))).toBe('a b')
-    expect(amqpReason('text')).toBe('unknown error')
   })
 
   test("B69: the ack limit is read from the broker's words", () => {

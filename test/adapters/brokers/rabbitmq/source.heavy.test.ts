@@ -3,7 +3,7 @@
  */
 import amqp from 'amqplib'
 import { describe, expect, test } from 'vitest'
-import { quorumQueue, rabbitmqQueue } from '../../../../src/adapters/brokers/rabbitmq/index.ts'
+import { quorumQueue, type RabbitQueueOptions, rabbitmqQueue } from '../../../../src/adapters/brokers/rabbitmq/index.ts'
 import type { ConnectionState, Delivery } from '../../../../src/contracts/broker/contract.ts'
 import { canStartNode, eventually, uniqueName } from '../../../support/rabbitmq.ts'
 import {
@@ -122,6 +122,35 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     })
     expect(mine.map(({ messageId }) => messageId)).toEqual(messages.map(({ id }) => id))
     expect(others).toEqual([])
+  })
+
+  test('only a queue that is known to have dead letters can reject, because RabbitMQ deletes the message otherwise', async () => {
+    const [kept, bare] = [world(), world({ deadLetters: 'none' })]
+    const canReject = async (...given: [string, RabbitQueueOptions]) => {
+      const subscription = await rabbitmqQueue(connect, ...given).subscribe(
+        { prefetch: 1, onDelivery: () => {} },
+        within(),
+      )
+      await subscription.close()
+      return subscription.reject !== undefined
+    }
+    expect(await canReject(kept.queue, { topology: kept.topology })).toBe(true)
+    expect(await canReject(`${kept.queue}.dead`, { topology: kept.topology })).toBe(false)
+    expect(await canReject(bare.queue, { topology: bare.topology })).toBe(false)
+    expect(await canReject(bare.queue, { deadLetters: 'configured' })).toBe(false)
+  })
+
+  test('depth names a missing queue, declares none, and closes its connection', async () => {
+    const here = world()
+    let open = 0
+    const counted = async () => {
+      const connection = await connect()
+      open += 1
+      return connection.on('close', () => void (open -= 1))
+    }
+    const source = rabbitmqQueue(counted, here.queue, { topology: here.topology })
+    await expect(source.depth?.(within())).rejects.toThrow('no queue')
+    await eventually('the connection is closed', () => open === 0)
   })
 
   test('a missing queue is reported as the reason, and is consumed once it is declared', async () => {
