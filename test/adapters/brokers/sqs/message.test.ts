@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { nameOf, type SqsRecord, toDelivery, toWire, type Wire } from '../../../../src/adapters/brokers/sqs/message.ts'
-import { message } from '../../../../tools/conformance/broker/harness.ts'
+import { message } from '../../../../tools/conformance/broker/scene.ts'
 import { fc } from '../../../support/seeded-fast-check.ts'
 
 const QUEUE = 'http://127.0.0.1:1/123456789012/orders'
