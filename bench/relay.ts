@@ -14,6 +14,7 @@ import { BATCH, BATCHES, type BenchBroker, type Prepared, prepareMessages, publi
 import { startChild } from './children.ts'
 import { type BenchDatabase, startDatabase } from './database.ts'
 import { median, quartiles } from './paired.ts'
+import { OLD_SNAPSHOT, oldSnapshotSuite } from './relay-snapshot.ts'
 import { type Result, type Say, valueResult } from './report.ts'
 import { brokers, core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
@@ -33,6 +34,7 @@ interface Bench {
 
 export async function relaySuite(options: SuiteOptions): Promise<SuiteResult> {
   const { say, only } = options
+  if (only === OLD_SNAPSHOT) return await oldSnapshotSuite(options)
   const database = await startDatabase()
   let broker: BenchBroker | undefined
   try {
@@ -46,6 +48,7 @@ export async function relaySuite(options: SuiteOptions): Promise<SuiteResult> {
     if (wanted('relay-idle-p50')) results.push(...(await idle(bench, say)))
     if (wanted('relay-rss')) results.push(await memory(bench, options))
     results.push(...(await backlog(bench, options)))
+    if (only === undefined) results.push(...(await oldSnapshotSuite(options)).results)
     const versions = { postgresql: database.version, rabbitmq: broker.version }
     return { durable: database.durable, versions, results }
   } finally {

@@ -5,6 +5,7 @@ const OUTBOX = 'test/tools/conformance/outbox.test.ts'
 const INBOX = 'test/tools/conformance/inbox.test.ts'
 const RELAY = 'test/domain/relay/relay.test.ts'
 const REFUSED = 'test/domain/relay/relay-refused.test.ts'
+const FLOOR = 'test/domain/relay/floor.test.ts'
 const CONSUMER = 'test/domain/inbox/consumer.test.ts'
 const outbox = (name: string): string => `postgres, pipelined pool ${name}`
 const inbox = (name: string): string => `postgres, pipelined pool ${name}`
@@ -143,7 +144,33 @@ export const messageMutants: readonly Mutant[] = [
       'I8: messages lost with a connection are sent again before any that were read ahead',
     ],
   }),
+  ...inFile('src/domain/relay/floor.ts', {
+    'floor-above-an-open-writer': [
+      'closing.writers.some((writer) => isOpen.has(writer))',
+      'isOpen.size < 0',
+      FLOOR,
+      'B37, I8: a writer that has drawn its number and has no transaction id yet holds the floor',
+    ],
+    'floor-outlives-a-redrive': [
+      'floor !== undefined && era !== this.#era',
+      'false',
+      FLOOR,
+      'I8: the next read has a row that was redriven',
+    ],
+    'floor-above-rows-in-memory': [
+      'Math.min(lowest, seq)',
+      'lowest',
+      FLOOR,
+      'I8: a row that is read and not settled stays above the floor',
+    ],
+  }),
   ...inFile('src/domain/relay/aside.ts', {
+    'floor-above-returned-followers': [
+      'this.#floor.drop()',
+      'void 0',
+      FLOOR,
+      'SC28, I8: followers that return from below the floor are published before later rows of their key',
+    ],
     'parked-row-overtakes-returned-followers': [
       'row.orderingKey === null || row.seq < unread.seq',
       'true',

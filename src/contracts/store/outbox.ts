@@ -110,6 +110,19 @@ export interface ReadResult {
   readonly durable: boolean
   /** true: rows may have been left out because of their bytes, although fewer than `limit` are here. */
   readonly more?: boolean | undefined
+  /** Only after a read from a floor: the era of `Writers`, as it was at the read or later. */
+  readonly era?: string | undefined
+}
+
+/** The facts that let a relay read from a floor. */
+export interface Writers {
+  /** Names of at least those transactions that have drawn a seq and may still commit it. A name never changes. */
+  readonly open: readonly string[]
+  /**
+   * Changes for good if a redrive returns a row, unless that redrive was in `open`, and if numbers may be drawn again.
+   * Within one era, each number that is drawn is higher than all before.
+   */
+  readonly era: string
 }
 
 /** The read of `settleAndRead`. `inFlight` includes the rows that are being settled. */
@@ -118,6 +131,7 @@ export interface NextRead {
   readonly limit: number
   readonly bytesMax: number
   readonly pastTopics?: readonly string[] | undefined
+  readonly floor?: number | undefined
 }
 
 /** A message that the broker did not accept, and that is to be parked. */
@@ -226,12 +240,16 @@ export interface OutboxStore {
   /** Asks the owner of the most lanes for one, when it has at least two more than `owner`. */
   askForLane(owner: string, waitMs: number): Promise<void>
 
+  /** Undefined if the store cannot tell now. Without this method, no read gets a `floor`. */
+  writers?(): Promise<Writers | undefined>
+
   /**
-   * Pending rows of a lane, always from the lowest seq, without those in flight. Never from a position: a lower seq
+   * Pending rows of a lane from the lowest seq, without those in flight. A store keeps no position: a lower seq
    * may commit later (B37). At most `limit` rows and `bytesMax` bytes of payload, but at least one row if there is one.
    *
    * @param pastTopics - Leaves out the rows of these topics, and every later row of their keys (I8). Such a read may
    *   end early. If a store ignores this, their backlog delays other topics.
+   * @param floor - Leaves out the rows below this seq. The result then has `era`.
    */
   read(
     lane: number,
@@ -239,6 +257,7 @@ export interface OutboxStore {
     limit: number,
     bytesMax: number,
     pastTopics?: readonly string[],
+    floor?: number,
   ): Promise<ReadResult>
 
   /** Removes confirmed rows, or moves them to the history. `progress`: deaths are forgotten. */

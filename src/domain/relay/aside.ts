@@ -8,6 +8,7 @@
 import type { ParkedRow } from '../../contracts/store/outbox.ts'
 import { refuseLocked } from '../encrypted/message.ts'
 import type { Flight } from './flight.ts'
+import type { Floor } from './floor.ts'
 import type { RelaySettings } from './options.ts'
 import type { OwnLease } from './own-lease.ts'
 import type { Window } from './window.ts'
@@ -26,13 +27,15 @@ export class AsideRows {
   readonly #settings: RelaySettings
   readonly #own: OwnLease
   readonly #window: Window
+  readonly #floor: Floor
   #dueAt = 0
   #keysAt = 0
 
-  constructor(settings: RelaySettings, own: OwnLease, window: Window) {
+  constructor(settings: RelaySettings, own: OwnLease, window: Window, floor: Floor) {
     this.#settings = settings
     this.#own = own
     this.#window = window
+    this.#floor = floor
   }
 
   /** When to look for parked rows that are due. */
@@ -91,6 +94,7 @@ export class AsideRows {
     const options = { history, progress: own.aloneLeft === 0, limit: RETURN_MAX }
     const seqs = sent.map((flight) => flight.seq)
     const { stops } = window.stopped
+    if (sent.some((flight) => flight.orderingKey !== null)) this.#floor.drop()
     const { kind, next } = await store.settleParked(own.lease, leaseMs, seqs, options)
     if (!own.answered(kind, at)) return
     // Also if no row moved: this may be the repeat of a statement whose answer was lost.
@@ -143,9 +147,9 @@ export class AsideRows {
    * portion, also under a new owner (I8). Any lower row that is still unread may be of its key.
    */
   async #firstOfTheirKeys(due: readonly ParkedRow[]): Promise<readonly ParkedRow[]> {
-    const { store, bytesMax } = this.#settings
+    const { bytesMax } = this.#settings
     const window = this.#window
-    const [unread] = (await store.read(this.#own.lease.lane, window.held(), 1, bytesMax)).rows
+    const [unread] = (await this.#floor.read({ inFlight: window.held(), limit: 1, bytesMax })).rows
     if (unread === undefined) return window.firstOfTheirKeys(due)
     window.mayHaveMore = true
     return window.firstOfTheirKeys(due.filter((row) => row.orderingKey === null || row.seq < unread.seq))

@@ -56,7 +56,7 @@ export type RelayReport =
   | { readonly event: 'disconnected'; readonly reason: string }
   /** The relay is connected to the broker. */
   | { readonly event: 'connected' }
-  /** Reading messages is slow, often because of a long transaction in the database. */
+  /** Reading messages is slow, often because of a long transaction that has added one. */
   | { readonly event: 'slowRead'; readonly lane: number; readonly ms: number }
   /** The database is not available. The relay tries again. */
   | { readonly event: 'storeUnavailable'; readonly reason: string; readonly cause?: string | undefined }

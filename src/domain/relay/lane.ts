@@ -23,6 +23,7 @@ import { refuseLocked } from '../encrypted/message.ts'
 import { AsideRows } from './aside.ts'
 import { AtMostOnceRows } from './at-most-once.ts'
 import type { Flight } from './flight.ts'
+import { Floor } from './floor.ts'
 import type { RelaySettings } from './options.ts'
 import { Outage } from './outage.ts'
 import { OwnLease } from './own-lease.ts'
@@ -100,6 +101,12 @@ export class Lane {
       act: (lane) => lane.#atMostOnce.send(),
     },
     {
+      // Before the reads, which a backlog keeps due.
+      name: 'look for writers',
+      due: (lane, now) => lane.#floor.shouldLook(now),
+      act: (lane) => lane.#floor.look(),
+    },
+    {
       name: 'settle and read',
       due: (lane) => lane.#shouldRead && lane.#window.confirmed > 0 && !lane.#readsSlowly && lane.#own.aloneLeft === 0,
       act: (lane) => lane.#settleAndRead(),
@@ -120,6 +127,7 @@ export class Lane {
   readonly #settings: RelaySettings
   readonly #own: OwnLease
   readonly #window: Window
+  readonly #floor: Floor
   readonly #outage: Outage
   readonly #sender: Sender
   readonly #aside: AsideRows
@@ -140,6 +148,7 @@ export class Lane {
     this.#settings = settings
     this.#own = new OwnLease(settings, lease, deaths, acquiredAt)
     this.#window = new Window(settings)
+    this.#floor = new Floor(settings.store, lease)
     this.#outage = new Outage(publisher)
     this.#sender = new Sender(settings, {
       publisher,
@@ -148,7 +157,7 @@ export class Lane {
       outage: this.#outage,
       wake: this.#wake,
     })
-    this.#aside = new AsideRows(settings, this.#own, this.#window)
+    this.#aside = new AsideRows(settings, this.#own, this.#window, this.#floor)
     this.#atMostOnce = new AtMostOnceRows(settings, this.#own, publisher, this.#wake)
     this.#readLimit = new ReadLimit(settings.batchMax)
     this.#passing = new Passing(this.#window)
@@ -186,6 +195,7 @@ export class Lane {
       try {
         if ((await this.#turn()) === 'sleep' && !this.#hasEnded()) await this.#sleep()
       } catch (error) {
+        this.#floor.forget()
         if (isOnceError(error, 'SECRET_MISSING')) this.#giveUp(error)
         else await this.#own.failed(error)
         this.#window.mayHaveMore = true
@@ -249,13 +259,12 @@ export class Lane {
   }
 
   async #read(): Promise<void> {
-    const { store, emit } = this.#settings
+    const { emit } = this.#settings
     const started = performance.now()
     const reading = this.#beginRead()
-    const { inFlight, limit, bytesMax, pastTopics } = reading
-    const result = await store.read(this.lease.lane, inFlight, limit, bytesMax, pastTopics)
+    const result = await this.#floor.read(reading)
     const ms = Math.round(performance.now() - started)
-    const isPlain = pastTopics === undefined
+    const isPlain = reading.pastTopics === undefined
     if (isPlain && this.#readLimit.took(ms)) emit({ event: 'slowRead', lane: this.lease.lane, ms })
     this.#readsSlowly = false
     this.#take(result, reading)
@@ -309,7 +318,10 @@ export class Lane {
     const batch = this.#window.toSettle(SETTLE_MAX)
     const at = performance.now()
     const reading = this.#beginRead()
-    const result = await store.settleAndRead(this.lease, leaseMs, batch, { history, progress: true }, reading)
+    const result = await this.#floor.readAfter(
+      (next) => store.settleAndRead(this.lease, leaseMs, batch, { history, progress: true }, next),
+      reading,
+    )
     if (!this.#own.answered(result.kind, at)) return
     this.#settled(batch)
     this.#take(result, reading)

@@ -1,6 +1,6 @@
 /**
- * Read limit: how many rows a read asks for. While an old snapshot keeps dead rows, every read scans them, so a higher
- * limit spreads that cost. A single slow read is not reported, because a busy machine causes those too.
+ * Read limit: how many rows a read asks for. A read scans the dead rows above its floor that an old snapshot keeps, so a
+ * higher limit spreads that cost. A single slow read is not reported, because a busy machine causes those too.
  *
  * @module
  */

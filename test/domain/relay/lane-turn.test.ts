@@ -50,6 +50,7 @@ test('a turn tries the steps that keep a promise before those that send or read'
     'retry parked',
     'send',
     'send at most once',
+    'look for writers',
     'settle and read',
     'read',
     'settle',

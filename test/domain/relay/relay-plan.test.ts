@@ -50,7 +50,14 @@ test('R26, I13: with many published messages the backlog is read through outbox_
   )
   await bench.pool.query('analyze')
   const sql = statements(SCHEMA)
-  const reading = { lane: 0, inFlight: '{[1000001,1000002]}', limit: 1_000, bytesMax: 33_554_432, rowBytesMax: 32_768 }
+  const reading = {
+    lane: 0,
+    floor: 0,
+    inFlight: '{[1000001,1000002]}',
+    limit: 1_000,
+    bytesMax: 33_554_432,
+    rowBytesMax: 32_768,
+  }
   for (const name of ['read', 'readLarge'] as const) {
     const found = await plan(name, sql[name](reading))
     const tables = found.filter((node) => node['Relation Name'] !== undefined)

@@ -22,6 +22,8 @@ export interface Planned {
 
 export type Step = { readonly afterMs?: number | undefined } & (
   | { readonly act: 'send'; readonly messages: readonly Planned[]; readonly job?: Planned | undefined }
+  /** A writer draws its number and commits after `forMs`. Other messages go by meanwhile, and one of its key follows. */
+  | { readonly act: 'late'; readonly forMs: number }
   | { readonly act: 'stop' | 'kill'; readonly process: number; readonly forMs: number }
   | { readonly act: 'outage'; readonly of: 'store' | 'broker'; readonly forMs: number }
 )
@@ -43,6 +45,8 @@ export interface Case {
   readonly faults?: readonly (readonly [call: string, fault: Fault])[] | undefined
   readonly twoProcesses?: true | undefined
   readonly encryption?: true | undefined
+  /** The sequence has wide gaps, so that the relay's floor rises after each message. */
+  readonly gaps?: true | undefined
   readonly lanes?: number | undefined
   readonly burstMax?: number | undefined
   /** The broker must take every topic, also beside listeners. */
@@ -161,7 +165,10 @@ export function drawCase(seed: number): Case {
     steps: several(oneOf(3, 6, 12), step),
     burstMax: maybe(0.4, 1, 2, 4),
     brokerTopics: listeners && !listeners.withoutBroker ? maybe(0.6, true) : undefined,
+    gaps: maybe(0.6, true),
   }
+  const late = drawn.gaps && maybe<Step>(0.5, { act: 'late', afterMs: oneOf(1, 300), forMs: oneOf(300, 1_500) })
+  const steps = late ? [late, ...drawn.steps] : drawn.steps
   // Without the members that are undefined.
-  return JSON.parse(JSON.stringify(drawn)) as Case
+  return JSON.parse(JSON.stringify({ ...drawn, steps })) as Case
 }

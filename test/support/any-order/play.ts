@@ -1,4 +1,7 @@
 /** Plays one case: its steps under faults, then a calm time in which all work must end, then the stop of all processes. */
+import { OutboxBuffer } from '../../../src/domain/outbox/buffer.ts'
+import { outboxLimits } from '../../../src/domain/outbox/options.ts'
+import { RISE_MIN } from '../../../src/domain/relay/floor.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
@@ -75,7 +78,9 @@ async function direct(world: World, network: Network): Promise<void> {
   for (const [index, step] of played.steps.entries()) {
     await clock.sleep(step.afterMs ?? 0)
     network.note(JSON.stringify(step))
+    if (played.gaps) world.store.outbox.draw(RISE_MIN)([])
     if (step.act === 'send') follow(caller.send(`order-${index}`, step))
+    else if (step.act === 'late') follow(commitLate(world, caller, clock, `late-${index}`, step.forMs))
     else if (step.act === 'outage') network.beginOutage(step.of, step.forMs)
     else processes[step.process]?.restart(step.act, step.forMs)
   }
@@ -85,6 +90,22 @@ async function direct(world: World, network: Network): Promise<void> {
   for (const one of processes) follow(one.stop())
   await until('a stop does not end', () => underWay.size === 0)
   for (const { id } of await world.store.jobs.list({ states: ['unknown'], limit: 1_000 })) history.unknown.add(id)
+}
+
+async function commitLate(world: World, caller: Application, clock: Clock, key: string, forMs: number): Promise<void> {
+  const { store, history, played } = world
+  const commit = store.outbox.draw(1)
+  // With one lane these messages would lift a careless floor above the open writer.
+  for (const part of [1, 2, 3]) {
+    store.outbox.draw(RISE_MIN)([])
+    await Promise.all([caller.send(`${key}-${part}`, { act: 'send', messages: [{}] }), clock.sleep(forMs / 3)])
+  }
+  const buffer = new OutboxBuffer(outboxLimits({ lanes: played.lanes }))
+  const tx = store.begin()
+  await history.add({ tx, outbox: buffer.outbox }, { key })
+  tx.commit()
+  commit(buffer.end())
+  await caller.send(key, { act: 'send', messages: [{ key }] })
 }
 
 /** The operator sends everything back that was set aside. */

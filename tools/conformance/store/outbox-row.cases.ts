@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import type { ConformanceCase } from '../case.ts'
 import type { StoreHarness } from './harness.ts'
-import { BYTES, LEASE_MS, present, rowOf, SETTLED, withOutbox } from './outbox-setup.ts'
+import { ACT, BYTES, invalid, LEASE_MS, present, rowOf, SETTLED, withOutbox } from './outbox-setup.ts'
 
 /** Holds a transaction open until it is let go. */
 function latch(): { readonly opened: Promise<void>; open(): void } {
@@ -124,6 +124,22 @@ export const outboxRowCases: readonly ConformanceCase<StoreHarness>[] = [
           [early.id],
         )
         assert.equal((await pendingIds()).length, 2)
+      }),
+  },
+  {
+    name: 'B37, I8: a store that names its writers reads from a floor, and a redrive ends its era',
+    run: (harness) =>
+      withOutbox(harness, async ({ outbox, commit, own }) => {
+        const lease = await own()
+        const [first, second] = await commit([rowOf(), rowOf()])
+        const writers = await outbox.writers?.()
+        if (writers === undefined) return
+        const readAbove = () => outbox.read(0, [], 10, BYTES, undefined, present(second).seq)
+        const { rows, era } = await readAbove()
+        assert.deepEqual([rows, era], [[second], writers.era])
+        await outbox.quarantine(lease, LEASE_MS, [invalid(present(first).seq)])
+        await outbox.redrive([present(first).id], ACT)
+        assert.notEqual((await readAbove()).era, era)
       }),
   },
   {

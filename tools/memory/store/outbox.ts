@@ -28,6 +28,7 @@ import type {
   Released,
   RenewResult,
   StoppedKey,
+  Writers,
 } from '../../../src/contracts/store/outbox.ts'
 import type { PurgeBatch, Purged } from '../../../src/contracts/store/retention.ts'
 import { LocalBell } from '../../../src/domain/outbox/bell.ts'
@@ -68,6 +69,8 @@ export class MemoryOutbox implements OutboxStore {
   readonly #parked: Map<number, Parked> = new Map()
   readonly #quarantine: Map<number, Quarantined> = new Map()
   readonly tables: OutboxTables = { pending: this.#pending, parked: this.#parked, quarantine: this.#quarantine }
+  /** Transactions that have drawn numbers and not ended, by their first number. */
+  readonly #writers: Set<number> = new Set()
   #seq = 0
 
   constructor(database: MemoryDatabase) {
@@ -77,10 +80,24 @@ export class MemoryOutbox implements OutboxStore {
 
   /** Rows of one commit: they appear together, in order. */
   insert(rows: readonly OutboxRow[]): void {
-    for (const row of rows) {
-      this.#seq += 1
-      this.#pending.set(this.#seq, { ...row, seq: this.#seq, createdAtMs: this.#now() })
+    this.draw(rows.length)(rows)
+  }
+
+  /** Draws numbers as an open transaction does. The function ends it, and commits at most `count` rows. */
+  draw(count: number): (rows: readonly OutboxRow[]) => void {
+    const first = this.#seq + 1
+    this.#seq += Math.max(1, count)
+    this.#writers.add(first)
+    return (rows) => {
+      this.#writers.delete(first)
+      for (const [index, row] of rows.entries()) {
+        this.#pending.set(first + index, { ...row, seq: first + index, createdAtMs: this.#now() })
+      }
     }
+  }
+
+  async writers(): Promise<Writers> {
+    return { open: [...this.#writers].map(String), era: this.#era() }
   }
 
   /** The rows that are not published yet, in their order. */
@@ -115,16 +132,17 @@ export class MemoryOutbox implements OutboxStore {
     limit: number,
     bytesMax: number,
     pastTopics: readonly string[] = [],
+    floor?: number,
   ): Promise<ReadResult> {
     const sent = new Set(inFlight)
     const leftKeys = new Set<string | null>()
     const rows = bySeq(this.#pending).filter((row) => {
-      if (row.lane !== lane) return false
+      if (row.lane !== lane || row.seq < (floor ?? 0)) return false
       const isLeftOut = pastTopics.includes(row.topic) || leftKeys.has(row.orderingKey)
       if (isLeftOut && row.orderingKey !== null) leftKeys.add(row.orderingKey)
       return !isLeftOut && !sent.has(row.seq)
     })
-    return { rows: upTo(rows, limit, bytesMax), durable: true }
+    return { rows: upTo(rows, limit, bytesMax), durable: true, ...(floor !== undefined && { era: this.#era() }) }
   }
 
   async settle(
@@ -143,11 +161,11 @@ export class MemoryOutbox implements OutboxStore {
     leaseMs: number,
     seqs: readonly number[],
     options: { readonly history: boolean; readonly progress: boolean },
-    { inFlight, limit, bytesMax, pastTopics }: NextRead,
+    { inFlight, limit, bytesMax, pastTopics, floor }: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }> {
     const kind = await this.settle(lease, leaseMs, seqs, options)
     if (kind === 'lost') return { kind, rows: [], durable: true }
-    return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax, pastTopics)) }
+    return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax, pastTopics, floor)) }
   }
 
   async stoppedKeys(
@@ -342,6 +360,10 @@ export class MemoryOutbox implements OutboxStore {
 
   async overdueHistoryMs(graceMs: number): Promise<number> {
     return overdueMs(this.history, publishedAtMs, this.#now() - graceMs)
+  }
+
+  #era(): string {
+    return `${this.ownership.cluster} ${this.audit.length}`
   }
 
   #now(): number {

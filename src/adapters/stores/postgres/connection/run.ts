@@ -38,6 +38,26 @@ export class StatementRunner<C extends PgClient> {
     }
   }
 
+  /** Like two calls of `ask`, but usually in one round trip. Both statements must name their `columns`. */
+  async askBoth(first: PgStatement, second: PgStatement, doing: string): Promise<readonly [PgResult, PgResult]> {
+    const { answerTimeoutMs, prepare } = this.#settings
+    const send = (client: C) =>
+      new Promise<readonly [PgResult, PgResult]>((resolve, reject) => {
+        wireOf(client).send([first, second], prepare, (error, [one, other]) => {
+          if (error === null && one !== undefined && other !== undefined) resolve([one, other])
+          else reject(error ?? new Error('a statement gave no answer'))
+        })
+      })
+    try {
+      return await this.#connections.use(answerTimeoutMs, send)
+    } catch (error) {
+      const kind = kindOf(error)
+      if (kind !== 'statement' && kind !== 'retry') throw toStoreError(error, doing, this.#settings)
+      if (kind === 'statement') this.#settings.prepare = false
+      return [await this.ask(first, doing), await this.ask(second, doing)]
+    }
+  }
+
   /** A statement whose lost answer leaves open whether it was written. The errors of `ask` otherwise. */
   async write(statement: PgStatement, doing: string): Promise<PgResult | 'unresolved'> {
     try {
@@ -88,7 +108,7 @@ export async function repeated(
   try {
     return await send(prepare ? statement : withoutName(statement))
   } catch (error) {
-    const kind = error instanceof OnceError || error instanceof TypeError ? 'other' : classify(error)
+    const kind = kindOf(error)
     if (kind === 'statement' && prepare) {
       settings.prepare = false
       return await repeated(settings, statement, tries, send)
@@ -97,4 +117,8 @@ export async function repeated(
     const isFirstConflict = tries === 1 && isSerializationFailure(error)
     return await repeated(settings, statement, tries + 1, isFirstConflict ? (one) => inReadCommitted(send, one) : send)
   }
+}
+
+function kindOf(error: unknown): ReturnType<typeof classify> {
+  return error instanceof OnceError || error instanceof TypeError ? 'other' : classify(error)
 }

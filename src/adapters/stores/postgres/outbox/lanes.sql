@@ -3,10 +3,14 @@
 
 -- name: outbox.lanes
 -- Writers do not register lanes, so this adds the missing ones, up to the highest lane that has a row.
+-- It looks only at lanes that are not registered, because the others may have any number of deleted rows.
 with added as (
   insert into :schema.outbox_lane (lane)
   select number
-  from pg_catalog.generate_series(0, (select pg_catalog.max(lane) from :schema.outbox)) number
+  from pg_catalog.generate_series(0, (
+    select greatest(known, (select pg_catalog.max(lane) from :schema.outbox where lane > coalesce(known, -1)))
+    from (select pg_catalog.max(lane) as known from :schema.outbox_lane) registered
+  )) number
   where number not in (select lane from :schema.outbox_lane)
   on conflict do nothing
   returning lane

@@ -12,10 +12,13 @@
 -- `inFlight` is a multirange, because thousands of consecutive numbers are a few ranges. `<> all(array)` is a linear
 -- search in a generic plan (130 ms at 2,000 numbers), and `not in (select unnest(array))` hashes every number.
 --
+-- `floor` is a subquery, so that its value does not change the plan: it is usually above all that the statistics know.
+--
 -- Values that nearly every row has are returned as null, which saves a string in the server and in the driver.
 -- Instants go through double precision, which is exact for milliseconds and cheaper than numeric.
 
 -- name: outbox.read
+-- columns: seq, id, topic, ordering_key, encoding, content_type, headers, created_at_ms, payload, durable
 -- A payload above `rowBytesMax` is returned as null, which bounds the answer without a running sum.
 -- `durable`: the log is flushed up to its end, so every visible row is on disk. False under load, after
 -- asynchronous commits, and on servers that do not reveal it.
@@ -27,13 +30,14 @@ select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, '
 from (
   select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
   from :schema.outbox
-  where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+  where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
   order by lane, seq
   limit :limit::int
 ) pending
 order by pending.seq;
 
 -- name: outbox.read_large
+-- columns: seq, id, topic, ordering_key, encoding, content_type, headers, created_at_ms, payload, durable
 -- For large payloads: returns rows up to `bytesMax` in total, and always the first.
 select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
   nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
@@ -45,7 +49,7 @@ from (
   from (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
     from :schema.outbox
-    where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+    where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     order by lane, seq
     limit :limit::int
   ) pending
@@ -54,11 +58,13 @@ where running <= :bytesMax::bigint or running = pg_catalog.octet_length(payload)
 order by summed.seq;
 
 -- name: outbox.read_past
+-- columns: seq, id, topic, ordering_key, encoding, content_type, headers, created_at_ms, payload, more, durable
 -- Leaves out `topics` and the later rows of their keys; it looks past 10,000 of the latter. Keys are looked up in objects:
 -- no index has them, and the planner may run a join or `not in` as a scan for each row.
 with other as materialized (
   select seq, ordering_key from :schema.outbox
-  where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange and topic <> all(:topics::text[])
+  where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
+    and topic <> all(:topics::text[])
   order by lane, seq
   limit :limit::int + 10000
 ), keyed as (
@@ -66,7 +72,7 @@ with other as materialized (
   from other where ordering_key is not null
 ), blocker as (
   select ordering_key, pg_catalog.min(seq) as seq from :schema.outbox
-  where lane = :lane::smallint and seq < (select last from keyed)
+  where lane = :lane::smallint and seq >= (select :floor::bigint) and seq < (select last from keyed)
     and topic = any(:topics::text[]) and (select keys from keyed) ? ordering_key
   group by ordering_key
 ), free as (
@@ -109,6 +115,7 @@ select (select pg_catalog.count(*) from held)::int as held,
     then pg_catalog.set_config('synchronous_commit', 'local', true) end;
 
 -- name: outbox.settle_and_read
+-- columns: seq, id, topic, ordering_key, encoding, content_type, headers, created_at_ms, payload
 -- The read still sees the deleted rows, so `inFlight` must include `seqs`. Returns no row if the lane is lost, and
 -- one row of nulls if nothing is pending.
 with held as (
@@ -134,7 +141,7 @@ left join (
   from (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
     from :schema.outbox
-    where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+    where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     order by lane, seq
     limit :limit::int
   ) pending
@@ -164,6 +171,7 @@ select (select pg_catalog.count(*) from held)::int as held,
     then pg_catalog.set_config('synchronous_commit', 'local', true) end;
 
 -- name: outbox.settle_to_history_and_read
+-- columns: seq, id, topic, ordering_key, encoding, content_type, headers, created_at_ms, payload
 with held as (
   update :schema.outbox_lane
   set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
@@ -193,7 +201,7 @@ left join (
   from (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
     from :schema.outbox
-    where lane = :lane::smallint and not seq <@ :inFlight::pg_catalog.int8multirange
+    where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     order by lane, seq
     limit :limit::int
   ) pending

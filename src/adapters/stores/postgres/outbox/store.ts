@@ -24,6 +24,7 @@ import type {
   Released,
   RenewResult,
   StoppedKey,
+  Writers,
 } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
@@ -36,11 +37,17 @@ import type { PostgresMoves } from '../move/store.ts'
 import { PostgresRetention } from '../retention/batch.ts'
 import * as asideSql from './aside.sql.ts'
 import { PostgresBell } from './bell.ts'
+import * as floorSql from './floor.sql.ts'
 import * as lanesSql from './lanes.sql.ts'
 import * as operatorSql from './operator.sql.ts'
 import * as rowsSql from './rows.sql.ts'
 
 type Row = Readonly<Record<string, unknown>>
+
+interface Page {
+  readonly rows: readonly Row[]
+  readonly era?: string
+}
 
 /** A limit of its own, so that a relay can renew its lease while every transaction slot is taken. */
 const CONNECTIONS = { limit: 16, acquireTimeoutMs: 5_000, waitersMax: 1_000 }
@@ -51,6 +58,7 @@ export class PostgresOutbox implements OutboxStore {
   readonly bell: OutboxBell
   readonly #runner: StatementRunner<PgClient>
   readonly #sql: lanesSql.Statements & rowsSql.Statements & asideSql.Statements & operatorSql.Statements
+  readonly #floorSql: { readonly era: PgStatement; readonly writers: PgStatement }
   readonly #retention: PostgresRetention<PgClient>
   readonly #moves: PostgresMoves
   /** Reads left that use `readLarge`, by lane. */
@@ -67,6 +75,9 @@ export class PostgresOutbox implements OutboxStore {
       ...asideSql.statements(schema),
       ...operatorSql.statements(schema),
     }
+    const { era, writers } = floorSql.statements(schema)
+    const tables = { outbox: `${schema}.outbox`, audit: `${schema}.audit` }
+    this.#floorSql = { era: era(tables), writers: writers(tables) }
     this.#retention = new PostgresRetention(connections, settings)
     this.bell = new PostgresBell(pool, this.#runner, schema)
   }
@@ -117,34 +128,43 @@ export class PostgresOutbox implements OutboxStore {
     await this.#runner.ask(this.#sql.ask({ owner, waitMs }), 'asking for an outbox lane')
   }
 
+  async writers(): Promise<Writers | undefined> {
+    const { era, writers } = this.#floorSql
+    // In this order: an act that the era does not show yet is then among the writers.
+    const [first, second] = await this.#runner.askBoth(era, writers, 'looking for writers of the outbox')
+    const open = second.rows[0]?.['open']
+    if (typeof open !== 'string') return undefined
+    return { era: String(first.rows[0]?.['era']), open: open === '' ? [] : open.split(' ') }
+  }
+
   async read(
     lane: number,
     inFlight: readonly number[],
     limit: number,
     bytesMax: number,
     pastTopics?: readonly string[],
+    floor?: number,
   ): Promise<ReadResult> {
     const doing = `reading outbox lane ${lane}`
+    const page = { lane, inFlight: ranges(inFlight), limit, floor: floor ?? 0 }
     if (pastTopics !== undefined) {
-      const statement = this.#sql.readPast({ lane, inFlight: ranges(inFlight), limit, bytesMax, topics: pastTopics })
-      const { rows } = await this.#runner.ask(statement, doing)
-      return { ...readResult(rows, lane), more: rows[0]?.['more'] === true }
+      const statement = this.#sql.readPast({ ...page, bytesMax, topics: pastTopics })
+      const { rows, era } = await this.#readFrom(floor, statement, doing)
+      return { ...readResult(rows, lane), more: isTrue(rows[0]?.['more']), era }
     }
     const left = this.#largeReads.get(lane) ?? 0
     if (left === 0) {
       const rowBytesMax = Math.max(1, Math.floor(bytesMax / limit))
-      const statement = this.#sql.read({ lane, inFlight: ranges(inFlight), limit, rowBytesMax })
-      const { rows } = await this.#runner.ask(statement, doing)
+      const { rows, era } = await this.#readFrom(floor, this.#sql.read({ ...page, rowBytesMax }), doing)
       const small = rows.findIndex((row) => row['payload'] === null)
-      if (small === -1) return readResult(rows, lane)
-      if (small > 0) return { ...readResult(rows.slice(0, small), lane), more: true }
+      if (small === -1) return { ...readResult(rows, lane), era }
+      if (small > 0) return { ...readResult(rows.slice(0, small), lane), more: true, era }
       this.#largeReads.set(lane, LARGE_READS)
     } else {
       this.#largeReads.set(lane, left - 1)
     }
-    const statement = this.#sql.readLarge({ lane, inFlight: ranges(inFlight), limit, bytesMax })
-    const { rows } = await this.#runner.ask(statement, doing)
-    return { ...readResult(rows, lane), more: rows.length > 0 }
+    const { rows, era } = await this.#readFrom(floor, this.#sql.readLarge({ ...page, bytesMax }), doing)
+    return { ...readResult(rows, lane), more: rows.length > 0, era }
   }
 
   async settle(
@@ -163,19 +183,20 @@ export class PostgresOutbox implements OutboxStore {
     leaseMs: number,
     seqs: readonly number[],
     options: { readonly history: boolean; readonly progress: boolean },
-    { inFlight, limit, bytesMax, pastTopics }: NextRead,
+    { inFlight, limit, bytesMax, pastTopics, floor }: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }> {
     if (pastTopics !== undefined || (this.#largeReads.get(lease.lane) ?? 0) > 0) {
       const kind = await this.settle(lease, leaseMs, seqs, options)
       if (kind === 'lost') return { kind, rows: [], durable: true }
-      return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax, pastTopics)) }
+      return { kind, ...(await this.read(lease.lane, inFlight, limit, bytesMax, pastTopics, floor)) }
     }
     const statement = options.history ? this.#sql.settleToHistoryAndRead : this.#sql.settleAndRead
     const rowBytesMax = Math.max(1, Math.floor(bytesMax / limit))
     const settling = { ...lease, leaseMs, seqs: literal(seqs), progress: options.progress }
-    const rows = await this.#step(lease, statement({ ...settling, inFlight: ranges(inFlight), limit, rowBytesMax }))
+    const values = { ...settling, inFlight: ranges(inFlight), limit, rowBytesMax, floor: floor ?? 0 }
+    const { rows, era } = await this.#readFrom(floor, statement(values), `working on outbox lane ${lease.lane}`)
     if (rows.length === 0) return { kind: 'lost', rows: [], durable: true }
-    if (rows[0]?.['seq'] === null) return { kind: 'done', rows: [], durable: true }
+    if (rows[0]?.['seq'] === null) return { kind: 'done', rows: [], durable: true, era }
     const large = rows.findIndex((row) => row['payload'] === null)
     const fitting = large === -1 ? rows : rows.slice(0, large)
     if (large === 0) this.#largeReads.set(lease.lane, LARGE_READS)
@@ -186,6 +207,7 @@ export class PostgresOutbox implements OutboxStore {
       // Its commit is on disk, and with it every commit that it saw.
       durable: true,
       more: large !== -1,
+      era,
     }
   }
 
@@ -323,6 +345,13 @@ export class PostgresOutbox implements OutboxStore {
     return answer === 'busy' ? answer : answer.rows.map((row) => String(row['id']))
   }
 
+  /** The era is asked for after the read, so it shows every act whose rows the floor may have hidden. */
+  async #readFrom(floor: number | undefined, read: PgStatement, doing: string): Promise<Page> {
+    if (floor === undefined) return await this.#runner.ask(read, doing)
+    const [{ rows }, after] = await this.#runner.askBoth(read, this.#floorSql.era, doing)
+    return { rows, era: String(after.rows[0]?.['era']) }
+  }
+
   async #step({ lane }: LaneLease, statement: PgStatement): Promise<readonly Row[]> {
     return (await this.#runner.ask(statement, `working on outbox lane ${lane}`)).rows
   }
@@ -330,6 +359,11 @@ export class PostgresOutbox implements OutboxStore {
 
 function heldOf(rows: readonly Row[]): LaneStep {
   return rows[0]?.['held'] === 1 ? 'done' : 'lost'
+}
+
+/** A batch returns every value as text, and a driver parses it. */
+function isTrue(value: unknown): boolean {
+  return value === 't' || value === true
 }
 
 /** The driver would quote and escape each number. */
@@ -361,7 +395,7 @@ function failureColumns(rows: readonly (Parking | Quarantining)[]) {
 }
 
 function readResult(rows: readonly Row[], lane: number): ReadResult {
-  return { rows: rows.map((row) => pendingRow(row, lane)), durable: rows.length === 0 || rows[0]?.['durable'] === true }
+  return { rows: rows.map((row) => pendingRow(row, lane)), durable: rows.length === 0 || isTrue(rows[0]?.['durable']) }
 }
 
 function pendingRow(row: Row, lane: number): PendingRow {

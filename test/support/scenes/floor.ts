@@ -1,0 +1,55 @@
+/** A lane's floor that a test moves by hand. */
+import { randomUUID } from 'node:crypto'
+import type { OutboxStore } from '../../../src/contracts/store/outbox.ts'
+import { Floor } from '../../../src/domain/relay/floor.ts'
+import { overlaid } from '../../../src/shared/overlaid.ts'
+
+const LEASE_MS = 600_000
+const SETTLED = { history: false, progress: true }
+
+/** @param commit - Commits one message to lane 0. */
+export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>) {
+  const acquired = await store.acquire(0, randomUUID(), LEASE_MS)
+  if (acquired.kind !== 'acquired') throw new Error(`the lane is ${acquired.kind}`)
+  const { lease } = acquired
+  let from: number | undefined
+  const watched = overlaid(store, {
+    read(...given) {
+      from = given[5]
+      return store.read(...given)
+    },
+  })
+  const floor = new Floor(watched, lease)
+  const reading = { inFlight: [], limit: 100, bytesMax: 1_000_000 }
+  const read = async () => (await floor.read(reading)).rows
+  return {
+    floor,
+    lease,
+    reading,
+    read,
+    payloads: async () => (await read()).map(({ payload }) => payload),
+    /** Quarantines all pending rows, and returns their ids. */
+    async quarantine() {
+      const rows = await read()
+      const failures = rows.map(({ seq }) => ({ seq, reason: 'invalid' as const, error: 'too large', stopsKey: false }))
+      await store.quarantine(lease, LEASE_MS, failures)
+      return rows.map(({ id }) => id)
+    },
+    /** Publishes messages until the floor is as high as it can be. Returns that floor, and the last seq. */
+    async climb(): Promise<{ floor: number | undefined; last: number }> {
+      let last = 0
+      for (let round = 0; round < 3; round++) {
+        await commit()
+        const seqs = (await read()).map(({ seq }) => seq)
+        await store.settle(lease, LEASE_MS, seqs, SETTLED)
+        last = Math.max(last, ...seqs)
+        await floor.look()
+      }
+      await read()
+      await read()
+      return { floor: from, last }
+    },
+    readAfterSettling: async () =>
+      (await floor.readAfter((next) => store.settleAndRead(lease, LEASE_MS, [], SETTLED, next), reading)).rows,
+  }
+}
