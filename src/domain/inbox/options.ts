@@ -122,6 +122,11 @@ export interface ConsumerOptions<Tx> {
    */
   readonly decode?: 'json' | 'text' | 'bytes' | Decode | undefined
   /**
+   * True: `body` is the data in the envelope of MassTransit, Dapr or EventBridge. False: it is the envelope.
+   * Default false.
+   */
+  readonly unwrap?: boolean | undefined
+  /**
    * Largest size of a compressed body after it is inflated, bytes. A larger one goes to quarantine. Default 16_777_216;
    * 1 to 268_435_456.
    */

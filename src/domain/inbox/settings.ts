@@ -80,6 +80,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
     check: (name, value) =>
       typeof value === 'function' ? value : choiceOption(name, value, ['json', 'text', 'bytes'], 'json'),
   },
+  unwrap: { default: false, check: checkFlag },
   inflatedBytesMax: integer(1, 268_435_456, 16_777_216),
   eager: { default: false, check: checkFlag },
   concurrency: ({ handleBatch }) => integer(1, 1_000, handleBatch === undefined ? 10 : 2),
@@ -160,7 +161,7 @@ export function checkedSettings<Tx>(
     onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
     idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
     stopKeyOnWaiting,
-    types: options.handlers === undefined || otherWork !== undefined ? undefined : Object.keys(options.handlers),
+    types: options.handlers === undefined || otherWork !== undefined ? undefined : typesToClaim(options.handlers),
     batch: handleBatch && { max: batchMax, work: batchWorkOf(handleBatch) },
     workFor: (type) => handlers(type) ?? otherWork,
     probe: {
@@ -171,6 +172,12 @@ export function checkedSettings<Tx>(
       fingerprint: new Uint8Array(32),
     },
   }
+}
+
+/** Release 0.2.0 has stored the messages of MassTransit without a type. */
+function typesToClaim(handlers: object): readonly string[] {
+  const types = Object.keys(handlers)
+  return types.some((type) => type.startsWith('urn:message:')) ? [...types, ''] : types
 }
 
 function constraintsOf(alreadyDone: ConsumerOptions<unknown>['alreadyDone']): readonly string[] | undefined {

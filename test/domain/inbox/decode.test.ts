@@ -1,10 +1,11 @@
 /** `decode` as a function: Avro, a schema registry that fails, and empty bodies. */
 import { gzipSync } from 'node:zlib'
 import avro from 'avsc'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
 import { DeliveredMessage } from '../../../src/domain/inbox/message/message.ts'
-import { type Decode, type Handler, unprocessable } from '../../../src/index.ts'
+import { createOnce, type Decode, type Handler, unprocessable } from '../../../src/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { delivered } from '../../support/scenes/delivered.ts'
 import { openScene, type Scene, type SceneOptions, STORES } from '../../support/scenes/inbox.ts'
@@ -37,6 +38,31 @@ test('a function gets a body inflated only if its sender names the compression',
   const likeZlib = Buffer.of(0x08, 0x1d, 0x10, 0xff, 0x01)
   expect(bodyOf({ body: likeZlib }, (bytes) => bytes)).toEqual(likeZlib)
   expect(bodyOf({ body: gzipSync(likeZlib), contentEncoding: 'gzip' }, (bytes) => bytes)).toEqual(likeZlib)
+})
+
+test('a listener waits for a registry, and an inbox returns its error to the host', async () => {
+  const outage = new Error('the registry is down')
+  const answers = [outage, undefined, outage, undefined]
+  const decode: Decode = async (bytes, message) => {
+    const error = answers.shift()
+    if (error !== undefined) throw error
+    return fromAvro(bytes, message)
+  }
+  const bodies: unknown[] = []
+  const handle: Handler<unknown> = ({ message }) => bodies.push(message.body)
+  const options = { decode, handle, attemptsMax: 1, pollMs: 10, backoff: { minMs: 5, maxMs: 5 } }
+  const once = createOnce({ store: memory(), quiet: true })
+  const listeners = await once.listen({ billing: { topics: ['paid'], ...options } })
+  onTestFinished(() => listeners.stop())
+  const { payload, contentType } = payment(1)
+  await once.transaction({ scope: 'shop', key: 'k', payload: null }, async ({ outbox }) => {
+    await outbox.add({ topic: 'paid', payload, contentType })
+  })
+  await eventually('the listener has it', () => bodies.length === 1)
+  const inbox = once.inbox({ name: 'billing', ...options })
+  await expect(inbox.receive({ id: 'm-1', body: payload })).rejects.toBe(outage)
+  await inbox.receive({ id: 'm-1', body: payload })
+  expect(bodies).toMatchObject([{ cents: 1 }, { cents: 1 }])
 })
 
 describe.each(Object.entries(STORES))('on %s', (_, harness) => {
@@ -84,7 +110,9 @@ describe.each(Object.entries(STORES))('on %s', (_, harness) => {
     await scene.publish(payment(1), payment(2), { id: 'bad', payload: BAD })
     await scene.consume({ decode, attemptsMax: 1, orderBy: true, ...handlers() })
     const failures = () => scene.reported('waiting').filter(({ errorName }) => errorName === 'TypeError')
-    await eventually('it has failed three times', () => failures().length >= 3)
+    const isGivenUp = () => scene.reported('quarantined').some(({ id }) => id === 'm-1')
+    await eventually('it has failed three times', () => failures().length >= 3 || isGivenUp())
+    expect(isGivenUp()).toBe(false)
     await scene.settled()
     expect(paid).toEqual([])
     isDown = false

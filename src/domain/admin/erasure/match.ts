@@ -14,9 +14,10 @@ import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { decryptedDelivery } from '../../encrypted/delivery.ts'
 import { decryptedMessage, refuseLocked } from '../../encrypted/message.ts'
 import { decryptedResult } from '../../encrypted/result.ts'
+import { jsonOf } from '../../inbox/message/body.ts'
 import { inflatedBody } from '../../inbox/message/compression.ts'
 import { normalisedId, shortened } from '../../inbox/message/identity.ts'
-import { fieldsOf, hasName, jsonOf, type Name, textOf } from '../../inbox/message/names.ts'
+import { fieldsOf, hasName, jsonWithData, type Name, textOf } from '../../inbox/message/names.ts'
 import { retoStored, storable } from '../../inbox/message/stored-delivery.ts'
 import { jsonOfResult, namesOfResult, UNREADABLE_RESULT } from '../../inbox/message/stored-result.ts'
 import { outcomePlace, payloadPlace } from '../../job/encrypted.ts'
@@ -236,6 +237,6 @@ function contentOf(message: Exclude<StoredMessage, { of: 'result' }>, ring: KeyR
   return unlessDamaged(() => {
     const routing = { queue: '', topic: '', type: '', contentType: undefined, orderingKey: '', sentAtMs: 0 }
     const delivery = retoStored({ ...routing, ...decryptedDelivery(message.content, message.markId, ring) })
-    return { headers: delivery.headers, json: jsonOf(() => inflatedBody(delivery, INFLATING)) }
+    return { headers: delivery.headers, json: jsonWithData(() => inflatedBody(delivery, INFLATING)) }
   })
 }

@@ -49,6 +49,8 @@ export interface FallbackSettings extends RetryLimits {
  */
 export const LOSSES_MAX = 3
 const UNRESOLVED_PAUSE_MS = 200
+/** A row without a type may be claimed although no handler takes it (`typesToClaim`). */
+const UNTYPED_PAUSE_MS = 60_000
 /** Longest pause of a message that the store rejects, or that waits for `decode`. */
 const REJECTED_PAUSE_MS_MAX = 5_000
 
@@ -150,8 +152,10 @@ export class Fallback<Tx> {
         return await this.#verdict(envelope, result.verdicts[0] ?? 'busy')
       case 'failed':
         return await this.#failed(envelope, result.error)
-      case 'noHandler':
-        return await this.#wait(envelope, { kind: 'wait', reason: 'no-handler', dueInMs: 0 })
+      case 'noHandler': {
+        const dueInMs = envelope.claim !== undefined && envelope.stored().type === '' ? UNTYPED_PAUSE_MS : 0
+        return await this.#wait(envelope, { kind: 'wait', reason: 'no-handler', dueInMs })
+      }
       case 'exhausted':
         // The last attempt of a request may have ended between its commit and its reply.
         if (this.isRequest(envelope) && (await this.#store.lookup([envelope.mark]))[0] === 'duplicate') {

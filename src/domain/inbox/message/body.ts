@@ -54,6 +54,38 @@ export function readText(bytes: Uint8Array): string {
   return text.charCodeAt(0) === 0xfeff ? text.slice(1) : text
 }
 
+/** A body that is not JSON has no fields. */
+export function jsonOf(bytes: () => Uint8Array): unknown {
+  try {
+    return readJson(bytes())
+  } catch {
+    return undefined
+  }
+}
+
+/** A member of a valid JSON object as it was written, because parsing and writing it again changes numbers and spaces. */
+export function memberBytes(object: Uint8Array, name: string): Uint8Array | undefined {
+  const text = readText(object)
+  let member: string | undefined
+  let key: unknown
+  let start = 0
+  for (let at = 0, depth = 0; at < text.length; at += 1) {
+    const character = text[at]
+    if (character === '"') {
+      const end = endOfString(text, at)
+      key ??= JSON.parse(text.slice(at, end + 1))
+      at = end
+    } else if (character === '{' || character === '[') depth += 1
+    else if (depth > 1) depth -= character === '}' || character === ']' ? 1 : 0
+    else if (character === ':') start = at + 1
+    else if (character === ',' || character === '}') {
+      if (key === name) member = text.slice(start, at)
+      key = undefined
+    }
+  }
+  return member === undefined ? undefined : Buffer.from(member.trim())
+}
+
 /** The parser needs about 70 bytes for each level: 10 MB of `[` took 700 MB and blocked the process for seconds. */
 const DEPTH_MAX = 10_000
 

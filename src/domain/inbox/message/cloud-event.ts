@@ -1,12 +1,14 @@
 /**
- * CloudEvents over AMQP 0-9-1: attributes in headers (binary mode) or the whole event in the body (structured mode).
+ * CloudEvents: attributes in headers (binary mode) or the whole event in the body (structured mode).
  *
  * @module
- * @see CloudEvents 1.0.2, and its AMQP protocol binding section 3.1: both `cloudEvents:` and `cloudEvents_` prefixes.
+ * @see CloudEvents 1.0.2, its JSON format, and its bindings for AMQP, Kafka, HTTP and NATS.
  */
 
+import { CLOUD_EVENT_PREFIXES, isJsonType } from '../../../contracts/broker/cloud-events.ts'
+import { headerText } from '../../../contracts/broker/headers.ts'
 import { describe } from '../../../shared/options.ts'
-import { readJson, UndecodableBody } from './body.ts'
+import { memberBytes, readJson, UndecodableBody } from './body.ts'
 
 /** The members of a structured event that matter here. */
 export interface StructuredEvent {
@@ -18,18 +20,26 @@ export interface StructuredEvent {
   readonly time?: unknown
   /** `data` as it is, or the bytes of `data_base64`. */
   readonly data: unknown
+  readonly members: Readonly<Record<string, unknown>>
+  readonly bytes: Uint8Array
 }
 
-type Attribute = 'id' | 'source' | 'type' | 'specversion' | 'partitionkey' | 'time'
+export interface Data {
+  readonly bytes: Uint8Array
+  readonly contentType: string | undefined
+}
 
-const PREFIXES = ['cloudEvents:', 'cloudEvents_', 'ce-', 'ce_'] as const
+type Attribute = 'id' | 'source' | 'type' | 'specversion' | 'partitionkey' | 'time' | 'eoid'
+
+const namesOf = (attribute: Attribute) => CLOUD_EVENT_PREFIXES.map((prefix) => prefix + attribute)
 const NAMES: Readonly<Record<Attribute, readonly string[]>> = {
-  id: PREFIXES.map((prefix) => `${prefix}id`),
-  source: PREFIXES.map((prefix) => `${prefix}source`),
-  type: PREFIXES.map((prefix) => `${prefix}type`),
-  specversion: PREFIXES.map((prefix) => `${prefix}specversion`),
-  partitionkey: PREFIXES.map((prefix) => `${prefix}partitionkey`),
-  time: PREFIXES.map((prefix) => `${prefix}time`),
+  id: namesOf('id'),
+  source: namesOf('source'),
+  type: namesOf('type'),
+  specversion: namesOf('specversion'),
+  partitionkey: namesOf('partitionkey'),
+  time: namesOf('time'),
+  eoid: namesOf('eoid'),
 }
 const ALL: ReadonlySet<string> = new Set(Object.values(NAMES).flat())
 const STRUCTURED = /^application\/cloudevents\+json(?:\s*;|$)/i
@@ -44,9 +54,23 @@ export function isCloudEventHeader(name: string): boolean {
 export function cloudEventAttribute(headers: Readonly<Record<string, unknown>>, attribute: Attribute): unknown {
   for (const name of NAMES[attribute]) {
     const value = headers[name]
-    if (value !== undefined) return value
+    if (value !== undefined) return headerText(value) ?? value
   }
   return undefined
+}
+
+/** Our relay repeats the id in the extension `eoid`. A service that copies the extensions to a new event gives that another id. */
+export function isOwnEvent(id: unknown, eoid: unknown): boolean {
+  return eoid !== undefined && eoid === id
+}
+
+/** The data of a structured event, as the binary mode would carry it. */
+export function dataOfEvent(event: StructuredEvent['members'], bytes: Uint8Array): Data {
+  const { data, data_base64: base64, datacontenttype } = event
+  const contentType = typeof datacontenttype === 'string' ? datacontenttype : undefined
+  if (typeof base64 === 'string') return { bytes: Buffer.from(base64, 'base64'), contentType }
+  const isText = typeof data === 'string' && contentType !== undefined && !isJsonType(contentType)
+  return { bytes: isText ? Buffer.from(data) : (memberBytes(bytes, 'data') ?? Buffer.alloc(0)), contentType }
 }
 
 /**
@@ -58,20 +82,13 @@ export function structuredEvent(contentType: string | undefined, body: () => Uin
   if (contentType === undefined || !contentType.includes('cloudevents')) return undefined
   if (BATCH.test(contentType)) throw new UndecodableBody('a batch of CloudEvents in one delivery is not supported')
   if (!STRUCTURED.test(contentType)) return undefined
-  const event = readJson(body())
+  const bytes = body()
+  const event = readJson(bytes)
   if (typeof event !== 'object' || event === null || Array.isArray(event)) {
     throw new UndecodableBody('the body is not a CloudEvent')
   }
-  const {
-    id,
-    source,
-    type,
-    specversion,
-    partitionkey,
-    time,
-    data,
-    data_base64: base64,
-  } = event as Record<string, unknown>
+  const members = event as Record<string, unknown>
+  const { id, source, type, specversion, partitionkey, time, data, data_base64: base64 } = members
   return {
     id,
     source,
@@ -80,6 +97,8 @@ export function structuredEvent(contentType: string | undefined, body: () => Uin
     partitionKey: partitionkey,
     time,
     data: typeof base64 === 'string' ? Buffer.from(base64, 'base64') : data,
+    members,
+    bytes,
   }
 }
 

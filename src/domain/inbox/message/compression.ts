@@ -7,11 +7,13 @@
 import { isUtf8 } from 'node:buffer'
 import { brotliDecompressSync, crc32, inflateRawSync, unzipSync } from 'node:zlib'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { headerText } from '../../../contracts/broker/headers.ts'
 import { readJson, UndecodableBody } from './body.ts'
 
 export interface BodySettings {
   readonly decode: 'json' | 'text' | 'bytes' | ((...given: never) => unknown)
   readonly inflatedBytesMax: number
+  readonly unwrap?: boolean | undefined
 }
 
 type Inflate = (bytes: Buffer, limit: { readonly maxOutputLength: number }) => Uint8Array
@@ -62,9 +64,8 @@ export function inflatedBody(delivery: Delivery, { decode, inflatedBytesMax }: B
 
 /** Spring adds the character set (`gzip:UTF-8`, `gzip, UTF-8`), and Celery writes a media type (`application/x-gzip`). */
 function formatNamed(encoding: unknown): string | undefined {
-  if (typeof encoding !== 'string') return undefined
-  return encoding
-    .toLowerCase()
+  return headerText(encoding)
+    ?.toLowerCase()
     .split(/[:,;]/, 4)
     .map((part) => part.trim().replace(/^(?:application\/)?(?:x-)?/, ''))
     .find((name) => FORMATS.has(name))

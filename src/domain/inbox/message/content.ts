@@ -2,7 +2,7 @@
  * Content: the part of a message that a repeated id must have too, as a fingerprint and as members.
  *
  * It is type and body. Not the topic, which dead-lettering changes, and not the compressed bytes, because gzip writes the time
- * into them.
+ * into them. Of a message in an envelope it is type and data, because a repeat may have another envelope.
  *
  * @module
  */
@@ -18,6 +18,7 @@ import { sameBytes } from '../../../shared/bytes.ts'
 import { hash } from '../../../shared/crypto.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { type BodySettings, inflatedBody } from './compression.ts'
+import { type Framed, innerOf, isUnwrapped } from './frameworks.ts'
 import type { ReceivedMessage } from './message.ts'
 
 export interface ContentSettings extends BodySettings {
@@ -37,6 +38,30 @@ const NONE: readonly never[] = []
 
 /** @param stored - The fingerprint of a waiting row, which stays. @throws The error of `contentOf`. */
 export function messageContent(
+  message: ReceivedMessage,
+  delivery: Delivery,
+  framed: Framed | undefined,
+  settings: ContentSettings,
+  stored?: Uint8Array,
+): MessageContent {
+  if (framed === undefined || !comparesData(framed, settings)) return contentAsSent(message, delivery, settings, stored)
+  const inner = innerOf(delivery, framed)
+  // Other frameworks write the JSON anew for a repeat. Our own event keeps the bytes, as its plain form does.
+  const json = framed.isOwn === true ? undefined : jsonOfBytes(plainBody(inner, settings))
+  const compared = json === undefined ? inner : { ...inner, body: Buffer.from(json) }
+  const content = contentAsSent(message, compared, settings, stored)
+  const former = contentAsSent(message, delivery, { ...settings, secrets: undefined })
+  const all = [content.fingerprint, ...content.formers, former.fingerprint, ...former.formers]
+  return { ...content, formers: all.filter((other) => !sameBytes(other, stored ?? content.fingerprint)) }
+}
+
+/** Without `unwrap`, the paths of `ignoreMembers` start at the envelope. */
+function comparesData(framed: Framed, settings: ContentSettings): boolean {
+  if (framed.content === undefined || settings.contentOf !== undefined) return false
+  return settings.ignoreMembers === undefined || framed.content.data === undefined || isUnwrapped(framed, settings)
+}
+
+function contentAsSent(
   message: ReceivedMessage,
   delivery: Delivery,
   settings: ContentSettings,

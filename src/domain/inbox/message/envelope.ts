@@ -20,6 +20,7 @@ import { type StructuredEvent, structuredEvent } from './cloud-event.ts'
 import { type BodySettings, inflatedBody } from './compression.ts'
 import { type ContentSettings, type MessageContent, messageContent } from './content.ts'
 import { type ExpiredMessage, type ExpirySettings, expiredInStore, expiredOnArrival } from './expired.ts'
+import { type Framed, framedOf } from './frameworks.ts'
 import { headersMatter, type Identify, identityOf, idsOf, type MessageIdentity, markId, shortened } from './identity.ts'
 import { STAND_IN_SOURCE } from './is-stand-in.ts'
 import { DeliveredMessage, type ReceivedMessage } from './message.ts'
@@ -72,6 +73,7 @@ export interface EnvelopeSettings extends ContentSettings {
   readonly expiry?: ExpirySettings | undefined
   readonly consumer: string
   readonly constraints?: readonly string[] | undefined
+  readonly handlers?: object | undefined
   readonly identify: Identify | undefined
   readonly typeOf: ((message: ReceivedMessage) => string) | undefined
   readonly orderBy: true | ((message: ReceivedMessage) => string | null) | undefined
@@ -88,15 +90,18 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
     const body = () => inflatedBody(delivery, settings)
     event = structuredEvent(delivery.contentType, body)
     const headers = headersMatter(delivery.headers)
-    identity = identityOf(delivery, event, settings.identify, () => readJson(body()), headers)
+    const framed = framedOf(delivery, event, settings, headers)
+    identity = identityOf(delivery, event, settings.identify, () => readJson(body()), headers, framed)
     identified = true
     if (settings.constraints !== undefined) identity ??= standInFor(delivery)
     if (identity === undefined) return refusal(delivery, event, settings, undefined, 'no-identity', NAMELESS)
-    const message = new DeliveredMessage(delivery, event, identity, settings, headers)
+    const message = new DeliveredMessage(delivery, event, identity, settings, headers, framed)
     if (settings.typeOf !== undefined) message.type = checkedText('typeOf', settings.typeOf(message))
-    const content = messageContent(message, delivery, settings)
+    const content = messageContent(message, delivery, framed, settings)
+    // After `contentOf`, whose stored results may contain the type that earlier releases gave it.
+    message.type = handledType(message.type, framed, settings)
     const { expiry } = settings
-    const expired = expiry && expiredOnArrival(message, madeAtMs(delivery, event, identity.id, headers), expiry)
+    const expired = expiry && expiredOnArrival(message, madeAtMs(delivery, framed, identity.id, headers), expiry)
     return {
       mark: {
         id: markId(settings.consumer, identity.source, identity.id),
@@ -138,11 +143,13 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
   const delivery = retoStored(claimed.delivery)
   const { mark, claim } = claimed
   const event = structuredOrNone(delivery, settings)
-  const message = new DeliveredMessage(delivery, event, { id: mark.messageId, source: mark.source }, settings)
-  message.type = claimed.delivery.type ?? typeOrNone(message, settings) ?? message.type
+  const framed = framedOf(delivery, event, settings, true)
+  const identity = { id: mark.messageId, source: mark.source }
+  const message = new DeliveredMessage(delivery, event, identity, settings, true, framed)
+  message.type = handledType(claimed.delivery.type ?? typeOrNone(message, settings) ?? message.type, framed, settings)
   message.attempt = claim.attempts
   message.redelivered = true
-  const content = contentOrNone(message, delivery, settings, mark)
+  const content = contentOrNone(message, delivery, framed, settings, mark)
   return {
     mark: content?.memberDigests === undefined ? mark : { ...mark, memberDigests: content.memberDigests },
     content,
@@ -160,6 +167,15 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
   }
 }
 
+/** A handler for the type of the delivery goes first, because earlier releases knew only that one. */
+function handledType(type: string, framed: Framed | undefined, settings: EnvelopeSettings): string {
+  const { handlers, typeOf, unwrap } = settings
+  const first = framed?.types[0]
+  if (framed === undefined || first === undefined || typeOf !== undefined) return type
+  if (handlers === undefined) return type === '' || unwrap === true ? first : type
+  return [type, ...framed.types].find((one) => Object.hasOwn(handlers, one)) ?? first
+}
+
 /** A damaged row must not throw here. Its handler finds the body undecodable. */
 function structuredOrNone(delivery: Delivery, settings: BodySettings): StructuredEvent | undefined {
   try {
@@ -172,12 +188,13 @@ function structuredOrNone(delivery: Delivery, settings: BodySettings): Structure
 function contentOrNone(
   message: DeliveredMessage,
   delivery: Delivery,
+  framed: Framed | undefined,
   settings: EnvelopeSettings,
   mark: InboxMark,
 ): MessageContent | undefined {
-  if (settings.secrets === undefined && settings.ignoreMembers === undefined) return undefined
+  if ((settings.secrets ?? settings.ignoreMembers ?? framed?.content) === undefined) return undefined
   try {
-    return messageContent(message, delivery, settings, mark.fingerprint)
+    return messageContent(message, delivery, framed, settings, mark.fingerprint)
   } catch {
     return undefined
   }

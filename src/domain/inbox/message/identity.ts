@@ -9,14 +9,17 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { headerText } from '../../../contracts/broker/headers.ts'
 import { hash } from '../../../shared/crypto.ts'
 import {
   cloudEventAttribute,
   isCloudEventHeader,
+  isOwnEvent,
   requireComplete,
   requireNamed,
   type StructuredEvent,
 } from './cloud-event.ts'
+import { FRAMEWORK_HEADERS, type Framed } from './frameworks.ts'
 
 /** An id and the namespace in which it is unique. */
 export interface MessageIdentity {
@@ -54,8 +57,13 @@ interface Candidate {
 const header = (name: string): Place => ({
   name,
   header: name,
-  find: ({ headers }) => (headers[name] === undefined ? undefined : { id: headers[name] }),
+  find: ({ headers }) => (headers[name] === undefined ? undefined : { id: headerText(headers[name]) ?? headers[name] }),
 })
+
+/** Our own event has no namespace, like its plain form, so a resend in another format is a duplicate. */
+function ofEvent(id: unknown, source: unknown, eoid: unknown): Candidate {
+  return isOwnEvent(id, eoid) ? { id } : { id, source }
+}
 
 /**
  * Places in the order in which they are tried. Ids that a framework kept from the first send come first, because
@@ -71,16 +79,17 @@ export const PLACES: readonly Place[] = [
   header('_watermill_message_uuid'),
   {
     name: 'cloudevents (structured)',
-    find: (_, event) => (event === undefined ? undefined : { id: event.id, source: event.source }),
+    find: (_, event) => event && ofEvent(event.id, event.source, event.members['eoid']),
     check: (_, event) => {
       if (event !== undefined) requireComplete(event)
     },
   },
   {
     name: 'cloudevents (binary)',
-    find: (delivery) => {
-      const id = cloudEventAttribute(delivery.headers, 'id')
-      return id === undefined ? undefined : { id, source: cloudEventAttribute(delivery.headers, 'source') }
+    find: ({ headers }) => {
+      const id = cloudEventAttribute(headers, 'id')
+      if (id === undefined) return undefined
+      return ofEvent(id, cloudEventAttribute(headers, 'source'), cloudEventAttribute(headers, 'eoid'))
     },
     check: ({ headers }) => requireNamed(headers),
   },
@@ -89,11 +98,15 @@ export const PLACES: readonly Place[] = [
     name: 'message-id',
     find: ({ messageId }) => (messageId === undefined ? undefined : { id: messageId }),
   },
+  header('eo-id'),
 ]
 
-const ID_HEADERS: ReadonlySet<string> = new Set(PLACES.flatMap((place) => place.header ?? []))
+/** Without `eo-id`: every message of a relay has it, and adapters copy it to `messageId`. */
+const ID_HEADERS: ReadonlySet<string> = new Set(
+  [...PLACES.flatMap((place) => place.header ?? []), ...FRAMEWORK_HEADERS].filter((name) => name !== 'eo-id'),
+)
 
-/** True if a header can hold an id or a CloudEvents attribute. Most messages have none, and skip the table. */
+/** True if a header can hold an id, a framework's types or a CloudEvents attribute. Most messages have none, and skip the table. */
 export function headersMatter(headers: Readonly<Record<string, unknown>>): boolean {
   for (const name in headers) if (ID_HEADERS.has(name) || isCloudEventHeader(name)) return true
   return false
@@ -111,6 +124,7 @@ export function identityOf(
   identify?: Identify,
   body: () => unknown = () => undefined,
   headers: boolean = true,
+  framed?: Framed,
 ): MessageIdentity | undefined {
   if (identify !== undefined) {
     const given = identify(delivery, body)
@@ -118,8 +132,8 @@ export function identityOf(
       return given === null ? undefined : usable(typeof given === 'object' ? given : { id: given })
     }
   }
-  if (!headers && event === undefined) {
-    return delivery.messageId === undefined ? undefined : usable({ id: delivery.messageId })
+  if (!headers && framed === undefined && event === undefined && delivery.messageId !== undefined) {
+    return usable({ id: delivery.messageId })
   }
   for (const place of PLACES) {
     place.check?.(delivery, event)
@@ -127,7 +141,7 @@ export function identityOf(
     const identity = candidate === undefined ? undefined : usable(candidate)
     if (identity !== undefined) return identity
   }
-  return undefined
+  return framed && usable({ id: framed.id, source: framed.source })
 }
 
 /** Every id of a delivery, by place. Stored with waiting and quarantined messages, to help an operator. */

@@ -6,11 +6,14 @@
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
+import { plausible } from '../../retention/age.ts'
 import { Unprocessable } from '../unprocessable.ts'
 import { readJson, readText, UndecodableBody } from './body.ts'
 import { cloudEventAttribute, type StructuredEvent } from './cloud-event.ts'
 import { type BodySettings, inflatedBody } from './compression.ts'
+import { type Framed, innerOf, isUnwrapped } from './frameworks.ts'
 import type { MessageIdentity } from './identity.ts'
+import { timeInText } from './time.ts'
 
 /** A received message. */
 export interface ReceivedMessage {
@@ -18,7 +21,7 @@ export interface ReceivedMessage {
   readonly id: string
   /** Namespace of the id; empty if it needs none. */
   readonly source: string
-  /** The type of the message: its CloudEvents type, the sender's type, or the topic. */
+  /** The type of the message: its CloudEvents type, the sender's type, or the topic. Of several, the one with a handler. */
   readonly type: string
   /** Routing key, topic or subject. */
   readonly topic: string
@@ -74,6 +77,7 @@ export class DeliveredMessage implements ReceivedMessage {
   readonly #delivery: Delivery
   readonly #settings: BodySettings
   readonly #event: StructuredEvent | undefined
+  readonly #framed: Framed | undefined
   #body: unknown
   #read = false
 
@@ -84,6 +88,7 @@ export class DeliveredMessage implements ReceivedMessage {
     identity: MessageIdentity,
     settings: BodySettings,
     headers: boolean = true,
+    framed?: Framed,
   ) {
     this.id = identity.id
     this.source = identity.source
@@ -98,6 +103,7 @@ export class DeliveredMessage implements ReceivedMessage {
     this.#delivery = delivery
     this.#settings = settings
     this.#event = event
+    this.#framed = framed
   }
 
   get body(): unknown {
@@ -125,7 +131,7 @@ export class DeliveredMessage implements ReceivedMessage {
   }
 
   get sentAt(): Date | undefined {
-    const { sentAtMs } = this.#delivery
+    const sentAtMs = this.#delivery.sentAtMs ?? plausible(timeInText(this.#framed?.time))
     return sentAtMs === undefined ? undefined : new Date(sentAtMs)
   }
 
@@ -139,10 +145,14 @@ export class DeliveredMessage implements ReceivedMessage {
 
   #decoded(): unknown {
     const { decode } = this.#settings
-    if (decode === 'bytes') return this.bytes
-    if (decode === 'json' && this.#event !== undefined) return this.#event.data
-    const bytes = inflatedBody(this.#delivery, this.#settings)
-    if (decode === 'json') return bytes.byteLength === 0 && this.contentType === undefined ? null : readJson(bytes)
+    const framed = this.#framed
+    if (decode === 'json' && this.#event !== undefined && framed?.isOwn !== true) return this.#event.data
+    const getsData = typeof decode === 'function' && this.#event !== undefined
+    const unwraps = framed !== undefined && (getsData || isUnwrapped(framed, this.#settings))
+    const delivery = unwraps ? innerOf(this.#delivery, framed) : this.#delivery
+    if (decode === 'bytes') return delivery.body
+    const bytes = inflatedBody(delivery, this.#settings)
+    if (decode === 'json') return bytes.byteLength === 0 && delivery.contentType === undefined ? null : readJson(bytes)
     if (decode === 'text') return readText(bytes)
     return (decode as Decode)(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength), this)
   }

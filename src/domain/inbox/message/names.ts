@@ -9,7 +9,8 @@
 
 import { type FingerprintSecrets, ringOf } from '../../../fingerprint/stored.ts'
 import { createHmac, hash } from '../../../shared/crypto.ts'
-import { readJson } from './body.ts'
+import { jsonOf } from './body.ts'
+import { ofEnvelope } from './frameworks.ts'
 import { shortened } from './identity.ts'
 import type { ReceivedMessage } from './message.ts'
 import { storable } from './stored-delivery.ts'
@@ -44,7 +45,7 @@ export function namesOf(rowId: string, message: Named, secrets?: FingerprintSecr
   if (secrets !== undefined && message.contentEncoding === undefined && message.bytes.byteLength <= BODY_BYTES_MAX) {
     const salt = fieldSalt(rowId, secrets.current, secrets) ?? ''
     digests.add(FIELDS + secrets.current)
-    for (const field of fieldsOf(jsonOf(() => message.bytes))) digests.add(digestOf(salt, field))
+    for (const field of fieldsOf(jsonWithData(() => message.bytes))) digests.add(digestOf(salt, field))
   }
   return [...digests].join(' ')
 }
@@ -62,13 +63,11 @@ export function hasName(
   return salt === undefined ? undefined : digests.includes(digestOf(salt, name))
 }
 
-/** A body that is not JSON has no fields. */
-export function jsonOf(bytes: () => Uint8Array): unknown {
-  try {
-    return readJson(bytes())
-  } catch {
-    return undefined
-  }
+/** The JSON of a body. For an envelope it is a list with the data too, so that a path may start at either. */
+export function jsonWithData(bytes: () => Uint8Array): unknown {
+  const json = jsonOf(bytes)
+  const data = json === undefined ? undefined : ofEnvelope(bytes())?.content?.data
+  return data === undefined ? json : [json, jsonOf(() => data.bytes)]
 }
 
 /** Each value with its path, such as `buyer.id`. Without recursion, because a sender decides how deep its lists are. */

@@ -8,8 +8,10 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { headerText } from '../../../contracts/broker/headers.ts'
 import { likelyKeyTimeMs, plausible } from '../../retention/age.ts'
-import { cloudEventAttribute, type StructuredEvent } from './cloud-event.ts'
+import { cloudEventAttribute } from './cloud-event.ts'
+import type { Framed } from './frameworks.ts'
 
 /** NServiceBus writes `2026-02-20 07:36:07:493470 Z`. */
 const NSERVICEBUS = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d):\d{6} Z$/
@@ -22,14 +24,14 @@ const ISO = /^\d{4}-\d\d-\d\dT/
  */
 export function madeAtMs(
   delivery: Delivery,
-  event: StructuredEvent | undefined,
+  framed: Framed | undefined,
   id: string,
   headers: boolean,
 ): number | undefined {
   const own = earlier(earlier(delivery.sentAtMs, delivery.seenAtMs), likelyKeyTimeMs(id))
-  if (event === undefined && !headers) return own
+  if (framed === undefined && !headers) return own
   const { 'NServiceBus.TimeSent': nServiceBus, 'rbs2-senttime': rebus } = delivery.headers
-  const texts = [event?.time, cloudEventAttribute(delivery.headers, 'time'), nServiceBus, rebus]
+  const texts = [framed?.time, cloudEventAttribute(delivery.headers, 'time'), nServiceBus, rebus]
   return texts.map(timeInText).reduce(earlier, own)
 }
 
@@ -39,9 +41,9 @@ function earlier(one: number | undefined, other: number | undefined): number | u
   return first === undefined || second === undefined ? (first ?? second) : Math.min(first, second)
 }
 
-function timeInText(value: unknown): number | undefined {
-  const given = value instanceof Uint8Array ? Buffer.from(value).toString() : value
-  if (typeof given !== 'string') return undefined
-  const text = given.replace(NSERVICEBUS, '$1T$2Z')
-  return ISO.test(text) ? Date.parse(text) : undefined
+/** AMQP 1.0 has a type for times, which clients give as a Date. */
+export function timeInText(value: unknown): number | undefined {
+  if (value instanceof Date) return value.getTime()
+  const text = headerText(value)?.replace(NSERVICEBUS, '$1T$2Z')
+  return text !== undefined && ISO.test(text) ? Date.parse(text) : undefined
 }
