@@ -6,7 +6,7 @@
  * give the printed case to `play` and read its `trace`.
  */
 import { beforeAll, describe, expect, test } from 'vitest'
-import { drawCase } from '../support/any-order/case.ts'
+import { type Case, drawCase } from '../support/any-order/case.ts'
 import { play } from '../support/any-order/play.ts'
 import { shrink } from '../support/any-order/shrink.ts'
 import { SEED } from '../support/seeded-random.ts'
@@ -21,15 +21,22 @@ const seeds = Array.from({ length: CASES }, (_, index) => (SEED - 1) * 100_000 +
 // Watches only warn, and share one real timer with other tests.
 beforeAll(() => resetWatches({ mayStart: false }))
 
+async function keepsPromises(drawn: Case): Promise<void> {
+  const first = await play(drawn)
+  if (first.broken === undefined) return
+  const { shortest, played } = await shrink(drawn, first)
+  const trace = played.trace.slice(0, TRACE_LINES_MAX)
+  expect.fail([`${played.broken} (SEED=${SEED})`, JSON.stringify(shortest), ...trace].join('\n'))
+}
+
 describe(`any order of answers (SEED=${SEED})`, () => {
   test('I1, I6 to I12: nothing is lost, nothing happens twice, and each key keeps its order', async () => {
-    for (const seed of seeds) {
-      const drawn = drawCase(seed)
-      const first = await play(drawn)
-      if (first.broken === undefined) continue
-      const { shortest, played } = await shrink(drawn, first)
-      const trace = played.trace.slice(0, TRACE_LINES_MAX)
-      expect.fail([`${played.broken} (SEED=${SEED})`, JSON.stringify(shortest), ...trace].join('\n'))
+    for (const seed of seeds) await keepsPromises(drawCase(seed))
+  }, 3_600_000)
+
+  test('the same holds for a relay that routes topics to two brokers', async () => {
+    for (const drawn of seeds.slice(0, CASES / 8).map(drawCase)) {
+      await keepsPromises({ ...drawn, routes: true, relay: { ...drawn.relay, strictOrder: true } })
     }
   }, 3_600_000)
 

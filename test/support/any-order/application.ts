@@ -1,4 +1,6 @@
 /** The application of a case, written as a user would write it. Its handlers write facts into the history. */
+
+import { routeByTopic } from '../../../src/adapters/brokers/index.ts'
 import type { HandlerContext } from '../../../src/domain/inbox/options.ts'
 import type { JobMessage } from '../../../src/domain/listener/options.ts'
 import { createOnce, found, isOnceError, notApplied, type Once } from '../../../src/index.ts'
@@ -54,8 +56,9 @@ export class Application {
 
   /** The loops of one process. */
   parts(isFirst: boolean): Part[] {
-    const { consumer, competing, listeners, jobs, relay, burstMax } = this.#world.played
-    const broker = { ...remoteBroker(this.#world.broker, this.#life, this.#world.history), burstMax }
+    const { consumer, competing, listeners, jobs, relay, burstMax, routes } = this.#world.played
+    const remote = () => ({ ...remoteBroker(this.#world.broker, this.#life, this.#world.history), burstMax })
+    const broker = routes ? routeByTopic({ mail: remote() }, remote()) : remote()
     const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
     if (consumer !== undefined && (isFirst || competing)) parts.push(this.#consumer(consumer))
     if (jobs !== undefined) parts.push(this.#once.worker({ kinds: [this.#kind], concurrency: jobs.concurrency }))

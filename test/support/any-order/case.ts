@@ -49,6 +49,8 @@ export interface Case {
   readonly gaps?: true | undefined
   readonly lanes?: number | undefined
   readonly burstMax?: number | undefined
+  /** The topic `mail` has a connection of its own. A key on two connections keeps its order only with `strictOrder`. */
+  readonly routes?: true | undefined
   /** The broker must take every topic, also beside listeners. */
   readonly brokerTopics?: true | undefined
   readonly relay: Omit<RelayOptions, 'broker' | 'onEvent'>
