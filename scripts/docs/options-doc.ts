@@ -6,6 +6,7 @@
  */
 
 import ts from 'typescript'
+import { CLOUD_EVENTS_OPTIONS } from '../../src/adapters/brokers/cloud-events.ts'
 import { KAFKA_OPTIONS, KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
@@ -93,6 +94,10 @@ const SECTIONS: readonly Section[] = [
   },
   { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions', LISTEN_OPTIONS] },
   { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },
+  {
+    title: 'asCloudEvents',
+    options: ['src/adapters/brokers/cloud-events.ts', 'CloudEventsOptions', CLOUD_EVENTS_OPTIONS],
+  },
   { title: 'rabbitmq', options: ['src/adapters/brokers/rabbitmq/options.ts', 'RabbitBrokerOptions', BROKER_OPTIONS] },
   {
     title: 'rabbitmqQueue',

@@ -27,5 +27,35 @@ export const consumerMutants: readonly Mutant[] = [
       'test/domain/inbox/replies.heavy.test.ts',
       'memory R65: duplicates that are delivered again together',
     ],
+    'outage-of-decode-counted': [
+      'if (notDecoded !== undefined) {',
+      'if (notDecoded !== undefined && attempt < 0) {',
+      'test/domain/inbox/decode.test.ts',
+      'on memory handle: an outage of the registry uses up no attempt',
+    ],
+  }),
+  ...inFile('src/domain/inbox/message/content.ts', {
+    'marks-of-whole-envelopes-forgotten': [
+      ', former.fingerprint, ...former.formers]',
+      ', ...former.formers]',
+      'test/released/foreign-marks.test.ts',
+      'envelope is a duplicate, also with unwrap and secrets',
+    ],
+  }),
+  ...inFile('src/domain/inbox/message/identity.ts', {
+    'own-cloud-event-with-another-mark': [
+      'return isOwnEvent(id, eoid) ? { id } : { id, source }',
+      'return isOwnEvent(id, eoid) ? { id, source } : { id, source }',
+      'test/adapters/brokers/cloud-events.test.ts',
+      'on memory JSON is applied once with the same body',
+    ],
+  }),
+  ...inFile('src/adapters/brokers/route-by-topic.ts', {
+    'one-broker-pauses-all': [
+      "parks ? 'refused' : result.kind",
+      "parks ? 'disconnected' : result.kind",
+      'test/adapters/brokers/route-by-topic.test.ts',
+      'the state is open with a warning while one broker is',
+    ],
   }),
 ]
