@@ -1,5 +1,6 @@
 /** Messages in the forms that other frameworks send, written after their documentation. */
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
+import type { ConsumerOptions } from '../../../src/index.ts'
 import { delivered } from './delivered.ts'
 
 export const FIRST_ID = '0a1b0000-5d5d-0015-6e2c-08dc00000001'
@@ -57,18 +58,20 @@ export const nServiceBus = (headers: object = {}): Delivery =>
     body: Buffer.from(`\ufeff${JSON.stringify(PAID)}`),
   })
 
+type Reading = Pick<ConsumerOptions<never>, 'identify' | 'contentOf' | 'ignoreMembers'>
+
 const identify = (_: Delivery, body: () => unknown) => (body() as { id: string }).id
 
 /** By the name of a consumer: a message and options. test/released/foreign-marks.sql has the marks that release 0.2.0 wrote. */
-export const MARKED = {
+export const MARKED: Readonly<Record<string, readonly [Delivery, Reading]>> = {
   envelope: [massTransit(), {}],
   'envelope-with-another-property': [massTransit({}, { messageId: 'native' }), {}],
   'envelope-ignoring': [massTransit(), { ignoreMembers: ['sentTime', 'message.note'] }],
-  'envelope-content-of': [massTransit(), { contentOf: ({ type }: { type: string }) => `(${type})` }],
+  'envelope-content-of': [massTransit(), { contentOf: ({ type }) => `(${type})` }],
   raw: [massTransitRaw(), {}],
   nservicebus: [nServiceBus(), {}],
   structured: [structured(), {}],
   binary: [binary('cloudEvents:'), {}],
   'dapr-identified': [dapr(), { identify }],
   'dapr-with-a-property': [dapr({}, { messageId: 'native' }), {}],
-} as const
+}
