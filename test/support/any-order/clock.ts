@@ -20,6 +20,10 @@ class Timer {
     this.act = act
   }
 
+  ref(): this {
+    return this
+  }
+
   unref(): this {
     return this
   }
