@@ -54,6 +54,8 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './pglite': 'pglite',
   './ledger': 'createLedger transfer',
   './kafka': 'kafka kafkaTopic',
+  './brokers': `Held Link asCloudEvents batchPublisher deliveryOf headerText headersOf pullSubscription reasonOf
+    routeByTopic`,
   './rabbitmq': 'quorumQueue rabbitmq rabbitmqQueue topicExchange',
   './client': `ClientError createOperation indexedDbStorage localStorageStorage memoryStorage pendingOperations
     resumeOperations retryAfterMs retryBudget`,
