@@ -214,12 +214,20 @@ class BatchPublisher<Connection, Wire> implements Publisher {
     // A new connection would be blocked as well.
     if (state.kind === 'blocked') return this.#giveUpAll(`${reason}; ${state.reason}`)
     if (overdue.some(({ position }) => position > this.#confirmedPosition)) return this.#link.open?.session.lose(reason)
+    const stopped = new Set<string>()
+    const lineOf = ({ destination, key }: Entry<Wire>) => `${destination}\n${key}`
     for (const entry of overdue) {
       entry.request?.ending.abort(new Error(reason))
       if (entry.request !== undefined) this.#destinations.get(entry.destination)?.requests.delete(entry.request)
       for (const one of entry.request?.entries ?? [entry]) {
+        if (one.key !== null) stopped.add(lineOf(one))
         this.#unconfirmed.settle(one, { kind: 'refused', reason: OVERTAKEN })
       }
+    }
+    // Later messages of these keys would overtake them. (I8)
+    for (const one of [...this.#destinations.values()].flatMap(({ waiting }) => waiting)) {
+      if (one.key !== null && stopped.has(lineOf(one)))
+        this.#unconfirmed.settle(one, { kind: 'refused', reason: OVERTAKEN })
     }
     this.#flushSoon()
   }

@@ -48,6 +48,8 @@ export interface Receiver<Connection, Handle> extends Connector<Connection> {
   readonly receiveMax?: number | undefined
   /** Calls of `receive` at the same time, while each gets all that it asks for. Default 1; more can change the order. */
   readonly receivesMax?: number | undefined
+  /** How long `close` waits for a `receive` that goes on after a stop. Default 2_000; at most 7_000. */
+  readonly drainMs?: number | undefined
 }
 
 interface Holding<Handle> extends Lock {
@@ -168,7 +170,7 @@ class PullSubscription<Connection, Handle> implements Subscription {
     await this.stop()
     this.#sendAcks()
     const until = (holds: () => boolean, ms: number) => bounded(this.#gate.until(holds), ms)
-    await until(() => this.#receives.size === 0, CLOSE_RECEIVES_MS)
+    await until(() => this.#receives.size === 0, this.#receiver.drainMs ?? CLOSE_RECEIVES_MS)
     this.#sendAcks()
     this.release([...this.#held.handles.keys()])
     await until(() => this.#settling === 0, CLOSE_SETTLEMENTS_MS)

@@ -153,6 +153,21 @@ describe('batch publisher', () => {
     expect([results.slice(2), closed]).toEqual([['c disconnected'], [1]])
   })
 
+  test('I8: a message that waits for an overdue one of its key fails with it, and is not sent', async () => {
+    const { publish, confirm, results, sent } = await opened({ requestsMax: 2 })
+    publish('a', { orderingKey: 'k' })
+    await pass(TIMEOUT_MS / 2)
+    publish('b', { orderingKey: 'k' })
+    publish('c')
+    await pass()
+    await confirm(1)
+    await pass(TIMEOUT_MS / 2 + 1)
+    expect([results, sent()]).toEqual([
+      ['c confirmed', 'a refused', 'b refused'],
+      ['a', 'c'],
+    ])
+  })
+
   test('B53: a blocked connection gets no request and outlives a time-out, and messages go on after the block', async () => {
     const { publisher, publish, confirm, sessions, sent, results, closed } = await opened({ batchMax: 1 })
     publish('ab')
