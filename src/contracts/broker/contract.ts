@@ -196,6 +196,8 @@ export interface Source {
   readonly name: string
   /** Subscribes; resolves when deliveries can arrive. Connects again automatically after a failure. */
   subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription>
+  /** True for a queue that exists to keep the order of each key, such as a FIFO queue. `orderBy` is then true by default. */
+  readonly ordered?: boolean | undefined
   /** How long the broker can go on delivering a message, as far as the adapter knows. */
   readonly horizon?: readonly HorizonSource[] | undefined
   /** A publisher that sends each message to its `queue`. A consumer with `replies` needs it. */

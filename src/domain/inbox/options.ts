@@ -152,7 +152,7 @@ export interface ConsumerOptions<Tx> {
 
   /**
    * Process messages with the same key one after the other, in order of arrival in this process. `true` uses the
-   * sender's ordering key; a function returns another one, or null for no order. Default: no order.
+   * sender's ordering key; a function returns another one, or null for no order. Default: no order; `true` for a FIFO queue.
    */
   readonly orderBy?: true | ((message: ReceivedMessage) => string | null) | undefined
   /**

@@ -113,12 +113,13 @@ export function checkedSettings<Tx>(
     throw new TypeError(`a consumer takes options, got ${describe(options)}`)
   }
   const checked = CONSUMER_OPTIONS.read<typeof options>('consumer', options)
-  const { name, source, orderBy, handleBatch, batchMax, onEvent } = checked
+  const { name, source, handleBatch, batchMax, onEvent } = checked
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw new TypeError(`name takes 1 to 100 visible ASCII characters, got ${shown(name)}`)
   }
   if (typeof source?.subscribe !== 'function')
     throw new TypeError('source takes a broker source, such as rabbitmqQueue()')
+  const orderBy = checked.orderBy ?? (source.ordered === true ? true : undefined)
   if (options.stopKeyOnWaiting !== undefined && orderBy === undefined) {
     throw new TypeError('stopKeyOnWaiting needs orderBy')
   }
@@ -155,6 +156,7 @@ export function checkedSettings<Tx>(
     ...checked,
     ...PURGE,
     consumer: name,
+    orderBy,
     expiry: whenExpired === 'ignore' ? undefined : { retentionMs, keeps: whenExpired === 'keep', timeOf, nowMs },
     unmarked,
     constraints: constraintsOf(options.alreadyDone),
