@@ -1,7 +1,102 @@
 /**
- * Amazon SQS and SNS for the relay and the consumer.
+ * Amazon SQS and SNS for the relay and the consumer, with standard and FIFO queues.
+ *
+ * You hand in a client of the AWS SDK. The adapter creates no queue or topic, and does not close the client.
  *
  * @module
  */
 
-export type { SqsAttribute, SqsRecord } from './message.ts'
+import type { Broker, Source } from '../../../contracts/broker/contract.ts'
+import { pullSubscription } from '../kit/subscription.ts'
+import { checkClient, type SnsClient, type SqsClient } from './client.ts'
+import { advise, attributesOrNone } from './failure.ts'
+import { isFifo, nameOf } from './message.ts'
+import {
+  checkedAddress,
+  SNS_OPTIONS,
+  type SnsOptions,
+  SQS_OPTIONS,
+  SQS_QUEUE_OPTIONS,
+  type SqsOptions,
+  type SqsQueueOptions,
+} from './options.ts'
+import { awsBroker, type Service } from './publisher.ts'
+import { depthOf, queueAttributes } from './queue.ts'
+import { SqsReceiver } from './receiver.ts'
+
+export type { AwsAttributes, AwsBatchResult, AwsCallOptions, AwsClient, SnsClient, SqsClient } from './client.ts'
+export type { SqsAttribute, SqsFields, SqsRecord } from './message.ts'
+export type { SnsOptions, SqsOptions, SqsQueueOptions } from './options.ts'
+
+/**
+ * Creates a broker for a relay that sends to SQS.
+ *
+ * @param client - `new SQS(config)`. Messages that are sent at most once need `maxAttempts: 1`.
+ * @throws {TypeError} The client has no methods, or an option is missing or unknown.
+ * @example
+ * const broker = sqs(new SQS(), { queueUrl })
+ */
+export function sqs(client: SqsClient, options: SqsOptions): Broker {
+  checkClient('sqs', client, 'SQS')
+  const service: Service = {
+    name: 'sqs',
+    option: 'queueUrl',
+    action: 'SendMessageBatch',
+    send(QueueUrl, batch, call) {
+      const Entries = batch.map(({ body, fields }, at) => ({ Id: String(at), MessageBody: body, ...fields }))
+      return client.sendMessageBatch({ QueueUrl, Entries }, call)
+    },
+    check: (queueUrl, { signal }) => queueAttributes(client, queueUrl, signal),
+  }
+  return awsBroker(client, service, SQS_OPTIONS.read('sqs', options).queueUrl)
+}
+
+/**
+ * Creates a broker for a relay that publishes to SNS. SNS also confirms a message that no subscription takes.
+ *
+ * @param client - `new SNS(config)`. Messages that are sent at most once need `maxAttempts: 1`.
+ * @throws {TypeError} The client has no methods, or an option is missing or unknown.
+ * @example
+ * const broker = sns(new SNS(), { topicArn })
+ */
+export function sns(client: SnsClient, options: SnsOptions): Broker {
+  checkClient('sns', client, 'SNS')
+  const service: Service = {
+    name: 'sns',
+    option: 'topicArn',
+    action: 'PublishBatch',
+    send(TopicArn, batch, call) {
+      const entries = batch.map(({ body, fields }, at) => ({ Id: String(at), Message: body, ...fields }))
+      return client.publishBatch({ TopicArn, PublishBatchRequestEntries: entries }, call)
+    },
+    async check(TopicArn, session) {
+      const reading = client.getTopicAttributes({ TopicArn }, { abortSignal: session.signal })
+      const { SubscriptionsConfirmed } = await attributesOrNone(reading, ['GetTopicAttributes', TopicArn])
+      const warning = `Topic "${nameOf(TopicArn)}" had no subscription at the start. SNS confirms its messages and drops them.`
+      session.warn('subscriptions', SubscriptionsConfirmed === '0' ? warning : undefined)
+    },
+  }
+  return awsBroker(client, service, SNS_OPTIONS.read('sns', options).topicArn)
+}
+
+/**
+ * Creates a source for a consumer: one queue, which may be subscribed to topics of SNS, with or without raw delivery.
+ *
+ * @param client - `new SQS(config)`.
+ * @throws {TypeError} The client has no methods, the URL is invalid, or an option is unknown or out of range.
+ * @example
+ * const source = sqsQueue(new SQS(), queueUrl)
+ */
+export function sqsQueue(client: SqsClient, queueUrl: string, options: SqsQueueOptions = {}): Source {
+  checkClient('sqsQueue', client, 'SQS')
+  const name = nameOf(checkedAddress('sqsQueue', 'queueUrl', queueUrl))
+  const settings = SQS_QUEUE_OPTIONS.read('sqsQueue', options, 'sqsQueue ')
+  return {
+    name,
+    advise,
+    ordered: isFifo(name),
+    horizon: [{ name: `retention of queue "${name}"`, ms: settings.queueRetentionMs, adds: true }],
+    subscribe: (given, signal) => pullSubscription(new SqsReceiver(client, queueUrl, settings), given, signal),
+    depth: (signal) => depthOf(client, queueUrl, signal),
+  }
+}

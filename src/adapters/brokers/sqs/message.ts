@@ -13,14 +13,16 @@ import type { Delivery, OutgoingMessage } from '../../../contracts/broker/contra
 import { hash } from '../../../shared/crypto.ts'
 import { deliveryOf, headersOf, headerText } from '../kit/headers.ts'
 
-/** A message as both `SendMessageBatch` and `PublishBatch` take it, apart from the name of the body. */
+/** The members that entries of `SendMessageBatch` and `PublishBatch` share. */
+export interface SqsFields {
+  readonly MessageAttributes: Record<string, { DataType: string; StringValue: string }>
+  readonly MessageGroupId?: string
+  readonly MessageDeduplicationId?: string
+}
+
 export interface Wire {
   readonly body: string
-  readonly fields: {
-    readonly MessageAttributes: Record<string, { DataType: string; StringValue: string }>
-    readonly MessageGroupId?: string
-    readonly MessageDeduplicationId?: string
-  }
+  readonly fields: SqsFields
   /** As AWS counts them: the body, and the name, type and value of each attribute. */
   readonly bytes: number
 }
