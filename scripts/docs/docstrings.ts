@@ -35,6 +35,12 @@ import { Kafka } from 'kafkajs'`,
 import amqp from 'amqplib'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from 'effectively-once/rabbitmq'
 declare const url: string`,
+  'src/adapters/brokers/sqs/index.ts': `
+import { SNS } from '@aws-sdk/client-sns'
+import { SQS } from '@aws-sdk/client-sqs'
+import { sns, sqs, sqsQueue } from 'effectively-once/sqs'
+declare const queueUrl: string
+declare const topicArn: string`,
   'tools/conformance/broker/index.ts': `
 import { type BrokerHarness, brokerConformance } from 'effectively-once/testing'
 import { test } from 'vitest'

@@ -9,6 +9,7 @@ import ts from 'typescript'
 import { CLOUD_EVENTS_OPTIONS } from '../../src/adapters/brokers/cloud-events.ts'
 import { KAFKA_OPTIONS, KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
+import { SNS_OPTIONS, SQS_OPTIONS, SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
 import { ERASE_OPTIONS } from '../../src/domain/admin/erasure/options.ts'
@@ -105,6 +106,9 @@ const SECTIONS: readonly Section[] = [
   },
   { title: 'kafka', options: ['src/adapters/brokers/kafka/options.ts', 'KafkaBrokerOptions', KAFKA_OPTIONS] },
   { title: 'kafkaTopic', options: ['src/adapters/brokers/kafka/options.ts', 'KafkaTopicOptions', KAFKA_TOPIC_OPTIONS] },
+  { title: 'sqs', options: ['src/adapters/brokers/sqs/options.ts', 'SqsOptions', SQS_OPTIONS] },
+  { title: 'sns', options: ['src/adapters/brokers/sqs/options.ts', 'SnsOptions', SNS_OPTIONS] },
+  { title: 'sqsQueue', options: ['src/adapters/brokers/sqs/options.ts', 'SqsQueueOptions', SQS_QUEUE_OPTIONS] },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
   { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
   { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },

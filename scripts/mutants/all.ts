@@ -14,6 +14,7 @@ import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
 import { probeMutants } from './probe.ts'
 import { repairMutants } from './repairs.ts'
+import { sqsMutants } from './sqs.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
 import { webhookMutants } from './webhooks.ts'
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...brokerKitMutants,
   ...consumerMutants,
   ...listenerMutants,
+  ...sqsMutants,
   ...httpMutants,
   ...webhookMutants,
   ...formMutants,

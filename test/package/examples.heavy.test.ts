@@ -40,7 +40,11 @@ async function printsOutput({ file, output }: Program): Promise<void> {
 const CLAIM = '$file prints the output in its last comment'
 // These share their brokers, so they run one by one.
 test.skipIf(!brokers).for(programs().filter(({ code }) => needsBroker(code)))(CLAIM, printsOutput)
-test.concurrent.for(programs().filter(({ code }) => !needsBroker(code)))(CLAIM, printsOutput)
+// The tests of SQS run its program, on their server.
+test.concurrent.for(programs().filter(({ code }) => !needsBroker(code) && !code.includes('SQS_ENDPOINT')))(
+  CLAIM,
+  printsOutput,
+)
 
 /** A test that fails there ends its process with an error. */
 const suites = readdirSync('examples/tests').filter((name) => name.endsWith('.test.ts'))

@@ -57,6 +57,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './brokers': `Held Link asCloudEvents batchPublisher deliveryOf headerText headersOf pullSubscription reasonOf
     routeByTopic`,
   './rabbitmq': 'quorumQueue rabbitmq rabbitmqQueue topicExchange',
+  './sqs': 'sns sqs sqsQueue',
   './client': `ClientError createOperation indexedDbStorage localStorageStorage memoryStorage pendingOperations
     resumeOperations retryAfterMs retryBudget`,
   './client/file': 'fileStorage',
