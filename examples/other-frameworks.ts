@@ -20,7 +20,7 @@ const billing = once.consumer({
   unwrap: true,
   handlers: {
     'urn:message:Sales:OrderPaid': ({ message, outbox }) =>
-      outbox.add({ topic: 'invoice.created.v1', payload: message.body as { orderId: number } }),
+      outbox.add({ topic: 'invoice.created.v1', payload: message.body }),
   },
 })
 // #endregion

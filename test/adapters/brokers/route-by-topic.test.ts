@@ -12,7 +12,7 @@ import { runConformance } from '../../tools/conformance/run.ts'
 
 /** Two connections to one broker, so that the faults of the harness hit both. */
 const routed: BrokerHarness = {
-  lacks: memoryHarness.lacks,
+  lacks: () => undefined,
   async open() {
     const setup = await memoryHarness.open()
     const second: Broker = { name: 'second', openPublisher: (options) => setup.broker.openPublisher(options) }
