@@ -19,7 +19,7 @@ export interface Call {
   readonly input: Readonly<Record<string, unknown>>
   readonly entries: readonly Entry[]
   /** Asks moto, with only these entries if given. */
-  forward(entries?: readonly Entry[]): Promise<Answer>
+  readonly forward: (entries?: readonly Entry[]) => Promise<Answer>
 }
 
 export interface Answer {

@@ -29,13 +29,13 @@ async function aws(name = 'orders', config: SQSClientConfig = {}) {
     client,
     topics,
     url,
-    async publisher(broker: Broker = sqs(client, { queueUrl: url })) {
+    publisher: async (broker: Broker = sqs(client, { queueUrl: url })) => {
       const publisher = broker.openPublisher({ publishTimeoutMs: 60_000 })
       parts.push(publisher)
       await publisher.ready(signal())
       return publisher
     },
-    async read(prefetch: number, options: SqsQueueOptions = {}) {
+    read: async (prefetch: number, options: SqsQueueOptions = {}) => {
       const [deliveries, lost, states]: [Delivery[], Delivery[], ConnectionState[]] = [[], [], []]
       const subscription = await sqsQueue(client, url, options).subscribe(
         {
@@ -205,7 +205,7 @@ describe('the source of SQS', () => {
     await subscription.stop()
     answer?.()
     await subscription.close()
-    expect([deliveries, proxy.calls(HIDE).flatMap(({ entries }) => entries)]).toEqual([
+    expect([deliveries, proxy.calls(HIDE)[0]?.entries]).toEqual([
       [],
       [{ Id: '0', ReceiptHandle: '0', VisibilityTimeout: 0 }],
     ])

@@ -220,10 +220,7 @@ describe.skipIf(folder === undefined)('SQS and SNS', () => {
     await scene.direct.deleteQueue({ QueueUrl: scene.url })
     const sends = sizesOf(scene).length
     const after = await scene.bench.commit(plain(3))
-    await eventually(
-      'both notice',
-      async () => sizesOf(scene).length > sends && (await consumer.health()).state === 'disconnected',
-    )
+    await eventually('both notice', () => sizesOf(scene).length > sends && consumer.health().state === 'disconnected')
     expect([await scene.bench.pending(), await scene.bench.parked()]).toEqual([3, 0])
     await createQueue(scene.direct, scene.name)
     expect(await scene.done()).toEqual([...before, ...after].toSorted())
