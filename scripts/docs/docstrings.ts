@@ -41,6 +41,10 @@ import { SQS } from '@aws-sdk/client-sqs'
 import { sns, sqs, sqsQueue } from 'effectively-once/sqs'
 declare const queueUrl: string
 declare const topicArn: string`,
+  'src/adapters/brokers/service-bus/index.ts': `
+import type { ServiceBusClient } from '@azure/service-bus'
+import { serviceBus, serviceBusQueue } from 'effectively-once/service-bus'
+declare const client: ServiceBusClient`,
   'tools/conformance/broker/index.ts': `
 import { type BrokerHarness, brokerConformance } from 'effectively-once/testing'
 import { test } from 'vitest'

@@ -9,6 +9,7 @@ import ts from 'typescript'
 import { CLOUD_EVENTS_OPTIONS } from '../../src/adapters/brokers/cloud-events.ts'
 import { KAFKA_OPTIONS, KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
+import { SERVICE_BUS_OPTIONS, SERVICE_BUS_QUEUE_OPTIONS } from '../../src/adapters/brokers/service-bus/options.ts'
 import { SNS_OPTIONS, SQS_OPTIONS, SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
@@ -103,6 +104,14 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'rabbitmqQueue',
     options: ['src/adapters/brokers/rabbitmq/options.ts', 'RabbitQueueOptions', QUEUE_OPTIONS],
+  },
+  {
+    title: 'serviceBus',
+    options: ['src/adapters/brokers/service-bus/options.ts', 'ServiceBusOptions', SERVICE_BUS_OPTIONS],
+  },
+  {
+    title: 'serviceBusQueue',
+    options: ['src/adapters/brokers/service-bus/options.ts', 'ServiceBusQueueOptions', SERVICE_BUS_QUEUE_OPTIONS],
   },
   { title: 'kafka', options: ['src/adapters/brokers/kafka/options.ts', 'KafkaBrokerOptions', KAFKA_OPTIONS] },
   { title: 'kafkaTopic', options: ['src/adapters/brokers/kafka/options.ts', 'KafkaTopicOptions', KAFKA_TOPIC_OPTIONS] },

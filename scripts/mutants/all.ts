@@ -15,6 +15,7 @@ import { operationMutants } from './operation.ts'
 import { probeMutants } from './probe.ts'
 import { repairMutants } from './repairs.ts'
 import { sqsMutants } from './sqs.ts'
+import { serviceBusMutants } from './service-bus.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
 import { webhookMutants } from './webhooks.ts'
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...joinedMutants,
   ...messageMutants,
   ...brokerKitMutants,
+  ...serviceBusMutants,
   ...consumerMutants,
   ...listenerMutants,
   ...sqsMutants,

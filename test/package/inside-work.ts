@@ -58,6 +58,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
     routeByTopic`,
   './rabbitmq': 'quorumQueue rabbitmq rabbitmqQueue topicExchange',
   './sqs': 'sns sqs sqsQueue',
+  './service-bus': 'serviceBus serviceBusQueue',
   './client': `ClientError createOperation indexedDbStorage localStorageStorage memoryStorage pendingOperations
     resumeOperations retryAfterMs retryBudget`,
   './client/file': 'fileStorage',

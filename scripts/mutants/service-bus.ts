@@ -1,0 +1,22 @@
+import { inFile, type Mutant } from './mutant.ts'
+
+const TEST = 'test/adapters/brokers/service-bus/service-bus.test.ts'
+
+export const serviceBusMutants: readonly Mutant[] = [
+  ...inFile('src/adapters/brokers/service-bus/receiver.ts', {
+    'service-bus-outcomes-in-one-turn': [
+      'if (outcome !== last) turn',
+      'if (last === undefined) turn',
+      TEST,
+      'a message that is released right after its neighbour is acknowledged comes again',
+    ],
+  }),
+  ...inFile('src/adapters/brokers/service-bus/sessions.ts', {
+    'service-bus-released-message-overtaken': [
+      "if (outcome === 'release') this.leave()",
+      '',
+      TEST,
+      'later messages of a session do not overtake a released one',
+    ],
+  }),
+]

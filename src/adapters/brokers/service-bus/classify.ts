@@ -1,0 +1,58 @@
+/**
+ * What an error of the Service Bus client means.
+ *
+ * @module
+ */
+
+import type { PublishResult } from '../../../contracts/broker/contract.ts'
+import { reasonOf } from '../kit/reason.ts'
+
+/** The code of a `ServiceBusError`. For `GeneralError` the client puts the service's own code before the message. */
+export function codeOf(error: unknown): string | undefined {
+  // After its retries the client throws the errors of all attempts.
+  if (error instanceof AggregateError) return codeOf(error.errors.at(-1))
+  if (!(error instanceof Error) || !('code' in error) || typeof error.code !== 'string') return undefined
+  return error.code === 'GeneralError' ? /^(\w+): /.exec(error.message)?.[1] : error.code
+}
+
+export function isLockLost(error: unknown): boolean {
+  const code = codeOf(error)
+  return code === 'MessageLockLost' || code === 'SessionLockLost'
+}
+
+/** The service has refused these messages, and may take them one by one. */
+export function isAboutMessages(error: unknown): boolean {
+  return /^(MessageSizeExceeded|InvalidOperationError|Argument\w*Error)$/.test(codeOf(error) ?? '')
+}
+
+/** @param isOnlyEntity - No message can be sent while this entity fails, so the relay waits and counts no attempts. */
+export function resultOf(error: unknown, isOnlyEntity: boolean): PublishResult {
+  const code = codeOf(error)
+  const reason = troubleOf(error)
+  if (code === 'MessageSizeExceeded') return { kind: 'invalid', reason }
+  if (code === 'QuotaExceeded' || isAboutMessages(error)) return { kind: 'refused', reason }
+  if (isOnlyEntity) return { kind: 'disconnected', reason }
+  if (code === 'MessagingEntityNotFound') return { kind: 'returned', reason }
+  const isBarred = code === 'UnauthorizedAccess' || code === 'MessagingEntityDisabled'
+  return { kind: isBarred ? 'refused' : 'disconnected', reason }
+}
+
+/** Without the tracking id, which would make each repeat of an error a new state. */
+export function troubleOf(error: unknown): string {
+  const code = codeOf(error)
+  const words = reasonOf(error).replace(/\s*(Reference|TrackingId):.*/, '')
+  return code === undefined || words.startsWith(code) ? words : `${code}: ${words}`
+}
+
+const ADVICE: readonly (readonly [RegExp, string])[] = [
+  [/^MessagingEntityNotFound/, 'Create the queue, topic or subscription; the adapter creates none.'],
+  [/^UnauthorizedAccess/, 'A relay needs the right Send, and a consumer the right Listen.'],
+  [/^QuotaExceeded/, 'The entity may be full. Its dead letters count too.'],
+  [/^InvalidOperationError.*session/i, 'Set the option sessions if, and only if, the entity requires sessions.'],
+  [/^no (connection|confirm) within/, "The client's retries hide the cause. Give it retryOptions: { maxRetries: 0 }."],
+]
+
+export function advise(reason: string, retries: boolean): string | undefined {
+  if (!retries && reason.startsWith('no ')) return undefined
+  return ADVICE.find(([pattern]) => pattern.test(reason))?.[1]
+}

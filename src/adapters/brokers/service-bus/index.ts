@@ -1,0 +1,121 @@
+/**
+ * Azure Service Bus for the relay and the consumer, on your client from `@azure/service-bus`.
+ *
+ * @module
+ */
+
+import type { Broker, Depth, Source } from '../../../contracts/broker/contract.ts'
+import { integerOption } from '../../../shared/options.ts'
+import { advise } from './classify.ts'
+import { type BusClient, neverRetries } from './client.ts'
+import { takeMessages } from './messages.ts'
+import {
+  SERVICE_BUS_OPTIONS,
+  SERVICE_BUS_QUEUE_OPTIONS,
+  type ServiceBusOptions,
+  type ServiceBusQueueOptions,
+} from './options.ts'
+import { isEntityName, openPublisher } from './publisher.ts'
+import { Entity } from './receiver.ts'
+import { takeSessions } from './sessions.ts'
+import { BusSubscription, type Opener } from './subscription.ts'
+
+export type {
+  BusAdmin,
+  BusClient,
+  BusCounts,
+  BusHandlers,
+  BusMessage,
+  BusReceived,
+  BusReceiver,
+  BusReceiverOptions,
+  BusSender,
+  BusSessionReceiver,
+} from './client.ts'
+export type { ServiceBusOptions, ServiceBusQueueOptions } from './options.ts'
+
+/** The longest lock that an entity can have. */
+const LOCK_MAX_MS = 300_000
+
+/**
+ * Creates a broker for a relay.
+ *
+ * @param client - A `ServiceBusClient`, best with `retryOptions: { maxRetries: 0 }`. Close it after the relay has stopped.
+ * @throws {TypeError} An option is missing, unknown or wrong.
+ * @example
+ * const broker = serviceBus(client, { entity: 'orders', sessions: true })
+ */
+export function serviceBus(client: BusClient, options: ServiceBusOptions): Broker {
+  checkClient('serviceBus', client)
+  const target = SERVICE_BUS_OPTIONS.read('serviceBus', options, 'serviceBus ')
+  if (typeof target.entity !== 'function' && !isEntityName(target.entity)) {
+    throw new TypeError('serviceBus entity must be the name of a queue or topic, or a function')
+  }
+  return {
+    name: 'service-bus',
+    openPublisher: (publisherOptions) => openPublisher(client, target, publisherOptions),
+    refusesAtMostOnce: () => !neverRetries(client),
+    advise: (reason) => advise(reason, !neverRetries(client)),
+  }
+}
+
+/**
+ * Creates a source for a consumer: one queue, or one subscription of a topic.
+ *
+ * @param client - As for `serviceBus`; both may share it.
+ * @throws {TypeError} An option is missing, unknown or wrong.
+ * @example
+ * const source = serviceBusQueue(client, { topic: 'orders', subscription: 'billing', sessions: true })
+ */
+export function serviceBusQueue(client: BusClient, options: ServiceBusQueueOptions): Source {
+  checkClient('serviceBusQueue', client)
+  const settings = SERVICE_BUS_QUEUE_OPTIONS.read('serviceBusQueue', options, 'serviceBusQueue ')
+  const { subscription, sessions, sessionsMax, admin, deliveryLimit } = settings
+  const parent = parentOf(settings)
+  if (admin !== undefined && typeof admin?.getQueueRuntimeProperties !== 'function') {
+    throw new TypeError('serviceBusQueue admin must be a ServiceBusAdministrationClient')
+  }
+  const entity = new Entity(client, parent, subscription)
+  const opener: Opener = {
+    check: (signal) => entity.check(signal),
+    take: (...given) => (sessions ? takeSessions(entity, ...given, sessionsMax) : takeMessages(entity, ...given)),
+  }
+  const name = `queue "${entity.name}" (${deliveryLimit} deliveries of up to ${LOCK_MAX_MS} ms)`
+  return {
+    name: entity.name,
+    horizon: [{ name, ms: deliveryLimit * LOCK_MAX_MS, adds: true }],
+    advise: (reason) => advise(reason, !neverRetries(client)),
+    openReplies: (replies) => openPublisher(client, { entity: ({ queue }) => queue, sessions }, replies),
+    async subscribe(subscriptionOptions, signal) {
+      integerOption('prefetch', subscriptionOptions.prefetch, { min: 1, max: 65_535, default: 1 })
+      signal.throwIfAborted()
+      const made = new BusSubscription(opener, subscriptionOptions)
+      try {
+        await made.opened(signal)
+        return made
+      } catch (error) {
+        await made.close()
+        throw error
+      }
+    },
+    ...(admin !== undefined && {
+      async depth(abortSignal: AbortSignal): Promise<Depth> {
+        abortSignal.throwIfAborted()
+        const counts = await (subscription === undefined
+          ? admin.getQueueRuntimeProperties(parent, { abortSignal })
+          : admin.getSubscriptionRuntimeProperties(parent, subscription, { abortSignal }))
+        return { ready: counts.activeMessageCount, deadLetters: counts.deadLetterMessageCount }
+      },
+    }),
+  }
+}
+
+function checkClient(where: string, client: BusClient): void {
+  if (typeof client?.createSender !== 'function') throw new TypeError(`${where} needs a ServiceBusClient`)
+}
+
+function parentOf({ queue, topic, subscription }: ServiceBusQueueOptions): string {
+  if (isEntityName(queue) && topic === undefined && subscription === undefined) return queue
+  if (queue === undefined && isEntityName(topic) && isEntityName(subscription)) return topic
+  throw new TypeError('serviceBusQueue needs either queue, or topic and subscription')
+}

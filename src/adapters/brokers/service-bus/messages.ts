@@ -1,0 +1,84 @@
+/**
+ * Intake of an entity without sessions: one receiver, and a lock for each message.
+ *
+ * @module
+ */
+
+import { setImmediate } from 'node:timers/promises'
+import { bounded } from '../../../shared/waiting.ts'
+import type { Session } from '../kit/link.ts'
+import { troubleOf } from './classify.ts'
+import type { BusReceived } from './client.ts'
+import { type Entity, lockUntil, settlerOf } from './receiver.ts'
+import type { Intake, Outlet, Taken } from './subscription.ts'
+
+/** The client stops receiving at 2_048 unsettled messages. */
+const CREDIT_MAX = 2_000
+const ABANDON_TIMEOUT_MS = 2_000
+
+export async function takeMessages(entity: Entity, outlet: Outlet, session: Session): Promise<Intake> {
+  const receiver = entity.receiver()
+  const settle = settlerOf(receiver)
+  const unsettled = new Set<Taken>()
+  const abandon = (taken: Taken) => bounded(taken.settle('release'), ABANDON_TIMEOUT_MS).catch(() => {})
+  let attaches = 0
+  let isAttaching = false
+
+  /** The client asks for another message when this promise resolves. */
+  const processMessage = (message: BusReceived) =>
+    new Promise<void>((resolve) => {
+      const taken: Taken = {
+        delivery: entity.deliveryOf(message),
+        settle(outcome) {
+          unsettled.delete(taken)
+          forget()
+          return settle(message, outcome).finally(resolve)
+        },
+      }
+      const forget = outlet.keep({
+        ...lockUntil(message.lockedUntilUtc),
+        renew: () => receiver.renewMessageLock(message),
+        lose() {
+          outlet.lose([taken])
+          // Also if the lock is gone: an unsettled message would stay in the client's ring of 2_048, and stop the link.
+          void abandon(taken)
+        },
+      })
+      unsettled.add(taken)
+      if (!session.signal.aborted) outlet.offer(taken)
+    })
+
+  const handlers = {
+    processMessage,
+    processError: async ({ error }: { readonly error: unknown }) => session.lose(troubleOf(error)),
+    // These two undocumented handlers are the only signs of the client's link. Without them, renewals find the lost locks.
+    async postInitialize() {
+      isAttaching = false
+      outlet.gate.wake()
+    },
+    async preInitialize() {
+      isAttaching = true
+      attaches += 1
+      if (attaches > 1) session.lose('the link to Service Bus was lost')
+    },
+  }
+  const maxConcurrentCalls = Math.min(outlet.prefetch, CREDIT_MAX)
+  const flow = receiver.subscribe(handlers, {
+    autoCompleteMessages: false,
+    maxConcurrentCalls,
+    abortSignal: session.signal,
+  })
+  await setImmediate()
+  await outlet.gate.until(() => !isAttaching, session.signal).catch(() => {})
+  let stopping: Promise<void> | undefined
+  const stop = () => (stopping ??= flow.close())
+  return {
+    stop,
+    async close() {
+      await bounded(stop(), ABANDON_TIMEOUT_MS).catch(() => {})
+      // A closed link keeps its locks until they end.
+      await Promise.all([...unsettled].map(abandon))
+      await receiver.close()
+    },
+  }
+}

@@ -1,0 +1,153 @@
+/**
+ * Publisher: sends batches, which Service Bus stores or refuses as a whole.
+ *
+ * A partitioned entity refuses a batch with several sessions, so each session gets its own. With duplicate detection it also
+ * refuses several ids without a session, so the messages of a refused batch are sent one by one.
+ *
+ * @module
+ */
+
+import { setMaxListeners } from 'node:events'
+import type { OutgoingMessage, Publisher, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
+import { ORDERING_KEY_HEADER } from '../kit/headers.ts'
+import { batchPublisher } from '../kit/publisher.ts'
+import { isAboutMessages, resultOf, troubleOf } from './classify.ts'
+import { type BusClient, type BusMessage, type BusSender, neverRetries } from './client.ts'
+import { bytesOf, toBusMessage } from './message.ts'
+
+const BATCH_MAX = 100
+/** The limit of the Standard tier. */
+const BATCH_BYTES_MAX = 262_144
+const REQUESTS_MAX = 4
+/** Each is a link of the connection, and replies may go to any number of queues. */
+const SENDERS_MAX = 100
+const NAME_LENGTH_MAX = 260
+const CONFIRMED: PublishResult = { kind: 'confirmed' }
+const TOO_LARGE: PublishResult = { kind: 'invalid', reason: 'MessageSizeExceeded: larger than the entity allows' }
+
+export interface Target {
+  readonly entity: string | ((message: OutgoingMessage) => string | undefined)
+  readonly sessions: boolean
+}
+
+type Senders = Map<string, { readonly sender: BusSender; requests: number }>
+
+export function openPublisher(client: BusClient, { entity, sessions }: Target, options: PublisherOptions): Publisher {
+  const isOnlyEntity = typeof entity === 'string'
+  return batchPublisher<Senders, BusMessage>(
+    {
+      connect: async ({ signal }) => (isOnlyEntity ? await opened(client, entity, signal) : new Map()),
+      close: (senders) => Promise.allSettled([...senders.values()].map(({ sender }) => sender.close())),
+      encode(message) {
+        const destination = isOnlyEntity ? entity : entity(message)
+        if (!isEntityName(destination)) throw new TypeError('its entity is not the name of a queue or topic')
+        const wire = toBusMessage(message, sessions)
+        return { wire, destination, bytes: bytesOf(wire) }
+      },
+      async send(senders, batch, { destination, signal }) {
+        const used = senders.get(destination) ?? { sender: client.createSender(destination), requests: 0 }
+        senders.set(destination, used)
+        used.requests += 1
+        const results = await new Request(used.sender, signal, isOnlyEntity).send(batch)
+        used.requests -= 1
+        closeIdle(senders)
+        return results
+      },
+      sendsOnce: neverRetries(client),
+      batchMax: BATCH_MAX,
+      batchBytesMax: BATCH_BYTES_MAX,
+      requestsMax: REQUESTS_MAX,
+    },
+    options,
+  )
+}
+
+export function isEntityName(name: unknown): name is string {
+  return typeof name === 'string' && name !== '' && name.length <= NAME_LENGTH_MAX
+}
+
+/** An empty batch opens the link, which proves that the entity exists and that the client may send. */
+async function opened(client: BusClient, entity: string, abortSignal: AbortSignal): Promise<Senders> {
+  const sender = client.createSender(entity)
+  try {
+    await sender.createMessageBatch({ abortSignal })
+    return new Map([[entity, { sender, requests: 0 }]])
+  } catch (error) {
+    sender.close().catch(() => {})
+    throw new Error(troubleOf(error), { cause: error })
+  }
+}
+
+function closeIdle(senders: Senders): void {
+  for (const [name, { sender, requests }] of senders) {
+    if (senders.size <= SENDERS_MAX) return
+    if (requests === 0 && senders.delete(name)) sender.close().catch(() => {})
+  }
+}
+
+class Request {
+  readonly #sender: BusSender
+  readonly #options: { readonly abortSignal: AbortSignal }
+  readonly #isOnlyEntity: boolean
+  readonly #results = new Map<BusMessage, PublishResult>()
+
+  constructor(sender: BusSender, abortSignal: AbortSignal, isOnlyEntity: boolean) {
+    this.#sender = sender
+    this.#options = { abortSignal }
+    this.#isOnlyEntity = isOnlyEntity
+    // Each call of the client adds a listener, and Node.js warns at the eleventh.
+    setMaxListeners(0, abortSignal)
+  }
+
+  async send(batch: readonly BusMessage[]): Promise<PublishResult[]> {
+    await Promise.all(groupsOf(batch, ({ sessionId }) => sessionId).map((group) => this.#together(group)))
+    return batch.map((message) => this.#results.get(message) as PublishResult)
+  }
+
+  async #together(group: BusMessage[]): Promise<void> {
+    if (group.length === 1) return await this.#inOrder(group)
+    let result = CONFIRMED
+    try {
+      await this.#sender.sendMessages(group, this.#options)
+    } catch (error) {
+      if (isAboutMessages(error)) {
+        const keys = groupsOf(group, (message) => message.applicationProperties[ORDERING_KEY_HEADER] ?? message)
+        return void (await Promise.all(keys.map((ofKey) => this.#inOrder(ofKey))))
+      }
+      result = resultOf(error, this.#isOnlyEntity)
+    }
+    for (const message of group) this.#results.set(message, result)
+  }
+
+  /** The followers of a message that will be sent again share its result, so that they do not overtake it. (I8) */
+  async #inOrder(messages: readonly BusMessage[]): Promise<void> {
+    let result = CONFIRMED
+    for (const message of messages) {
+      if (result.kind === 'confirmed' || result.kind === 'invalid') result = await this.#alone(message)
+      this.#results.set(message, result)
+    }
+  }
+
+  async #alone(message: BusMessage): Promise<PublishResult> {
+    try {
+      // The client checks only the size of a batch. The service may close the link instead, which leaves the send unanswered.
+      if (bytesOf(message) > BATCH_BYTES_MAX) {
+        const trial = await this.#sender.createMessageBatch(this.#options)
+        if (!trial.tryAddMessage(message)) return TOO_LARGE
+      }
+      await this.#sender.sendMessages(message, this.#options)
+      return CONFIRMED
+    } catch (error) {
+      return resultOf(error, this.#isOnlyEntity)
+    }
+  }
+}
+
+function groupsOf(messages: readonly BusMessage[], keyOf: (message: BusMessage) => unknown): BusMessage[][] {
+  const groups = new Map<unknown, BusMessage[]>()
+  for (const message of messages) {
+    const key = keyOf(message)
+    if (groups.get(key)?.push(message) === undefined) groups.set(key, [message])
+  }
+  return [...groups.values()]
+}

@@ -1,0 +1,96 @@
+/**
+ * What the intakes of messages and of sessions share.
+ *
+ * They use the client's `subscribe`. Its `receiveMessages` waits up to a second for a full list, and closes the link, with its
+ * session, if the service takes more than 200 ms to end the call.
+ *
+ * @module
+ */
+
+import { setImmediate } from 'node:timers/promises'
+import type { Delivery } from '../../../contracts/broker/contract.ts'
+import type { Lock } from '../kit/locks.ts'
+import type { BusClient, BusReceived, BusReceiver, BusReceiverOptions, BusSessionReceiver } from './client.ts'
+import { toDelivery } from './message.ts'
+import type { Outcome } from './subscription.ts'
+
+/** The service locks for 5 seconds to 5 minutes. The lower maximum keeps a lock alive if this machine's clock is behind. */
+const LOCK_MS = { min: 5_000, max: 30_000 }
+
+const OPTIONS: BusReceiverOptions = {
+  // The client's own renewal ends after 5 minutes, and after its first failure.
+  maxAutoLockRenewalDurationInMs: 0,
+  skipParsingBodyAsJson: true,
+  // The conversion of dates also turns a header of bytes into an object.
+  skipConvertingDate: true,
+}
+
+/** A queue, or a subscription of a topic. */
+export class Entity {
+  readonly name: string
+  readonly #client: BusClient
+  readonly #parent: string
+  readonly #subscription: string | undefined
+
+  constructor(client: BusClient, parent: string, subscription: string | undefined) {
+    this.name = subscription === undefined ? parent : `${parent}/subscriptions/${subscription}`
+    this.#client = client
+    this.#parent = parent
+    this.#subscription = subscription
+  }
+
+  /** Rejects unless the entity exists and the client may listen. */
+  async check(abortSignal: AbortSignal): Promise<void> {
+    const receiver = this.receiver()
+    await receiver.peekMessages(1, { abortSignal }).finally(() => receiver.close())
+  }
+
+  receiver(): BusReceiver {
+    return this.#subscription === undefined
+      ? this.#client.createReceiver(this.#parent, { ...OPTIONS })
+      : this.#client.createReceiver(this.#parent, this.#subscription, { ...OPTIONS })
+  }
+
+  /** The call may still resolve after `signal` has aborted. */
+  nextSession(signal: AbortSignal): Promise<BusSessionReceiver> {
+    // If the client sees `aborted` when the session arrives, it closes the link and leaves a failure of that unhandled.
+    const abortSignal = {
+      aborted: false,
+      addEventListener: signal.addEventListener.bind(signal),
+      removeEventListener: signal.removeEventListener.bind(signal),
+    }
+    return this.#subscription === undefined
+      ? this.#client.acceptNextSession(this.#parent, { ...OPTIONS, abortSignal })
+      : this.#client.acceptNextSession(this.#parent, this.#subscription, { ...OPTIONS, abortSignal })
+  }
+
+  deliveryOf(message: BusReceived): Delivery {
+    return toDelivery(message, this.name, this.#parent)
+  }
+}
+
+export function lockUntil(end: Date | undefined): Lock {
+  const leftMs = end === undefined ? 0 : end.getTime() - Date.now()
+  const lockMs = Math.min(Math.max(leftMs, LOCK_MS.min), LOCK_MS.max)
+  return { lockMs, lockedAt: performance.now() }
+}
+
+/**
+ * Different outcomes go out in different turns of the event loop. The client's AMQP library (rhea 3.0, `write_dispositions`) joins
+ * two neighbours of one turn under the outcome of the first, so it would complete a message that was to be abandoned.
+ */
+export function settlerOf(receiver: BusReceiver): (message: BusReceived, outcome: Outcome) => Promise<void> {
+  let last: Outcome | undefined
+  let turn: Promise<unknown> = Promise.resolve()
+  return async (message, outcome) => {
+    if (outcome !== last) turn = turn.then(() => setImmediate())
+    last = outcome
+    await turn
+    if (outcome === 'ack') await receiver.completeMessage(message)
+    else if (outcome === 'release') await receiver.abandonMessage(message)
+    else {
+      const deadLetterErrorDescription = 'rejected by a consumer of effectively-once'
+      await receiver.deadLetterMessage(message, { deadLetterReason: outcome.reason, deadLetterErrorDescription })
+    }
+  }
+}

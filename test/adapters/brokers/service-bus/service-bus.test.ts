@@ -1,0 +1,112 @@
+import { describe, expect, test } from 'vitest'
+import { serviceBus, serviceBusQueue } from '../../../../src/adapters/brokers/service-bus/index.ts'
+import { idsOf, kindsOf, message, publish } from '../../../../tools/conformance/broker/scene.ts'
+import { busScene } from '../../../support/scenes/service-bus.ts'
+
+describe.concurrent('Service Bus', () => {
+  test('a message that is released right after its neighbour is acknowledged comes again', async (context) => {
+    const { scene, source, holds } = await busScene(context)
+    await scene.fill(2)
+    const { subscription, deliveries, lost, has } = await scene.read(source, 2)
+    await has(2)
+    subscription.ack(deliveries.slice(0, 1))
+    subscription.release(deliveries.slice(1))
+    await scene.eventually('a redelivery or a loss', async () => {
+      return deliveries.length === 3 || lost.length > 0 || (await source.depth?.(scene.signal()))?.ready === 0
+    })
+    expect(deliveries[2]?.messageId).toBe(deliveries[1]?.messageId)
+    await holds(1)
+  })
+
+  test('the bodies, ids and headers of other senders arrive as bytes and text', async (context) => {
+    const { scene, source, client, queue } = await busScene(context)
+    const sender = client.createSender(queue)
+    const uuid = Buffer.from('00112233445566778899aabbccddeeff', 'hex')
+    const applicationProperties = { bytes: Buffer.from('b') as never }
+    await sender.sendMessages({ body: Buffer.from('{ "n": 9007199254740993 }'), messageId: 'a', applicationProperties })
+    await sender.sendMessages({ body: '{"n":1}', bodyType: 'value', properties: { messageId: 7, subject: 'paid' } })
+    await sender.sendMessages({ body: [1, 'x'], bodyType: 'sequence', properties: { messageId: uuid, groupId: 'k' } })
+    await sender.sendMessages({
+      body: null,
+      bodyType: 'value',
+      properties: { messageId: 'd', contentEncoding: 'gzip' },
+    })
+    const { deliveries, has } = await scene.read(source, 10)
+    await has(4)
+    expect(deliveries.map((one) => ({ ...one, body: Buffer.from(one.body).toString() }))).toMatchObject([
+      { messageId: 'a', body: '{ "n": 9007199254740993 }', topic: queue, type: undefined },
+      { messageId: '7', body: '{"n":1}', topic: 'paid', type: 'paid' },
+      { messageId: '00112233-4455-6677-8899-aabbccddeeff', body: '[1,"x"]', orderingKey: 'k' },
+      { messageId: 'd', body: '', contentEncoding: 'gzip' },
+    ])
+    expect(deliveries[0]?.headers['bytes']).toEqual(Buffer.from('b'))
+  })
+
+  test('long ids and keys arrive whole, and a message without a key gets a session but no key', async (context) => {
+    const { scene, source } = await busScene(context, { requiresSession: true, enablePartitioning: true })
+    const sent = [message('t', { id: 'i'.repeat(200), orderingKey: 'k'.repeat(200) }), message('t')]
+    expect(await kindsOf(await scene.publisher(), sent)).toEqual(['confirmed', 'confirmed'])
+    const { deliveries, has } = await scene.read(source, 10)
+    await has(2)
+    const keys = new Map(deliveries.map(({ messageId, orderingKey }) => [messageId, orderingKey ?? null]))
+    expect(keys).toEqual(new Map(sent.map(({ id, orderingKey }) => [id, orderingKey])))
+  })
+
+  test('a partitioned queue with duplicate detection, which refuses batches, gets each message once', async (context) => {
+    const { scene, holds } = await busScene(context, { enablePartitioning: true, requiresDuplicateDetection: true })
+    const sent = [...scene.messages(6, 't'), ...scene.messages(6, 't', { orderingKey: 'k' })]
+    expect(new Set(await kindsOf(await scene.publisher(), [...sent, ...sent]))).toEqual(new Set(['confirmed']))
+    await holds(12)
+  })
+
+  test('I8: later messages of a session do not overtake a released one', async (context) => {
+    const { scene, source } = await busScene(context, { requiresSession: true })
+    const ids = await scene.fill(3, { orderingKey: 'k' })
+    const { subscription, deliveries, has } = await scene.read(source, 1)
+    await has(1)
+    subscription.release(deliveries)
+    await has(2)
+    await scene.drain({ subscription, deliveries, has, lost: [], states: [] }, ids)
+    expect(idsOf(deliveries)).toEqual([ids[0], ...ids])
+  })
+
+  test('idle sessions make room for others, also on a subscription of a topic', async (context) => {
+    const { scene, namespace, client } = await busScene(context)
+    const { admin } = namespace
+    const topic = await namespace.topic()
+    await admin.createSubscription(topic, 'billing', { requiresSession: true })
+    const publisher = scene.owns(serviceBus(client, { entity: topic, sessions: true }).openPublisher(scene))
+    await publisher.ready(scene.signal())
+    const sent = ['a', 'b', 'c'].map((orderingKey) => message('t', { orderingKey }))
+    await kindsOf(publisher, sent)
+    const source = serviceBusQueue(client, { topic, subscription: 'billing', sessions: true, sessionsMax: 2, admin })
+    const reader = await scene.read(source, 10)
+    await reader.has(2)
+    await scene.quiet()
+    expect([reader.deliveries.length, await source.depth?.(scene.signal())]).toEqual([2, { ready: 3, deadLetters: 0 }])
+    await scene.drain(
+      reader,
+      sent.map(({ id }) => id),
+    )
+  })
+
+  test('R52: a client with retries gets no at-most-once message', async (context) => {
+    const { scene, namespace, queue, holds } = await busScene(context)
+    const broker = serviceBus(namespace.client({}), { entity: queue })
+    const publisher = scene.owns(broker.openPublisher(scene))
+    await publisher.ready(scene.signal())
+    const single = message('t', { atMostOnce: true })
+    expect([broker.refusesAtMostOnce?.(single), (await publish(publisher, single)).kind]).toEqual([true, 'refused'])
+    await holds(0)
+  })
+
+  test('wrong options are TypeErrors that name the option', async (context) => {
+    const { client } = await busScene(context)
+    expect(() => serviceBus({} as never, { entity: 'a' })).toThrow(/needs a ServiceBusClient/)
+    expect(() => serviceBus(client, { entity: '' })).toThrow(/entity must be/)
+    expect(() => serviceBusQueue(client, { topic: 'a' })).toThrow(/queue, or topic and subscription/)
+    expect(() => serviceBusQueue(client, { queue: 'a', subscription: 'b' })).toThrow(TypeError)
+    expect(() => serviceBusQueue(client, { queue: 'a', sessionsMax: 0 })).toThrow(/sessionsMax/)
+    expect(() => serviceBusQueue(client, { queue: 'a', admin: client as never })).toThrow(/admin must be/)
+  })
+})

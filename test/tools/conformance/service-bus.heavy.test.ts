@@ -1,0 +1,34 @@
+import { describe } from 'vitest'
+import { type BrokerTraits, brokerCases } from '../../../tools/conformance/broker/index.ts'
+import { isRealNamespace } from '../../support/azure/namespace.ts'
+import { serviceBusHarness } from '../../support/harnesses/service-bus.ts'
+import { runConformance } from './run.ts'
+
+/** The shortest lock that the service allows. Only the cases about locks wait for it. */
+const SHORT_LOCK_MS = 5_000
+
+describe.concurrent('with the real client', () => {
+  for (const sessions of [false, true]) {
+    const traits: BrokerTraits = {
+      returns: false,
+      order: sessions ? 'key' : 'none',
+      shares: !sessions,
+      // An idle sender of the client does not report a lost connection.
+      reportsDisconnects: false,
+      countsDeliveries: true,
+      atMostOnce: 'sends',
+      rejects: true,
+      // The service counts locked messages as active, so `ready` is not what the suite expects.
+      depth: ['deadLetters'],
+      messagesMax: 2_500,
+      timeoutMs: 60_000,
+    }
+    const name = `broker contract on Service Bus ${sessions ? 'with' : 'without'} sessions`
+    const plain = brokerCases(traits)
+    const ofLocks = brokerCases({ ...traits, lockMs: SHORT_LOCK_MS, losesLocks: !isRealNamespace }).filter((one) =>
+      plain.every((other) => other.name !== one.name),
+    )
+    runConformance(plain, { [name]: serviceBusHarness(sessions, 60_000) })
+    runConformance(ofLocks, { [`${name}, short locks`]: serviceBusHarness(sessions, SHORT_LOCK_MS) })
+  }
+})
