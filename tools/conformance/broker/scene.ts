@@ -35,7 +35,7 @@ export interface Reader {
   readonly lost: readonly Delivery[]
   readonly states: readonly string[]
   /** Waits until exactly `count` deliveries have arrived in all. */
-  has(count: number): Promise<void>
+  readonly has: (count: number) => Promise<void>
 }
 
 export class Scene {
