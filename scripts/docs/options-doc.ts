@@ -10,6 +10,7 @@ import { CLOUD_EVENTS_OPTIONS } from '../../src/adapters/brokers/cloud-events.ts
 import { KAFKA_OPTIONS, KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
 import { SERVICE_BUS_OPTIONS, SERVICE_BUS_QUEUE_OPTIONS } from '../../src/adapters/brokers/service-bus/options.ts'
+import { LAMBDA_OPTIONS } from '../../src/adapters/brokers/sqs/lambda.ts'
 import { SNS_OPTIONS, SQS_OPTIONS, SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
@@ -94,6 +95,7 @@ const SECTIONS: readonly Section[] = [
     text: 'It has the options and events of [`once.consumer`](#onceconsumer), without `source`, `replies`, `prefetch`, `whenMismatch` and `stopTimeoutMs`.',
     options: ['src/domain/inbox/hosted/options.ts', 'InboxOwnOptions', INBOX_OPTIONS],
   },
+  { title: 'sqsLambda', options: ['src/adapters/brokers/sqs/lambda.ts', 'SqsLambdaOptions', LAMBDA_OPTIONS] },
   { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions', LISTEN_OPTIONS] },
   { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },
   {

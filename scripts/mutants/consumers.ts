@@ -2,8 +2,34 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const ALREADY_DONE = 'test/domain/inbox/already-done.heavy.test.ts'
+const HOSTED = 'test/domain/inbox/hosted.test.ts'
+const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [
+  ...inFile('src/domain/inbox/takeovers.ts', {
+    'stop-hides-the-crash-of-a-later-owner': [
+      '(isOwn ? STOPPED : undefined)',
+      'STOPPED',
+      SOURCE_MEMBERS,
+      'on memory an idle part is not suspected after a clean stop',
+    ],
+  }),
+  ...inFile('src/domain/inbox/hosted/receipts.ts', {
+    'key-goes-on-after-a-failure': [
+      'this.#drop(rest)',
+      'this.#drop([])',
+      HOSTED,
+      'on memory I8: receiveAll fails the rest of a key',
+    ],
+  }),
+  ...inFile('src/domain/inbox/hosted/inbox.ts', {
+    'unstored-message-is-checkpointed': [
+      "this.#shared.settings.whenFailed === 'store'",
+      'false',
+      HOSTED,
+      "on memory with 'store', receiveAll rejects",
+    ],
+  }),
   ...inFile('src/domain/relay/at-most-once.ts', {
     'at-most-once-sent-without-the-lane': [
       'if (!this.#own.answered(await deleteRows(this.#settings, this.#own.lease, rows), at)) return',

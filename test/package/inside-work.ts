@@ -57,8 +57,8 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './brokers': `Held Link asCloudEvents batchPublisher deliveryOf headerText headersOf pullSubscription reasonOf
     routeByTopic`,
   './rabbitmq': 'quorumQueue rabbitmq rabbitmqQueue topicExchange',
-  './sqs': 'sns sqs sqsQueue',
   './service-bus': 'serviceBus serviceBusQueue',
+  './sqs': 'sns sqs sqsLambda sqsQueue',
   './client': `ClientError createOperation indexedDbStorage localStorageStorage memoryStorage pendingOperations
     resumeOperations retryAfterMs retryBudget`,
   './client/file': 'fileStorage',
@@ -68,7 +68,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './fastify/plugin': 'idempotencyPlugin',
   './koa': 'onceOf',
   './hono': 'onceOf',
-  './nestjs': 'IdempotencyModule Idempotent OnceContext onceOf',
+  './nestjs': 'IdempotencyModule Idempotent OnceContext eventReceiver onceOf',
 }
 
 /** The guards of all frameworks are the same three classes of src/http, so those of `./fetch` stand for them. */

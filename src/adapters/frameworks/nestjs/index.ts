@@ -24,6 +24,7 @@ export type { HeaderList, WholeResponse } from '../../../http/response/response.
 export type { StatusOptions } from '../../../http/status.ts'
 export { Idempotent, OnceContext } from './decorators.ts'
 export type { NestContext, NestInterceptor, NestRequest } from './interceptor.ts'
+export { eventReceiver, type NestEventContext, type NestMicroserviceOptions } from './microservice.ts'
 export {
   IdempotencyModule,
   type IdempotencyModuleAsyncOptions,
