@@ -13,15 +13,20 @@ import { choiceOption, describe, functionOption, shown } from '../../shared/opti
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
-import type { AttemptSettings, Work } from './apply/attempt.ts'
-import { batchWorkOf, OTHER_TYPES, workOf } from './apply/work.ts'
+import type { AttemptSettings } from './apply/attempt.ts'
+import type { WorkSettings } from './apply/work.ts'
 import type { PollerSettings } from './dispatch/poller.ts'
 import { type ConsumerReport, consumerEvent } from './events.ts'
 import type { FallbackSettings } from './fallback/fallback.ts'
 import type { EnvelopeSettings } from './message/envelope.ts'
 import type { ConsumerHost, ConsumerOptions } from './options.ts'
 
-export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings, FallbackSettings, PollerSettings {
+export interface ConsumerSettings<Tx>
+  extends EnvelopeSettings,
+    AttemptSettings,
+    FallbackSettings,
+    PollerSettings,
+    WorkSettings<Tx> {
   readonly source: Source
   readonly replies: boolean
   readonly prefetch: number
@@ -31,10 +36,6 @@ export interface ConsumerSettings<Tx> extends EnvelopeSettings, AttemptSettings,
   readonly warnAfterMs: number
   /** Types that have a handler; undefined if no message waits for one. */
   readonly types: readonly string[] | undefined
-  /** Set when messages are handled in batches. */
-  readonly batch: { readonly max: number; readonly work: Work<Tx> } | undefined
-  /** The work for one message of a type; undefined = no handler. */
-  readonly workFor: (type: string) => Work<Tx> | undefined
   /** A mark that no message has, for asking whether the store answers. */
   readonly probe: InboxMark
 }
@@ -127,11 +128,10 @@ export function checkedSettings<Tx>(
     throw new TypeError('replies needs a source with openReplies, and marks for its results, so no alreadyDone')
   }
   const stopKeyOnWaiting = orderBy !== undefined && checked.stopKeyOnWaiting
-  const handlers = checkedHandlers(options)
+  const handlerFor = checkedHandlers(options)
   if (options.otherTypes !== undefined && options.handlers === undefined) {
     throw new TypeError('otherTypes needs handlers; handle and handleBatch get every type')
   }
-  const otherWork = OTHER_TYPES[checked.otherTypes]
   if (options.batchMax !== undefined && handleBatch === undefined) throw new TypeError('batchMax needs handleBatch')
 
   const { retentionMs, horizonMs, attemptsMax, handlerTimeoutMs, leaseMs, timeOf } = checked
@@ -163,9 +163,9 @@ export function checkedSettings<Tx>(
     onEvent: onEvent && ((report) => onEvent(consumerEvent(report))),
     idleTimeoutMs: handlerTimeoutMs + IDLE_MARGIN_MS,
     stopKeyOnWaiting,
-    types: options.handlers === undefined || otherWork !== undefined ? undefined : typesToClaim(options.handlers),
-    batch: handleBatch && { max: batchMax, work: batchWorkOf(handleBatch) },
-    workFor: (type) => handlers(type) ?? otherWork,
+    types: options.handlers === undefined || checked.otherTypes !== 'wait' ? undefined : typesToClaim(options.handlers),
+    batch: handleBatch && { max: batchMax, handle: handleBatch },
+    handlerFor,
     probe: {
       id: '00000000-0000-0000-0000-000000000000',
       consumer: name,
@@ -195,7 +195,7 @@ function checkFlag(name: string, value: unknown): boolean {
 }
 
 /** Exactly one way to handle messages. */
-function checkedHandlers<Tx>(options: ConsumerOptions<Tx>): (type: string) => Work<Tx> | undefined {
+function checkedHandlers<Tx>(options: ConsumerOptions<Tx>): WorkSettings<Tx>['handlerFor'] {
   const { handle, handlers, handleBatch } = options
   const given = [handle, handlers, handleBatch].filter((option) => option !== undefined).length
   if (given !== 1) throw new TypeError('a consumer takes exactly one of handle, handlers and handleBatch')
@@ -203,21 +203,17 @@ function checkedHandlers<Tx>(options: ConsumerOptions<Tx>): (type: string) => Wo
     if (typeof handlers !== 'object' || handlers === null) {
       throw new TypeError(`handlers takes an object of functions by type, got ${describe(handlers)}`)
     }
-    const works = new Map<string, Work<Tx>>()
-    for (const [type, handler] of Object.entries(handlers)) {
-      functionOption(`handlers["${type.slice(0, 64)}"]`, handler)
-      works.set(type, workOf(handler))
-    }
-    if (works.size === 0) throw new TypeError('handlers takes at least one handler')
-    return (type) => works.get(type)
+    const byType = new Map(Object.entries(handlers))
+    for (const [type, handler] of byType) functionOption(`handlers["${type.slice(0, 64)}"]`, handler)
+    if (byType.size === 0) throw new TypeError('handlers takes at least one handler')
+    return (type) => byType.get(type)
   }
   if (handleBatch !== undefined) {
     functionOption('handleBatch', handleBatch)
     return () => undefined
   }
   functionOption('handle', handle)
-  const work = handle === undefined ? undefined : workOf(handle)
-  return () => work
+  return () => handle
 }
 
 /** A message that is delivered again after its mark has expired would be applied twice. (R39, B81) */

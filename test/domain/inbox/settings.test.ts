@@ -85,9 +85,9 @@ describe('options of a consumer', () => {
   })
 
   test('R34: names of handlers are types, not members of Object', () => {
-    const { workFor } = settings({ handle: undefined, handlers: { a: () => {} } })
-    expect(workFor('a')).toBeTypeOf('function')
-    expect(workFor('constructor')).toBeUndefined()
-    expect(workFor('__proto__')).toBeUndefined()
+    const { handlerFor } = settings({ handle: undefined, handlers: { a: () => {} } })
+    expect(handlerFor('a')).toBeTypeOf('function')
+    expect(handlerFor('constructor')).toBeUndefined()
+    expect(handlerFor('__proto__')).toBeUndefined()
   })
 })

@@ -47,6 +47,8 @@ export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'>, P
   readonly consumer: string
   readonly handlerTimeoutMs: number
   readonly stopKeyOnWaiting: boolean
+  /** Only an inbox has it. */
+  readonly whenFailed?: 'throw' | 'store' | undefined
   /** Ask the store before any of the handler's code runs. */
   readonly eager: boolean
   /** A violation of one of these unique constraints means that the message was applied before. */
@@ -241,6 +243,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
         if (end.error === OVERTAKES) return { kind: 'refused', verdicts: this.#envelopes.map(() => 'busy' as const) }
         return { kind: 'failed', error: end.error }
       case 'storeFailed':
+        if (end.during === 'ask' && this.#mayBeStale(end.error)) return { kind: 'connectionLost', error: end.error }
         if (isTrouble(end.error)) return { kind: 'trouble', error: end.error }
         // An error at the commit, such as a deferred constraint, comes from the handler's writes.
         return { kind: end.during === 'commit' ? 'failed' : 'unfit', error: end.error }
@@ -255,6 +258,11 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
       case 'discarded':
         return { kind: 'unfit', error: new Error(`a message cannot end as ${end.kind}`) }
     }
+  }
+
+  /** The connections of a frozen function may have been cut meanwhile. A consumer pauses instead, and tries again itself. */
+  #mayBeStale(error: unknown): boolean {
+    return this.#settings.whenFailed !== undefined && this.#host.store.failureOf(error) === 'connectionLost'
   }
 
   async #ifNewer(transaction: InboxTransaction<Tx>, entity: unknown, version: unknown): Promise<boolean> {

@@ -26,16 +26,41 @@ export const OTHER_TYPES = {
   },
 } as const
 
-/** A handler for single messages as the work of an attempt. */
-export function workOf<Tx>(handler: HandlerOf<HandlerContext<Tx>>): Work<Tx> {
-  return readingBodies((context, ifNewer, [envelope]) =>
-    envelope === undefined ? undefined : handler(new MessageContext(context, ifNewer, envelope)),
-  )
+export interface WorkSettings<Tx> {
+  /** Set when messages are handled in batches. */
+  readonly batch: { readonly max: number; readonly handle: HandlerOf<BatchContext<Tx>> } | undefined
+  readonly handlerFor: (type: string) => HandlerOf<HandlerContext<Tx>> | undefined
+  readonly otherTypes: keyof typeof OTHER_TYPES
 }
 
-/** A handler for batches as the work of an attempt. */
-export function batchWorkOf<Tx>(handler: HandlerOf<BatchContext<Tx>>): Work<Tx> {
-  return readingBodies((context, ifNewer, fresh) => handler(new MessagesContext(context, ifNewer, fresh)))
+/** The handlers of a consumer as the works of attempts. */
+export class Works<Tx> {
+  readonly batch: Work<Tx> | undefined
+  readonly #settings: WorkSettings<Tx>
+  readonly #byHandler = new Map<unknown, Work<Tx>>()
+
+  constructor(settings: WorkSettings<Tx>) {
+    const handle = settings.batch?.handle
+    this.#settings = settings
+    this.batch =
+      handle && readingBodies((context, ifNewer, fresh) => handle(new MessagesContext(context, ifNewer, fresh)))
+  }
+
+  /** Undefined if a message of this type has to wait for a handler. */
+  forType(type: string): Work<Tx> | undefined {
+    if (this.batch !== undefined) return this.batch
+    const handler = this.#settings.handlerFor(type)
+    if (handler === undefined) return OTHER_TYPES[this.#settings.otherTypes]
+    return this.#byHandler.get(handler) ?? this.#add(handler)
+  }
+
+  #add(handler: HandlerOf<HandlerContext<Tx>>): Work<Tx> {
+    const work = readingBodies<Tx>((context, ifNewer, [envelope]) =>
+      envelope === undefined ? undefined : handler(new MessageContext(context, ifNewer, envelope)),
+    )
+    this.#byHandler.set(handler, work)
+    return work
+  }
 }
 
 function readingBodies<Tx>(work: Work<Tx>): Work<Tx> {

@@ -13,7 +13,7 @@ import { randomUUID } from '../../../shared/crypto.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { Attempts } from '../apply/attempt.ts'
 import { Replies } from '../apply/replies.ts'
-import { OTHER_TYPES } from '../apply/work.ts'
+import { OTHER_TYPES, Works } from '../apply/work.ts'
 import type { ConsumerReport } from '../events.ts'
 import { APPLIED, type Disposition, type Finished } from '../fallback/disposition.ts'
 import { Fallback, type NotApplied } from '../fallback/fallback.ts'
@@ -59,6 +59,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   readonly #host: DispatcherHost
   readonly #owner: string = randomUUID()
   readonly #attempts: Attempts<Tx>
+  readonly #works: Works<Tx>
   readonly #fallback: Fallback<Tx>
   readonly #replies: Replies | undefined
   readonly #events: MessageEvents
@@ -80,6 +81,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#store = consumer.store
     this.#host = host
     this.#replies = settings.replies ? new Replies(consumer, settings.source, settings.batch !== undefined) : undefined
+    this.#works = new Works(settings)
     this.#attempts = new Attempts(consumer, settings, this.#replies)
     this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined)
     this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
@@ -161,20 +163,20 @@ export class Dispatcher<Tx> implements ClaimHolder {
   }
 
   #process(envelopes: readonly Envelope[]): void {
-    const { batch } = this.#settings
+    const work = this.#works.batch
     const [first] = envelopes
     if (first === undefined) return
-    if (batch === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first))
-    const host = { attempts: this.#attempts, fallback: this.#fallback, events: this.#events, work: batch.work }
+    if (work === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first))
+    const host = { attempts: this.#attempts, fallback: this.#fallback, events: this.#events, work }
     const dispositions = new Map<Envelope, Disposition>()
     const finish = () => this.#finish(envelopes, (envelope) => dispositions.get(envelope))
     this.#occupySlot(runBatch(host, envelopes, dispositions).then(finish))
   }
 
   #processOne(envelope: Envelope): Promise<void> {
-    const { attemptsMax, batch, workFor } = this.#settings
+    const { attemptsMax } = this.#settings
     if ((envelope.claim?.attempts ?? 0) > attemptsMax) return this.#notApplied(envelope, { kind: 'exhausted' })
-    const work = batch?.work ?? workFor(envelope.message.type)
+    const work = this.#works.forType(envelope.message.type)
     if (work === undefined) return this.#notApplied(envelope, { kind: 'noHandler' })
     if (envelope.expired?.isHeld === true && work !== OTHER_TYPES.ignore)
       return this.#notApplied(envelope, { kind: 'expired' })
