@@ -1,7 +1,9 @@
 /** `once.inbox`: a consumer for a host that delivers the messages. */
 import { createHook } from 'node:async_hooks'
 import { randomBytes } from 'node:crypto'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import pg from 'pg'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import {
   createOnce,
   type Handler,
@@ -11,6 +13,7 @@ import {
   type OnceOptions,
   unprocessable,
 } from '../../../src/index.ts'
+import { migratedDatabase } from '../../support/database.ts'
 import { openScene, type Scene, STORES, wrapped } from '../../support/scenes/inbox.ts'
 
 const BROKEN = new Error('broken')
@@ -207,4 +210,27 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
     await expect(make().receive(paid('a', { orderingKey: Buffer.from('k') as never }))).rejects.toThrow('orderingKey')
     expect(await make().receiveAll([])).toEqual([])
   })
+})
+
+test("a handler's queries on a guarded pool roll back with it, and an erasure finds the waiting message", async () => {
+  const database = await migratedDatabase()
+  const pool = guardedPool(new pg.Pool({ connectionString: database.url, max: 1 }))
+  onTestFinished(() => pool.end().then(() => database.drop()))
+  await pool.query('create table invoices (id text)')
+  const once = createOnce({ store: postgres(pool), quiet: true })
+  const inbox = once.inbox({
+    name: 'billing',
+    whenFailed: 'store',
+    concurrency: 1,
+    async handle({ message }) {
+      await pool.query('insert into invoices values ($1)', [message.id])
+      if (message.id === 'b') throw BROKEN
+    },
+  })
+  const receipts = await inbox.receiveAll([paid('a'), paid('b', { body: { customer: 'ann' } }), paid('a')])
+  expect(outcomes(receipts)).toEqual(['applied', 'waiting', 'duplicate'])
+  expect((await pool.query('select id from invoices')).rows).toEqual([{ id: 'a' }])
+  const messages = { field: 'customer', value: 'ann' }
+  const { left } = await once.admin.erase({ messages }, { actor: 'bob', reason: 'asked' })
+  expect(left).toMatchObject([{ of: 'inbox' }])
 })
