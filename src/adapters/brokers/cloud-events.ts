@@ -55,6 +55,7 @@ export function asCloudEvents(broker: Broker, options: CloudEventsOptions): Brok
   return {
     name: broker.name,
     burstMax: broker.burstMax,
+    refusesAtMostOnce: (message) => broker.refusesAtMostOnce?.(message) ?? false,
     advise: (reason) => broker.advise?.(reason),
     openPublisher(publisherOptions) {
       const publisher = broker.openPublisher(publisherOptions)

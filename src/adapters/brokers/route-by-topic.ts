@@ -49,10 +49,12 @@ export function routeByTopic(routes: Readonly<Record<string, Broker>>, otherwise
     return { broker, label: hasNamesake ? `${broker.name} ${index + 1}: ` : `${broker.name}: ` }
   })
   const bursts = brokers.flatMap(({ burstMax }) => burstMax ?? [])
+  const brokerOf = (topic: string) => byTopic.get(topic) ?? otherwise
   return {
     name: brokers.map(({ name }) => name).join(' and '),
     burstMax: bursts.length === 0 ? undefined : Math.min(...bursts),
-    openPublisher: (options) => new RoutingPublisher(targets, (topic) => byTopic.get(topic) ?? otherwise, options),
+    refusesAtMostOnce: (message) => brokerOf(message.topic).refusesAtMostOnce?.(message) ?? false,
+    openPublisher: (options) => new RoutingPublisher(targets, brokerOf, options),
     advise(reason) {
       const target = targets.find(({ label }) => reason.startsWith(label))
       return target?.broker.advise?.(reason.slice(target.label.length))

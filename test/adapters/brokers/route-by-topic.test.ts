@@ -1,9 +1,10 @@
 /** One relay and two brokers, of which one may be down. */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { routeByTopic } from '../../../src/adapters/brokers/index.ts'
+import { asCloudEvents, routeByTopic } from '../../../src/adapters/brokers/index.ts'
 import type { Broker, ConnectionState, PublishResult } from '../../../src/contracts/broker/contract.ts'
 import { createOnce, type RelayEvent } from '../../../src/index.ts'
 import { type BrokerHarness, brokerConformance } from '../../../tools/conformance/broker/index.ts'
+import { message } from '../../../tools/conformance/broker/scene.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -114,4 +115,11 @@ test('a pattern, a Map and a missing broker are TypeErrors', () => {
   expect(() => routeByTopic(new Map([['a', broker]]) as never, broker)).toThrow('routes takes an object')
   expect(() => routeByTopic({ a: undefined as never }, broker)).toThrow('takes a broker')
   expect(() => routeByTopic({}, undefined as never)).toThrow('otherwise takes a broker')
+})
+
+test('the relay learns through both wrappers which broker refuses a message that is sent at most once', () => {
+  const retrying = named('retrying', memoryBroker(), { refusesAtMostOnce: () => true })
+  const broker = routeByTopic({ canary: asCloudEvents(retrying, { source: '/shop' }) }, memoryBroker())
+  const refuses = (topic: string) => broker.refusesAtMostOnce?.(message(topic, { atMostOnce: true }))
+  expect(['canary', 'other'].map(refuses)).toEqual([true, false])
 })
