@@ -6,6 +6,7 @@ import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
 import { httpMutants } from './http.ts'
 import { joinedMutants } from './joined.ts'
+import { kafkaMutants } from './kafka.ts'
 import { lateMutants } from './late.ts'
 import { leasedMutants } from './leased.ts'
 import { listenerMutants } from './listeners.ts'
@@ -14,8 +15,8 @@ import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
 import { probeMutants } from './probe.ts'
 import { repairMutants } from './repairs.ts'
-import { sqsMutants } from './sqs.ts'
 import { serviceBusMutants } from './service-bus.ts'
+import { sqsMutants } from './sqs.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
 import { webhookMutants } from './webhooks.ts'
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...messageMutants,
   ...brokerKitMutants,
   ...serviceBusMutants,
+  ...kafkaMutants,
   ...consumerMutants,
   ...listenerMutants,
   ...sqsMutants,

@@ -1,18 +1,25 @@
 /** A database, a Kafka topic and a group of their own, with relays and consumers that stop when the test ends. */
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once as eventOf } from 'node:events'
-import type { Message } from 'kafkajs'
-import { Partitioners } from 'kafkajs'
+import { type Kafka, type Message, Partitioners } from 'kafkajs'
 import pg from 'pg'
 import type { TestContext } from 'vitest'
-import { type KafkaTopicOptions, kafka, kafkaTopic } from '../../../src/adapters/brokers/kafka/index.ts'
+import {
+  type KafkaClient,
+  type KafkaTopicOptions,
+  kafka,
+  kafkaTopic,
+} from '../../../src/adapters/brokers/kafka/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import {
+  type Consumer,
   type ConsumerEvent,
   type ConsumerOptions,
   createOnce,
+  type Once,
   type RelayEvent,
   type RelayOptions,
+  type Source,
 } from '../../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
@@ -26,12 +33,51 @@ const WAIT_MS = 110_000
 export interface KafkaSceneOptions extends TopicOptions {
   /** Default: the run's node. */
   readonly brokers?: string[]
+  /** Of relays and consumers. Default: one for `brokers`. */
+  readonly client?: KafkaClient
   readonly withoutTopic?: true
 }
 
-export type KafkaScene = Awaited<ReturnType<typeof kafkaScene>>
+export interface KafkaScene {
+  readonly once: Once<pg.PoolClient>
+  readonly pool: pg.Pool
+  readonly client: KafkaClient
+  /** Always of kafkajs, for looking and for other producers. */
+  readonly plain: Kafka
+  readonly topic: string
+  readonly group: string
+  source(more?: Partial<KafkaTopicOptions>): Source
+  readonly create: () => Promise<string>
+  /** Its error lists the last changes of the connections. */
+  until(what: string, holds: () => boolean | Promise<boolean>): Promise<void>
+  /** In the order of their handlers. */
+  applied(): Promise<{ n: number; key: string | null }[]>
+  /** Of the applied messages, sorted. */
+  numbers(): Promise<number[]>
+  hasApplied(count: number): Promise<void>
+  hasNoLag(): Promise<void>
+  committed(): Promise<number[] | undefined>
+  /** The records that one fetch from the start returns, without the adapter. */
+  offsetsInLog(): Promise<number[]>
+  /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
+  add(count: number, membersOf?: (n: number) => object): Promise<void>
+  produce(messages: Message[], compression?: number): Promise<void>
+  relay(more?: Partial<RelayOptions>): Promise<{ readonly events: RelayEvent[] }>
+  /** Not started. */
+  consumer(
+    more?: Partial<ConsumerOptions<pg.PoolClient>>,
+  ): Consumer & { events: ConsumerEvent[]; count(event: string): number }
+  /** Starts ../processes/kafka-consumer.ts. */
+  process(
+    env: Readonly<Record<string, string>>,
+  ): Promise<{ child: ChildProcess; ended: Promise<unknown>; hasPrinted(line: string): boolean }>
+}
 
-export async function kafkaScene(name: ClientName, context: TestContext, options: KafkaSceneOptions = {}) {
+export async function kafkaScene(
+  name: ClientName,
+  context: TestContext,
+  options: KafkaSceneOptions = {},
+): Promise<KafkaScene> {
   const { brokers = sharedKafka?.brokers ?? [] } = options
   const plain = kafkaClient({ brokers })
   const [topic, group] = [kafkaName('orders'), kafkaName('billing')]
@@ -41,7 +87,7 @@ export async function kafkaScene(name: ClientName, context: TestContext, options
   const pool = new pg.Pool({ connectionString: database.url, max: 12 })
   await pool.query(APPLIED)
   const once = createOnce({ store: postgres(pool), quiet: true })
-  const client = clientOf(name, brokers)
+  const { client = clientOf(name, brokers) } = options
   const endings: (() => unknown)[] = []
   context.onTestFinished(async () => {
     await Promise.all(endings.map(async (end) => await end()))
@@ -49,7 +95,16 @@ export async function kafkaScene(name: ClientName, context: TestContext, options
     await database.drop()
   })
   const source = (more: Partial<KafkaTopicOptions> = {}) => kafkaTopic(client, topic, { group, ...more })
-  const until = (what: string, holds: () => boolean | Promise<boolean>) => eventually(what, holds, WAIT_MS)
+  const diary: string[] = []
+  const note = <Event extends ConsumerEvent | RelayEvent>(events: Event[], event: Event) => {
+    events.push(event)
+    if (event.event === 'state' || event.event === 'disconnected')
+      diary.push(`${Math.round(performance.now())} ${JSON.stringify(event)}`)
+  }
+  const until = (what: string, holds: () => boolean | Promise<boolean>) =>
+    eventually(what, holds, WAIT_MS).catch((cause: unknown) => {
+      throw new Error([what, ...diary.slice(-30)].join('\n'), { cause })
+    })
   const applied = async () =>
     (await pool.query<{ n: number; key: string | null }>('select n, key from applied order by seq')).rows
   let added = 0
@@ -83,8 +138,20 @@ export async function kafkaScene(name: ClientName, context: TestContext, options
         return offsets?.partitions.toSorted((a, b) => a.partition - b.partition).map(({ offset }) => Number(offset))
       }),
 
-    /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
-    async add(count: number, membersOf: (n: number) => object = (n) => ({ orderingKey: `key-${n % 7}` })) {
+    async offsetsInLog(): Promise<number[]> {
+      const consumer = plain.consumer({ groupId: kafkaName('look'), maxWaitTimeInMs: 100 })
+      await consumer.connect()
+      await consumer.subscribe({ topics: [topic], fromBeginning: true })
+      const offsets = await new Promise<number[]>((resolve) => {
+        void consumer.run({
+          eachBatch: async ({ batch }) => resolve(batch.messages.map(({ offset }) => Number(offset))),
+        })
+      })
+      await consumer.disconnect()
+      return offsets
+    },
+
+    async add(count, membersOf = (n) => ({ orderingKey: `key-${n % 7}` })) {
       const numbers = upTo(count).map((index) => added + index)
       added += count
       await once.transaction({ scope: 'orders', key: `k-${added}`, payload: null }, async ({ outbox }) => {
@@ -92,27 +159,26 @@ export async function kafkaScene(name: ClientName, context: TestContext, options
       })
     },
 
-    /** Sends records as another producer would. */
-    async produce(messages: Message[], compression: number = 0) {
+    async produce(messages, compression = 0) {
       const producer = plain.producer({ createPartitioner: Partitioners.DefaultPartitioner })
       await producer.connect()
       await producer.send({ topic, messages, compression })
       await producer.disconnect()
     },
 
-    async relay(more: Partial<RelayOptions> = {}) {
+    async relay(more = {}) {
       const events: RelayEvent[] = []
       const usual = { pollMs: 50, backoff: { minMs: 50, maxMs: 200 }, broker: kafka(client, { topic }) }
-      const relay = once.relay({ ...usual, onEvent: (event) => void events.push(event), ...more })
+      const onEvent = (event: RelayEvent) => note(events, event)
+      const relay = once.relay({ ...usual, onEvent, ...more })
       endings.push(() => relay.stop())
       await relay.start()
-      return Object.assign(relay, { events })
+      return { events }
     },
 
-    /** Not started. */
-    consumer(more: Partial<ConsumerOptions<pg.PoolClient>> = {}) {
+    consumer(more = {}) {
       const events: ConsumerEvent[] = []
-      const onEvent = (event: ConsumerEvent) => void events.push(event)
+      const onEvent = (event: ConsumerEvent) => note(events, event)
       const consumer = once.consumer({
         name: 'billing',
         source: source(),
@@ -128,8 +194,7 @@ export async function kafkaScene(name: ClientName, context: TestContext, options
       })
     },
 
-    /** Starts ../processes/kafka-consumer.ts. */
-    async process(env: Readonly<Record<string, string>> = {}) {
+    async process(env) {
       const own = { DATABASE_URL: database.url, CLIENT: name, BROKERS: brokers.join(), TOPIC: topic, GROUP: group }
       const child = spawn(process.execPath, [await programOf('kafka-consumer.ts')], {
         env: { ...process.env, ...own, ...env },

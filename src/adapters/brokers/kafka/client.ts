@@ -68,7 +68,8 @@ export interface Producer extends Connectable {
 
 /** A member of a consumer group. It never commits by itself, and reports a failure to its session. */
 export interface Member {
-  /** Connects, and resolves at the first assignment. */
+  connect(): Promise<void>
+  /** Resolves at the first assignment. */
   join(): Promise<void>
   commit(positions: Position[]): Promise<void>
   leave(): Promise<void>

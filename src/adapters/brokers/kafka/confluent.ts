@@ -45,6 +45,8 @@ const CACHE_MS = 200
 /** librdkafka only logs an outage. */
 const PROBE_MS = 10_000
 const RECORD_OVERHEAD_BYTES = 1_000
+/** The link tries again, and shows the error in the meantime. */
+const CONNECT_ONCE = { kafkaJS: { retry: { retries: 0 } } }
 
 export function confluentDialect(given: KafkaClient): Dialect {
   const client = given as Confluent
@@ -54,6 +56,7 @@ export function confluentDialect(given: KafkaClient): Dialect {
     producer({ timeoutMs, recordBytesMax }) {
       // librdkafka's own names win over those in `kafkaJS`, also if the user has set either on the `Kafka` object.
       const producer = client.producer({
+        ...CONNECT_ONCE,
         acks: -1,
         // Without it, a batch could overtake one that has failed.
         'enable.idempotence': true,
@@ -80,6 +83,7 @@ function memberOf(client: Confluent, membership: Membership): Member {
   const joining = new Gate()
   let hasJoined = false
   const consumer = client.consumer({
+    ...CONNECT_ONCE,
     'group.id': group,
     'group.protocol': 'classic',
     'session.timeout.ms': sessionTimeoutMs,
@@ -114,8 +118,8 @@ function memberOf(client: Confluent, membership: Membership): Member {
     }
   }
   return {
+    connect: () => consumer.connect(),
     async join() {
-      await consumer.connect()
       await consumer.subscribe({ topics: [...topics] })
       await consumer.run({ eachBatch })
       await joining.until(() => hasJoined, session.signal)

@@ -15,12 +15,36 @@ interface Cluster {
 }
 
 interface Node {
-  fetch(request: unknown): Promise<{ readonly responses: readonly { readonly partitions: readonly Fetched[] }[] }>
+  readonly connectionPool: { send(exchange: { readonly response: Decoder }): Promise<unknown> }
+  fetch(request: FetchRequest): Promise<FetchedAnswer>
+}
+
+interface Decoder {
+  decode(bytes: Buffer): Promise<unknown>
+}
+
+interface FetchRequest {
+  readonly topics: readonly { readonly topic: string; readonly partitions: readonly Wanted[] }[]
+}
+
+interface Wanted {
+  readonly partition: number
+  readonly fetchOffset: string
+  readonly maxBytes: number
+}
+
+interface FetchedAnswer {
+  readonly responses: readonly FetchedTopic[]
+}
+
+interface FetchedTopic {
+  readonly topicName: string
+  readonly partitions: readonly (Fetched & { readonly partition: number; readonly lastStableOffset: string })[]
 }
 
 export interface Fetched {
   abortedTransactions?: readonly { readonly producerId: string; readonly firstOffset: string }[] | null
-  readonly messages: readonly FetchedRecord[]
+  readonly messages: FetchedRecord[]
 }
 
 interface FetchedRecord {
@@ -35,6 +59,10 @@ const LEADER_MOVED: ReadonlySet<number | undefined> = new Set([5, 6, 74, 75])
 const LEADER_PAUSE_MS = 100
 /** The type in the key of a control record, after two bytes of version. */
 const ABORT = 0
+/** A partition also gets no records if others have filled the answer, so most probes find nothing. */
+const PROBE_PAUSE_MS = 1_000
+/** A batch without records: base offset (8 bytes), length (4), ..., distance of the last offset at 23, ..., count (4). */
+const EMPTY_BATCH_BYTES = 61
 
 /** A view of the client whose consumers are mended; the client itself if it has other private members. */
 export function mended<Client extends object>(client: Client): Client {
@@ -60,10 +88,15 @@ function mendCluster(cluster: Cluster): Cluster {
 
 function mendFetch(node: Node, cluster: Cluster): void {
   const fetch = node.fetch.bind(node)
+  let probeAt = 0
   node.fetch = async (request) => {
     try {
       const answer = await fetch(request)
       for (const { partitions } of answer.responses) partitions.forEach(hideAborted)
+      if (performance.now() >= probeAt) {
+        await passEmptyBatches(node, request, answer.responses)
+        probeAt = performance.now() + PROBE_PAUSE_MS
+      }
       return answer
     } catch (error) {
       // kafkajs would rebalance the whole group for each partition that gets another leader.
@@ -93,4 +126,57 @@ export function hideAborted(fetched: Fetched): void {
     if (!record.isControlRecord) record.isControlRecord = inTransaction && aborting.has(producerId)
     else if (record.key?.readInt16BE(2) === ABORT) aborting.delete(producerId)
   }
+}
+
+/**
+ * Compaction can leave a batch without records at the end of a segment. kafkajs does not see it, and asks for the same offset
+ * for ever. A control record in its place moves it on.
+ */
+async function passEmptyBatches(node: Node, request: FetchRequest, topics: readonly FetchedTopic[]): Promise<void> {
+  for (const { topicName: topic, partitions } of topics) {
+    const asked = request.topics.find((one) => one.topic === topic)?.partitions ?? []
+    for (const { partition, messages, lastStableOffset } of partitions) {
+      const wanted = messages.length === 0 ? asked.find((one) => one.partition === partition) : undefined
+      if (wanted === undefined || !(Number(wanted.fetchOffset) < Number(lastStableOffset))) continue
+      // Kafka answers a request for one byte with exactly one batch.
+      const bytes = await rawFetch(node, { ...request, topics: [{ topic, partitions: [{ ...wanted, maxBytes: 1 }] }] })
+      const offset = endOfEmptyBatch(bytes)
+      if (offset === undefined) continue
+      messages.push({
+        offset,
+        key: null,
+        isControlRecord: true,
+        batchContext: { producerId: '', inTransaction: false },
+      })
+    }
+  }
+}
+
+async function rawFetch(node: Node, request: FetchRequest): Promise<Buffer> {
+  let raw: Buffer = Buffer.alloc(0)
+  const send: Node['connectionPool']['send'] = ({ response, ...rest }) => {
+    const decode = (bytes: Buffer) => {
+      raw = bytes
+      return response.decode(bytes)
+    }
+    return node.connectionPool.send({ ...rest, response: { ...response, decode } })
+  }
+  const { fetch } = Object.getPrototypeOf(node) as {
+    fetch: (this: unknown, request: FetchRequest) => Promise<FetchedAnswer>
+  }
+  const connectionPool = Object.create(node.connectionPool, { send: { value: send } }) as unknown
+  const view = Object.create(node, { connectionPool: { value: connectionPool } }) as Node
+  const { responses } = await fetch.call(view, request)
+  return responses[0]?.partitions[0]?.messages.length === 0 ? raw : Buffer.alloc(0)
+}
+
+/** The answer ends with the size of the partition's batches, and the batches. */
+function endOfEmptyBatch(answer: Buffer): string | undefined {
+  const at = answer.length - EMPTY_BATCH_BYTES
+  const isEmptyBatch =
+    at >= 4 &&
+    answer.readInt32BE(at - 4) === EMPTY_BATCH_BYTES &&
+    answer.readInt32BE(at + 8) === EMPTY_BATCH_BYTES - 12 &&
+    answer.readInt32BE(answer.length - 4) === 0
+  return isEmptyBatch ? String(answer.readBigInt64BE(at) + BigInt(answer.readInt32BE(at + 23))) : undefined
 }

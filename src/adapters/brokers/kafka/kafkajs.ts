@@ -106,8 +106,8 @@ function memberOf(client: Kafkajs, membership: Membership): Member {
     }
   }
   return {
+    connect: () => consumer.connect(),
     async join() {
-      await consumer.connect()
       await consumer.subscribe({ topics: [...topics], fromBeginning: true })
       session.signal.throwIfAborted()
       // A `disconnect` before this has resolved would leave a consumer that keeps its partitions.

@@ -44,10 +44,10 @@ const COMMIT_TIMEOUT_MS = 30_000
 const LAST_COMMIT_TIMEOUT_MS = 2_000
 
 export class Reader {
+  readonly member: Member
   readonly #settings: SourceSettings
   readonly #host: ReaderHost
   readonly #session: Session
-  readonly #member: Member
   readonly #partitions = new Map<string, Partition>()
   #isCommitting = false
 
@@ -55,7 +55,7 @@ export class Reader {
     this.#settings = settings
     this.#host = host
     this.#session = session
-    this.#member = settings.dialect.member({
+    this.member = settings.dialect.member({
       ...settings,
       prefetch: host.options.prefetch,
       session,
@@ -65,14 +65,6 @@ export class Reader {
       passed: (position) => this.#pass(position),
     })
     session.signal.addEventListener('abort', () => this.#drop([...this.#partitions.values()]))
-  }
-
-  join(): Promise<void> {
-    return this.#member.join()
-  }
-
-  leave(): Promise<void> {
-    return this.#member.leave()
   }
 
   commitSoon(): void {
@@ -163,7 +155,7 @@ export class Reader {
   async #commit(partitions: readonly Partition[]): Promise<void> {
     const due = partitions.flatMap((one) => (one.due === undefined ? [] : [{ one, offset: one.due }]))
     if (due.length === 0) return
-    await this.#member.commit(
+    await this.member.commit(
       due.map(({ one: { topic, partition }, offset }) => ({ topic, partition, offset: String(offset) })),
     )
     for (const { one, offset } of due) one.committed(offset)

@@ -15,6 +15,7 @@ import { CODES, codeOf, kafkaReason, missingTopic } from './trouble.ts'
 interface Connection {
   readonly producer: Producer
   readonly admin: Admin
+  readonly ended: AbortSignal
   /** Topics that exist. A producer that is given another one fails for all topics (kafkajs), or waits (Confluent). */
   readonly topics: Set<string>
 }
@@ -49,9 +50,9 @@ export function kafkaSender(
     // Kafka's limit counts for a batch as well.
     batchBytesMax: recordBytesMax,
     openTimeoutMs: 30_000,
-    async connect() {
+    async connect(session) {
       const producer = dialect.producer({ timeoutMs, recordBytesMax })
-      const connection = { producer, admin: dialect.admin(), topics: new Set<string>() }
+      const connection = { producer, admin: dialect.admin(), ended: session.signal, topics: new Set<string>() }
       try {
         await producer.connect()
         await connection.admin.connect()
@@ -63,11 +64,17 @@ export function kafkaSender(
     },
     close,
     encode: (message) => encode(message, settings),
-    async send({ producer, admin, topics }, batch, { destination: topic, signal }) {
-      const failure = topics.has(topic) ? undefined : await lookFor(admin, topic)
-      if (failure !== undefined) return batch.map(() => failure)
-      topics.add(topic)
-      return await sendInOrder((records) => producer.send(topic, records), batch, signal)
+    async send(connection, batch, { destination: topic, signal }) {
+      const { producer, admin, topics, ended } = connection
+      try {
+        const failure = topics.has(topic) ? undefined : await lookFor(admin, topic)
+        if (failure !== undefined) return batch.map(() => failure)
+        topics.add(topic)
+        return await sendInOrder((records) => producer.send(topic, records), batch, signal)
+      } finally {
+        // A request of kafkajs that outlives `disconnect` connects again, and its socket would keep the process alive.
+        if (ended.aborted) void close(connection)
+      }
     },
   }
 }

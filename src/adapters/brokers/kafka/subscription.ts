@@ -50,7 +50,7 @@ class KafkaSubscription implements Subscription {
     this.#link = new Link(
       {
         connect: (session) => connect(settings, host, session),
-        close: (reader) => reader.leave(),
+        close: (reader) => reader.member.leave(),
         openTimeoutMs: settings.sessionTimeoutMs + JOIN_MARGIN_MS,
       },
       {
@@ -112,15 +112,14 @@ class KafkaSubscription implements Subscription {
 }
 
 async function connect(settings: SourceSettings, host: ReaderHost, session: Session): Promise<Reader> {
-  let reader: Reader | undefined
+  const reader = new Reader(settings, host, session)
   try {
+    await reader.member.connect()
     await checkTopics(settings, session)
-    session.signal.throwIfAborted()
-    reader = new Reader(settings, host, session)
-    await reader.join()
+    await reader.member.join()
     return reader
   } catch (error) {
-    await reader?.leave().catch(() => {})
+    await reader.member.leave().catch(() => {})
     throw new Error(kafkaReason(error), { cause: error })
   }
 }

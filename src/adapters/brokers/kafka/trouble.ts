@@ -68,6 +68,10 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
     /certificate|SSL routines|TLS|Closed connection/,
     'Check that the brokers run, and that ssl and sasl of the Kafka object fit their listener',
   ],
+  [
+    /transport failure/,
+    "Check brokers, ssl, and the user and password in sasl; Confluent's client names the cause only in its log",
+  ],
 ]
 
 export function advise(reason: string): string | undefined {

@@ -1,0 +1,134 @@
+/** Faults of records and of members. ./claims.ts has a missing topic, a rebalance, a kill and a reset. */
+import { ConfigResourceTypes } from 'kafkajs'
+import { describe, test, vi } from 'vitest'
+import { kafka } from '../../../../src/adapters/brokers/kafka/index.ts'
+import { pause } from '../../../../src/shared/waiting.ts'
+import { Latch } from '../../../support/http/latch.ts'
+import { sharedKafka, withAdmin } from '../../../support/kafka.ts'
+import { clientOf, installedClients } from '../../../support/kafka-clients.ts'
+import { kafkaScene, numbered, overtaken, upTo } from '../../../support/scenes/kafka.ts'
+import { apply, type Handled } from '../../../support/scenes/kafka-handler.ts'
+
+const clients = sharedKafka === undefined ? [] : installedClients()
+
+describe.concurrent.for(clients)('Kafka with %s', (name) => {
+  test.for([
+    ['recordBytesMax', 1_100_000],
+    ['the topic', 200_000],
+  ] as const)('of fifty messages, only the one that is too large for %s is quarantined', async ([, bytes], context) => {
+    const scene = await kafkaScene(name, context, { partitions: 3, config: { 'max.message.bytes': '100000' } })
+    await scene.add(50, (n) => (n === 25 ? { payload: { n, text: 'x'.repeat(bytes) } } : { orderingKey: `k${n % 7}` }))
+    const relay = await scene.relay()
+    await scene.consumer().start()
+    await scene.hasApplied(49)
+    await scene.until('the quarantine', () => relay.events.some(({ event }) => event === 'quarantined'))
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual(upTo(50).toSpliced(25, 1))
+    context.expect(overtaken(await scene.applied())).toEqual([])
+  })
+
+  test('I15: a record that kills its process is quarantined, and no other record is', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(400).map((n) => numbered(n)))
+    const quarantined = async () =>
+      (await scene.pool.query('select message_id from effectively_once.inbox_quarantine')).rows
+    const isDone = async () => (await scene.applied()).length === 399 && (await quarantined()).length > 0
+    for (let deaths = 0; !(await isDone()); deaths += 1) {
+      context.expect(deaths).toBeLessThan(20)
+      const { child } = await scene.process({ KILL_IN: '300' })
+      await scene.until('a death, or the end', async () => child.signalCode !== null || (await isDone()))
+    }
+    context.expect(await quarantined()).toEqual([{ message_id: 'record-300' }])
+    context.expect(await scene.numbers()).toEqual(upTo(400).toSpliced(300, 1))
+  })
+
+  test('a member that was frozen past its session applies nothing twice, and joins again', async (context) => {
+    const scene = await kafkaScene(name, context, { partitions: 2 })
+    const records = (from: number) => upTo(40).map((n) => numbered(from + n, { key: `k${n % 5}` }))
+    await scene.produce(records(0))
+    const frozen = await scene.process({ FREEZE_IN: '10' })
+    await scene.until('the freeze', () => frozen.hasPrinted('frozen'))
+    const other = scene.consumer()
+    await other.start()
+    await scene.until('the other member works', () => other.count('applied') > 0)
+    frozen.child.kill('SIGCONT')
+    await scene.hasApplied(40)
+    await other.stop()
+    await scene.produce(records(40))
+    await scene.hasApplied(80)
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual(upTo(80))
+    context.expect(overtaken(await scene.applied())).toEqual([])
+  })
+
+  test('a member stays in its group while its handlers take longer than the session', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(20).map((n) => numbered(n)))
+    const slow = new Latch()
+    const handle = (handled: Handled) => slow.wait().then(() => apply(handled))
+    const consumer = scene.consumer({ source: scene.source({ sessionTimeoutMs: 6_000 }), handle, concurrency: 1 })
+    await consumer.start()
+    await slow.reached
+    await pause(15_000)
+    slow.open()
+    await scene.hasNoLag()
+    context.expect([consumer.count('applied'), consumer.count('lost')]).toEqual([20, 0])
+  })
+
+  test('a topic that is deleted and created again is read from its start', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.add(20)
+    await scene.relay()
+    await scene.consumer().start()
+    await scene.hasApplied(20)
+    await scene.hasNoLag()
+    await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+    await vi.waitFor(scene.create, { timeout: 60_000 })
+    await scene.add(5)
+    await scene.hasApplied(25)
+    context.expect(await scene.numbers()).toEqual(upTo(25))
+  })
+
+  test('a compacted topic is read across its gaps, also if a segment ends without records', async (context) => {
+    const scene = await kafkaScene(name, context, { config: { 'segment.ms': '1' } })
+    await scene.produce([numbered(100, { key: 'a' }), numbered(0, { key: 'b' }), numbered(1, { key: 'a' })])
+    // The cleaner removes the aborted record and keeps its empty batch. The marker is in the next segment.
+    const producer = scene.plain.producer({ transactionalId: scene.topic })
+    await producer.connect()
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: scene.topic, messages: [numbered(101, { key: 'c' })] })
+    await transaction.abort()
+    await producer.disconnect()
+    await scene.until('the marker', async () => (await scene.source().depth?.(context.signal))?.lag === 5)
+    const configEntries = [{ name: 'cleanup.policy', value: 'compact' }]
+    const resources = [{ type: ConfigResourceTypes.TOPIC, name: scene.topic, configEntries }]
+    await withAdmin(scene.plain, (admin) => admin.alterConfigs({ validateOnly: false, resources }))
+    await scene.until('the compaction', async () => (await scene.offsetsInLog())[0] === 1)
+    await scene.produce([numbered(2, { key: 'd' })])
+    await scene.consumer().start()
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual([0, 1, 2])
+  })
+
+  test('a message without a key for a compacted topic is quarantined, and the others are sent', async (context) => {
+    const scene = await kafkaScene(name, context, { config: { 'cleanup.policy': 'compact' } })
+    await scene.add(5, (n) => (n === 2 ? {} : { orderingKey: `k${n}` }))
+    const relay = await scene.relay()
+    await scene.consumer().start()
+    await scene.until('the quarantine', () => relay.events.some(({ event }) => event === 'quarantined'))
+    await scene.hasApplied(4)
+    context.expect(await scene.numbers()).toEqual([0, 1, 3, 4])
+  })
+})
+
+test.skipIf(clients.length < 2)('kafkajs names a compression that it lacks, and skips no record', async (context) => {
+  const scene = await kafkaScene('kafkajs', context)
+  const zstd = clientOf('confluent', sharedKafka?.brokers ?? [], undefined, { 'compression.codec': 'zstd' })
+  await scene.add(50)
+  await scene.relay({ broker: kafka(zstd, { topic: scene.topic }) })
+  const consumer = scene.consumer()
+  await consumer.start()
+  await scene.until('the reason', () => /ZSTD compression not implemented/.test(consumer.health().reason ?? ''))
+  context.expect(scene.source().advise?.(consumer.health().reason ?? '')).toContain('CompressionCodecs')
+  context.expect(await scene.committed()).toEqual([-1])
+})
