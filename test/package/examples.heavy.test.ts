@@ -5,13 +5,14 @@ import { freePort } from '../../tools/services/postgres.ts'
 import { type RedisService, startRedis } from '../../tools/services/redis.ts'
 import { createDatabase } from '../support/database.ts'
 import { needsBroker, type Program, programs, runExample } from '../support/example.ts'
+import { sharedKafka } from '../support/kafka.ts'
 import { amqpUrl } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
 
 // One program uses the processor while the other one waits.
 vi.setConfig({ maxConcurrency: 2 })
 
-const brokers = amqpUrl !== null && canStartRedis
+const brokers = amqpUrl !== null && canStartRedis && sharedKafka !== undefined
 
 let redis: RedisService | undefined
 beforeAll(async () => {
@@ -25,6 +26,7 @@ async function run(file: string): Promise<string> {
     return await runExample(file, {
       DATABASE_URL: database.url,
       AMQP_URL: amqpUrl ?? '',
+      KAFKA_BROKERS: sharedKafka?.brokers.join() ?? '',
       REDIS_URL: redis?.url ?? '',
       PORT: String(await freePort()),
     })

@@ -8,7 +8,7 @@ const run = promisify(execFile)
 
 /** Whether an example needs more than PostgreSQL. */
 export function needsBroker(code: string): boolean {
-  return code.includes('AMQP_URL') || code.includes('REDIS_URL')
+  return ['AMQP_URL', 'REDIS_URL', 'KAFKA_BROKERS'].some((name) => code.includes(name))
 }
 
 /** Runs an example and returns its output. */
