@@ -22,7 +22,7 @@ import { OUTCOME_BYTES_MAX } from './domain/operation/outcome.ts'
 import { Runs } from './domain/operation/runs.ts'
 import { runStatement } from './domain/operation/statement.ts'
 import { runTransaction } from './domain/operation/transaction.ts'
-import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES } from './domain/outbox/options.ts'
+import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES, refuseWithDebezium } from './domain/outbox/options.ts'
 import { createRelay } from './domain/relay/create-relay.ts'
 import { type HorizonOptions, Horizons } from './domain/retention/horizon.ts'
 import { createScheduler } from './domain/schedule/index.ts'
@@ -137,13 +137,15 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
     chunk: async (chunkOptions, work) => await (await chunks.get()).runChunk(engine, chunkOptions, work),
     checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
-    relay: (relayOptions) =>
-      unstarted.follow(
+    relay(relayOptions) {
+      refuseWithDebezium(engine.outboxLimits, 'once.relay')
+      return unstarted.follow(
         createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, async () =>
           (await import('./domain/listener/routing.ts')).relayRouting(engine),
         ),
         followUp.outbox,
-      ),
+      )
+    },
     listen: (...given) =>
       inBackground(async () => await unstarted.after((await listening.get()).listen(engine, wakes, ...given))),
     consumer: (consumerOptions) =>
@@ -178,6 +180,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
   }
   const limits = outboxLimits(outbox)
+  if (encryption !== undefined) refuseWithDebezium(limits, 'encryption')
   // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
   const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
   const reporter = new Reporter({ onEvent: listener, quiet }, () => given.shortage?.())
@@ -188,7 +191,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
   const afterCommit = () => {
     followUp.outbox.added()
-    store.outbox.bell.ring()
+    if (limits.readBy === 'relay') store.outbox.bell.ring()
   }
   return {
     store,

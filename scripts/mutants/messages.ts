@@ -52,6 +52,14 @@ export const messageMutants: readonly Mutant[] = [
       outbox('R27: rows are read lowest seq first, without those in flight'),
     ],
   }),
+  ...inFile('src/adapters/stores/postgres/outbox/captured.sql', {
+    'captured-rows-found-by-a-scan': [
+      "as place, pg_catalog.set_config('enable_seqscan', 'off', true)",
+      'as place',
+      'test/domain/outbox/debezium.test.ts',
+      'writers under SERIALIZABLE do not fail each other, and keep their settings',
+    ],
+  }),
   ...inFile('src/adapters/stores/postgres/outbox/lanes.sql', {
     'lane-taken-without-expiry': [
       '(lane.lease_until is null or lane.lease_until < pg_catalog.clock_timestamp())',

@@ -18,6 +18,12 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
   kafka: { install: () => fromMaven('kafka', [...ofKafka('kafka_2.13', 'kafka-tools'), ...LOG4J]) },
   confluent: { install: installConfluent, isForRelease: true },
 
+  /** Only the plug-in: Kafka Connect is among the jars of `kafka`. */
+  debezium: {
+    install: () => fromMaven('debezium', ['io.debezium:debezium-connector-postgres:3.7.1.Final']),
+    isForRelease: true,
+  },
+
   moto: { install: () => fromConda('moto=5.1.22', 'flask', 'flask-cors') },
 }
 

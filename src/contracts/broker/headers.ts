@@ -15,6 +15,8 @@ export const CREATED_AT_HEADER = 'eo-created-at'
 export const ID_HEADER = 'eo-id'
 export const TOPIC_HEADER = 'eo-topic'
 export const CONTENT_TYPE_HEADER = 'content-type'
+/** Debezium can only copy a column, so the user's headers arrive as one JSON object. */
+const PACKED_HEADER = 'eo-headers'
 
 /** What the broker itself says about a delivery. `topic` is used for a message of another sender. */
 export type Native = Pick<Delivery, 'body' | 'headers' | 'source' | 'topic' | 'redelivered'> & {
@@ -23,12 +25,13 @@ export type Native = Pick<Delivery, 'body' | 'headers' | 'source' | 'topic' | 'r
 
 /** Our headers win over the broker's own fields, because tools that move a message keep only the headers. */
 export function deliveryOf(native: Native): Delivery {
-  const text = (name: string) => headerText(native.headers[name])
+  const headers = native.headers[PACKED_HEADER] === undefined ? native.headers : unpacked(native.headers)
+  const text = (name: string) => headerText(headers[name])
   const topic = text(TOPIC_HEADER)
   const createdAtMs = Number(text(CREATED_AT_HEADER))
   return {
     body: native.body,
-    headers: native.headers,
+    headers,
     source: native.source,
     redelivered: native.redelivered,
     deliveryCount: native.deliveryCount,
@@ -56,4 +59,17 @@ export function headerText(value: unknown): string | undefined {
       ? Buffer.from(last.buffer, last.byteOffset, last.length).toString()
       : last
   return typeof text === 'string' && text !== '' ? text : undefined
+}
+
+/** As from a relay, the content type of the message replaces a header of that name. An unreadable header stays as it is. */
+function unpacked(headers: Delivery['headers']): Delivery['headers'] {
+  const { [PACKED_HEADER]: packed, ...others } = headers
+  try {
+    const own: unknown = JSON.parse(headerText(packed) ?? '')
+    if (typeof own !== 'object' || own === null || Array.isArray(own)) return headers
+    const contentType = others[CONTENT_TYPE_HEADER]
+    return { ...others, ...own, ...(contentType !== undefined && { [CONTENT_TYPE_HEADER]: contentType }) }
+  } catch {
+    return headers
+  }
 }

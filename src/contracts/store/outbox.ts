@@ -28,6 +28,8 @@ export interface OutboxRow {
   readonly contentType: string
   /** JSON object of string headers. */
   readonly headers: string
+  /** Set on all rows of a transaction or on none: they are read from the log, so the store deletes them at once. */
+  readonly isCaptured?: true | undefined
 }
 
 /** A row as the relay reads it. Nothing is parsed yet: a row that cannot be decoded must not stop the others (B45). */

@@ -12,6 +12,7 @@ import { pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { DrainOptions } from '../job/worker/options.ts'
 import type { Engine } from '../operation/engine.ts'
+import { refuseWithDebezium } from '../outbox/options.ts'
 import { relaySettings } from '../relay/options.ts'
 import { type Relay, RunningRelay } from '../relay/relay.ts'
 import { inBackground } from '../transaction/running.ts'
@@ -32,6 +33,7 @@ export async function listen<Tx>(
   listeners: Readonly<Record<string, Listener<Tx>>>,
   options: ListenOptions = {},
 ): Promise<Listeners> {
+  refuseWithDebezium(engine.outboxLimits, 'once.listen')
   const isRecord = typeof listeners === 'object' && listeners !== null && !Array.isArray(listeners)
   if (!isRecord || Object.keys(listeners).length === 0) {
     throw new TypeError('once.listen takes at least one listener by name, such as { mail: { topics, handle } }')

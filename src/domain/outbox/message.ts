@@ -11,7 +11,7 @@ import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { choiceOption, describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { isPlain, jsonPayload } from './json-payload.ts'
-import type { OutboxLimits } from './options.ts'
+import { type OutboxLimits, refuseWithDebezium } from './options.ts'
 
 /** A message to publish after the transaction has committed. */
 export interface Message {
@@ -85,12 +85,14 @@ export function toRow(message: Message, limits: OutboxLimits): OutboxRow {
   const isOnce = choiceOption('message.delivery', message.delivery, DELIVERIES, 'at-least-once') === 'at-most-once'
   if (isOnce && orderingKey !== null) throw new TypeError('a message that is sent at most once takes no orderingKey')
   const { text, encoding, contentType, bytes } = body(message)
+  if (isOnce) refuseWithDebezium(limits, 'message.delivery "at-most-once"')
+  if (encoding === 'base64') refuseWithDebezium(limits, 'a message.payload of bytes')
   if (bytes > limits.payloadBytesMax) {
     throw new TypeError(
       `message.payload of topic "${topic}" has ${bytes} bytes, more than ${limits.payloadBytesMax} (outbox.payloadBytesMax)`,
     )
   }
-  return {
+  const row: OutboxRow = {
     id,
     lane: laneOf(orderingKey ?? id, limits.lanes),
     topic,
@@ -100,6 +102,7 @@ export function toRow(message: Message, limits: OutboxLimits): OutboxRow {
     contentType,
     headers: withReplyHeaders(headersText(message.headers), message),
   }
+  return limits.readBy === 'debezium' ? { ...row, isCaptured: true } : row
 }
 
 /** Lane of a key: FNV-1a over its UTF-8 bytes, so that any program can compute it. */

@@ -4,17 +4,25 @@
  * @module
  */
 
-import { integer, OptionTable, type Settings } from '../../shared/option-table.ts'
+import { choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 
 /** Lanes and limits of messages. */
 export interface OutboxOptions {
+  /**
+   * `debezium` deletes each message in its own transaction, so only the database's log has it. Relays, listeners,
+   * encryption, bytes and at-most-once messages are then refused. Default `relay`.
+   */
+  readonly readBy?: 'relay' | 'debezium' | undefined
   /**
    * Number of lanes. Messages with the same ordering key are in the same lane, and one relay at a time publishes a lane
    * in order. More lanes let several relays work in parallel. Change this only when no messages are pending, otherwise
    * messages of one key may be published in the wrong order. Default 1; 1 to 256.
    */
   readonly lanes?: number | undefined
-  /** Largest payload of a message, bytes. Default 8 MiB; 1 to 128 MiB. Brokers have their own limits. */
+  /**
+   * Largest payload of a message, bytes. Default 8 MiB; 1 to 128 MiB. Brokers have their own limits, so the default for
+   * Debezium is 900,000.
+   */
   readonly payloadBytesMax?: number | undefined
   /** Largest number of messages in one transaction. Default 10_000; 1 to 1_000_000. */
   readonly messagesMax?: number | undefined
@@ -28,8 +36,11 @@ const MIB = 1_048_576
 export const PAYLOAD_BYTES: { readonly default: number; readonly max: number } = { default: 8 * MIB, max: 128 * MIB }
 
 export const OUTBOX_OPTIONS: OptionTable<OutboxOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  readBy: choice(['relay', 'debezium'], 'relay'),
   lanes: integer(1, 256, 1),
-  payloadBytesMax: integer(1, PAYLOAD_BYTES.max, PAYLOAD_BYTES.default),
+  // A record above Kafka's usual limit of 1 MiB would stop the connector. Headers need room too.
+  payloadBytesMax: ({ readBy }) =>
+    integer(1, PAYLOAD_BYTES.max, readBy === 'debezium' ? 900_000 : PAYLOAD_BYTES.default),
   messagesMax: integer(1, 1_000_000, 10_000),
   bytesMax: integer(1, 512 * MIB, 64 * MIB),
 }))
@@ -38,4 +49,9 @@ export type OutboxLimits = Settings<OutboxOptions>
 
 export function outboxLimits(options: OutboxOptions = {}): OutboxLimits {
   return OUTBOX_OPTIONS.read('outbox', options, 'outbox.')
+}
+
+/** @throws {TypeError} if Debezium reads the outbox, because `feature` needs a relay. */
+export function refuseWithDebezium({ readBy }: OutboxLimits, feature: string): void {
+  if (readBy === 'debezium') throw new TypeError(`${feature} cannot be used with outbox.readBy "debezium"`)
 }

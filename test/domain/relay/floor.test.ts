@@ -9,7 +9,7 @@ import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { FULL_READ_MS, RISE_MIN } from '../../../src/domain/relay/floor.ts'
 import { overlaid } from '../../../src/shared/overlaid.ts'
-import { floorOf } from '../../support/scenes/floor.ts'
+import { type FloorScene, floorOf } from '../../support/scenes/floor.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
 
 let bench: Bench
@@ -34,7 +34,7 @@ async function begin(statement = 'begin'): Promise<pg.PoolClient> {
   return client
 }
 
-async function expectAtTop(lane: Awaited<ReturnType<typeof openLane>>): Promise<void> {
+async function expectAtTop(lane: FloorScene): Promise<void> {
   const { floor, last } = await lane.climb()
   expect(floor).toBe(last + 1)
 }

@@ -1,14 +1,27 @@
 /** A lane's floor that a test moves by hand. */
 import { randomUUID } from 'node:crypto'
-import type { OutboxStore } from '../../../src/contracts/store/outbox.ts'
+import type { LaneLease, NextRead, OutboxStore, PendingRow } from '../../../src/contracts/store/outbox.ts'
 import { Floor } from '../../../src/domain/relay/floor.ts'
 import { overlaid } from '../../../src/shared/overlaid.ts'
 
 const LEASE_MS = 600_000
 const SETTLED = { history: false, progress: true }
 
+export interface FloorScene {
+  readonly floor: Floor
+  readonly lease: LaneLease
+  readonly reading: NextRead
+  read(): Promise<readonly PendingRow[]>
+  readAfterSettling(): Promise<readonly PendingRow[]>
+  payloads(): Promise<string[]>
+  /** Quarantines all pending rows, and returns their ids. */
+  quarantine(): Promise<string[]>
+  /** Publishes messages until the floor is as high as it can be. Returns that floor, and the last seq. */
+  climb(): Promise<{ floor: number | undefined; last: number }>
+}
+
 /** @param commit - Commits one message to lane 0. */
-export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>) {
+export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>): Promise<FloorScene> {
   const acquired = await store.acquire(0, randomUUID(), LEASE_MS)
   if (acquired.kind !== 'acquired') throw new Error(`the lane is ${acquired.kind}`)
   const { lease } = acquired
@@ -28,15 +41,13 @@ export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>
     reading,
     read,
     payloads: async () => (await read()).map(({ payload }) => payload),
-    /** Quarantines all pending rows, and returns their ids. */
     async quarantine() {
       const rows = await read()
       const failures = rows.map(({ seq }) => ({ seq, reason: 'invalid' as const, error: 'too large', stopsKey: false }))
       await store.quarantine(lease, LEASE_MS, failures)
       return rows.map(({ id }) => id)
     },
-    /** Publishes messages until the floor is as high as it can be. Returns that floor, and the last seq. */
-    async climb(): Promise<{ floor: number | undefined; last: number }> {
+    async climb() {
       let last = 0
       for (let round = 0; round < 3; round++) {
         await commit()

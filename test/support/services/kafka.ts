@@ -24,7 +24,7 @@ const START_MS = 300_000
 /** ApiVersions, version 0. A node answers only after the controller has let it in. */
 const GREETING = '\x00\x00\x00\x0a\x00\x12\x00\x00\x00\x00\x00\x01\x00\x00'
 /** The shell leads a process group. It ends the group when Java ends or when the pipe from this process closes. */
-const GROUP_SCRIPT = '{ trap : TERM; "$@" </dev/null; kill -KILL 0; } & trap "" TERM; read -r _; kill -KILL 0'
+export const GROUP_SCRIPT = '{ trap : TERM; "$@" </dev/null; kill -KILL 0; } & trap "" TERM; read -r _; kill -KILL 0'
 
 export interface KafkaAddresses {
   /** Without a login, as `127.0.0.1:PORT`. */

@@ -60,7 +60,7 @@ export interface MemoryAudit extends Act {
 
 export class MemoryOutbox implements OutboxStore {
   readonly bell: LocalBell = new LocalBell()
-  /** Settled rows, for relays that keep a history. */
+  /** Settled rows, for relays that keep a history, and the rows for Debezium. */
   readonly history: (PendingRow & { readonly publishedAtMs: number })[] = []
   readonly audit: MemoryAudit[] = []
   readonly ownership: MemoryLanes
@@ -91,7 +91,9 @@ export class MemoryOutbox implements OutboxStore {
     return (rows) => {
       this.#writers.delete(first)
       for (const [index, row] of rows.entries()) {
-        this.#pending.set(first + index, { ...row, seq: first + index, createdAtMs: this.#now() })
+        const stored = { ...row, seq: first + index, createdAtMs: this.#now() }
+        if (row.isCaptured) this.#keep(stored, true)
+        else this.#pending.set(stored.seq, stored)
       }
     }
   }

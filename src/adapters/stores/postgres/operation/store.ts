@@ -36,7 +36,7 @@ import { repeated } from '../connection/run.ts'
 import { type PostgresSettings, withoutName } from '../connection/settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
 import { libraryClient } from '../libraries/transaction.ts'
-import { outboxInsert } from '../outbox/insert.ts'
+import { writeOutbox } from '../outbox/insert.ts'
 import { PostgresRetention } from '../retention/batch.ts'
 import { failureOf } from '../transaction/failure.ts'
 import { type PostgresGuard, PostgresTransaction, type Question } from '../transaction/transaction.ts'
@@ -206,8 +206,8 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
       // A ROLLBACK may be waiting in the driver's queue. Both statements would then commit by themselves, each
       // with an id of its own (B43).
       const { rows: ids } = await tx.query(owned(this.#sql.transactionId()))
-      const insert = outboxInsert(this.#settings.schema, rows, String(ids[0]?.['xid']))
-      if ((await tx.query(withoutName(insert))).rowCount === rows.length) return
+      const written = await writeOutbox(tx, this.#settings.schema, rows, String(ids[0]?.['xid']))
+      if (written.rowCount === rows.length) return
       throw new OnceError('NOT_A_TRANSACTION', 'The transaction ended before the messages were added')
     } catch (error) {
       throw inYourTransaction(error, 'adding messages', this.#settings)

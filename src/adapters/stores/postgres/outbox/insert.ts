@@ -1,14 +1,37 @@
 /**
- * Outbox insert: all messages of one work as one statement of ./insert.sql.
+ * Outbox insert: all messages of one work as one statement of ./insert.sql, or as the two of ./captured.sql.
  *
  * @module
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
-import type { PgStatement } from '../connection/handle.ts'
-import { type Statements, statements } from './insert.sql.ts'
+import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
+import { owned } from '../connection/own-types.ts'
+import { withoutName } from '../connection/settings.ts'
+import * as capturedSql from './captured.sql.ts'
+import * as insertSql from './insert.sql.ts'
 
-const bySchema = new Map<string, Statements>()
+const bySchema = new Map<string, insertSql.Statements & capturedSql.Statements>()
+
+/** The insert, and for captured rows their delete, to be sent as one batch. */
+export function outboxWrites(schema: string, rows: readonly OutboxRow[], transactionId: string | null): PgStatement[] {
+  if (rows[0]?.isCaptured !== true) return [outboxInsert(schema, rows, transactionId)]
+  const sql = sqlOf(schema)
+  return [sql.insertCaptured(columnsOf(rows, transactionId)), sql.deleteCaptured({ places: null })]
+}
+
+/** The same in the caller's transaction. The result counts the rows. */
+export async function writeOutbox(
+  tx: PgClient,
+  schema: string,
+  rows: readonly OutboxRow[],
+  transactionId: string,
+): Promise<PgResult> {
+  if (rows[0]?.isCaptured !== true) return await tx.query(withoutName(outboxInsert(schema, rows, transactionId)))
+  const sql = sqlOf(schema)
+  const inserted = await tx.query(owned(sql.insertPlaced(columnsOf(rows, transactionId))))
+  return await tx.query(withoutName(sql.deleteCaptured({ places: inserted.rows.map((row) => row['place']) })))
+}
 
 /**
  * Inserts `rows` (at least one) in their order. `schema` is the quoted identifier.
@@ -16,17 +39,24 @@ const bySchema = new Map<string, Statements>()
  * @param transactionId - Outside this transaction nothing is inserted. Null if BEGIN travels in the same batch.
  */
 export function outboxInsert(schema: string, rows: readonly OutboxRow[], transactionId: string | null): PgStatement {
+  const sql = sqlOf(schema)
+  const only = rows.length === 1 ? rows[0] : undefined
+  if (only === undefined) return sql.insert(columnsOf(rows, transactionId))
+  const { lane, id, topic, orderingKey, payload, encoding, contentType, headers } = only
+  return sql.insertOne({ lane, id, topic, orderingKey, payload, encoding, contentType, headers, transactionId })
+}
+
+function sqlOf(schema: string): insertSql.Statements & capturedSql.Statements {
   let sql = bySchema.get(schema)
   if (sql === undefined) {
-    sql = statements(schema)
+    sql = { ...insertSql.statements(schema), ...capturedSql.statements(schema) }
     bySchema.set(schema, sql)
   }
-  const only = rows.length === 1 ? rows[0] : undefined
-  if (only !== undefined) {
-    const { lane, id, topic, orderingKey, payload, encoding, contentType, headers } = only
-    return sql.insertOne({ lane, id, topic, orderingKey, payload, encoding, contentType, headers, transactionId })
-  }
-  return sql.insert({
+  return sql
+}
+
+function columnsOf(rows: readonly OutboxRow[], transactionId: string | null) {
+  return {
     lanes: rows.map((row) => row.lane),
     ids: rows.map((row) => row.id),
     topics: rows.map((row) => row.topic),
@@ -36,5 +66,5 @@ export function outboxInsert(schema: string, rows: readonly OutboxRow[], transac
     contentTypes: rows.map((row) => row.contentType),
     headers: rows.map((row) => row.headers),
     transactionId,
-  })
+  }
 }

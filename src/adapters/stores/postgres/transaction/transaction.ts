@@ -20,7 +20,7 @@ import type { Connections } from '../connection/connections.ts'
 import { insideAnother, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import { outboxInsert } from '../outbox/insert.ts'
+import { outboxWrites } from '../outbox/insert.ts'
 import { failureOf } from './failure.ts'
 import { type CommitResult, GatedTransaction } from './gated-transaction.ts'
 import { type Statements, statements } from './transaction.sql.ts'
@@ -176,13 +176,13 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     const { schema } = this.#settings
     const last = this.#guard.record(record, transactionId)
     if (transactionId === undefined) {
-      if (outbox.length > 0) last.push(outboxInsert(schema, outbox, null))
+      if (outbox.length > 0) last.push(...outboxWrites(schema, outbox, null))
       if (last.length === 0) return this.rollback().then(() => 'committed')
       return this.#gated.commit(last).then((result) => this.#endOf(result))
     }
     // A record checks that the transaction is still ours. Without one the tags of the answers show it, or else the seal.
     if (last.length === 0 && !this.#gated.isIntact) last.push(sqlOf(this.#settings).seal({ transactionId }))
-    if (outbox.length > 0) last.push(outboxInsert(schema, outbox, transactionId))
+    if (outbox.length > 0) last.push(...outboxWrites(schema, outbox, transactionId))
     return this.#gated.commit(last).then((result) => this.#endOf(result))
   }
 

@@ -1,0 +1,57 @@
+-- Rows for Debezium: inserted and deleted in one transaction, so that only the log has them. A statement cannot delete the
+-- rows that it inserts, so a second one does.
+--
+-- They are deleted by place, which reads no other row: under SERIALIZABLE, a scan would make concurrent writers fail each
+-- other. The table is often empty, and the planner would then choose a scan and keep that plan while dead rows pile up.
+
+-- name: outbox.insert_captured
+-- Like `outbox.insert`. Leaves the places of the rows in a setting, for the delete in the same batch. Returns no row if it
+-- inserts none.
+with inserted as (
+  insert into :schema.outbox (lane, id, topic, ordering_key, payload, encoding, content_type, headers)
+  select lane, id, topic, ordering_key, payload, encoding, content_type, headers
+  from rows from (
+    pg_catalog.unnest(:lanes::smallint[]),
+    pg_catalog.unnest(:ids::uuid[]),
+    pg_catalog.unnest(:topics::text[]),
+    pg_catalog.unnest(:orderingKeys::text[]),
+    pg_catalog.unnest(:payloads::text[]),
+    pg_catalog.unnest(:encodings::text[]),
+    pg_catalog.unnest(:contentTypes::text[]),
+    pg_catalog.unnest(:headers::text[])
+  ) with ordinality as message (lane, id, topic, ordering_key, payload, encoding, content_type, headers, position)
+  where :transactionId::xid8 is null or :transactionId::xid8 = pg_catalog.pg_current_xact_id_if_assigned()
+  order by position
+  returning ctid as place
+)
+select pg_catalog.set_config('effectively_once.captured', pg_catalog.array_agg(place)::text, true) is null,
+  pg_catalog.set_config('enable_seqscan', 'off', true)
+from inserted
+having pg_catalog.count(*) > 0;
+
+-- name: outbox.insert_placed
+-- prepared: no
+-- For the caller's own transaction, where concurrent calls would overwrite each other's setting.
+insert into :schema.outbox (lane, id, topic, ordering_key, payload, encoding, content_type, headers)
+select lane, id, topic, ordering_key, payload, encoding, content_type, headers
+from rows from (
+  pg_catalog.unnest(:lanes::smallint[]),
+  pg_catalog.unnest(:ids::uuid[]),
+  pg_catalog.unnest(:topics::text[]),
+  pg_catalog.unnest(:orderingKeys::text[]),
+  pg_catalog.unnest(:payloads::text[]),
+  pg_catalog.unnest(:encodings::text[]),
+  pg_catalog.unnest(:contentTypes::text[]),
+  pg_catalog.unnest(:headers::text[])
+) with ordinality as message (lane, id, topic, ordering_key, payload, encoding, content_type, headers, position)
+where :transactionId::xid8 is null or :transactionId::xid8 = pg_catalog.pg_current_xact_id_if_assigned()
+order by position
+returning ctid::text as place, pg_catalog.set_config('enable_seqscan', 'off', true);
+
+-- name: outbox.delete_captured
+-- `places` is null if the insert travels in the same batch. Also gives the planner its default back.
+delete from :schema.outbox
+where ctid = any(
+  coalesce(:places::text[], nullif(pg_catalog.current_setting('effectively_once.captured', true), '')::text[])::pg_catalog.tid[]
+)
+returning pg_catalog.set_config('enable_seqscan', null, true);
