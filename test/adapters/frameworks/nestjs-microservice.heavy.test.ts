@@ -14,7 +14,7 @@ import { amqpUrl, connect, eventually, uniqueName } from '../../support/rabbitmq
 /** Nest reconnects through the package amqp-connection-manager. In its place this server gets one open channel. */
 function serverOn(channel: amqp.Channel, options: object): ServerRMQ {
   const manager = Object.assign(new EventEmitter(), {
-    createChannel({ setup }: { setup(channel: amqp.Channel): unknown }) {
+    createChannel({ setup }: { setup: (channel: amqp.Channel) => unknown }) {
       setup(channel)
       return channel
     },

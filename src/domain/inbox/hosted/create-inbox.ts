@@ -11,12 +11,12 @@ import type { ConsumerHost } from '../options.ts'
 import { CONSUMER_OPTIONS, checkedSettings, type Unset } from '../settings.ts'
 import type { Inbox, InboxOptions } from './options.ts'
 
+const OF_SUBSCRIPTION = ['source', 'replies', 'prefetch', 'whenMismatch', 'stopTimeoutMs']
+
 export const INBOX_OPTIONS: OptionTable<InboxOptions<unknown>, Unset> = /* @__PURE__ */ new OptionTable(() => {
-  const { source, replies, prefetch, whenMismatch, stopTimeoutMs, ...rows } = CONSUMER_OPTIONS.rows()
-  return {
-    ...(rows as Omit<ReturnType<typeof INBOX_OPTIONS.rows>, 'whenFailed'>),
-    whenFailed: choice(['throw', 'store'], 'throw'),
-  }
+  const shared = Object.entries(CONSUMER_OPTIONS.rows()).filter(([name]) => !OF_SUBSCRIPTION.includes(name))
+  const rows = Object.fromEntries(shared) as ReturnType<typeof INBOX_OPTIONS.rows>
+  return { ...rows, whenFailed: choice(['throw', 'store'], 'throw') }
 })
 
 /** The host delivers the messages. */
