@@ -207,6 +207,8 @@ class PullSubscription<Connection, Handle> implements Subscription {
       const received = await within('no end of a receive', receiving(), limitMs, session.signal)
       this.#hasBacklog = received?.length === count
       for (const one of received ?? []) if (!session.signal.aborted) this.#hold(one)
+      // The last receive can get a message that this subscription has just released for another one.
+      if (this.#held.flow === 'stopped') this.release((received ?? []).map(({ delivery }) => delivery))
       if (received?.length === 0 && !session.signal.aborted) {
         this.#link.healthy()
         const restMs = startedAt + EMPTY_RECEIVE_MS - performance.now()

@@ -135,6 +135,13 @@ test('a receive that hangs is aborted and repeated; if it ignores the abort, the
   expect([closed, lost]).toEqual([[1], ['a']])
 })
 
+test('a message that arrives after the stop is released at once', async () => {
+  const { subscription, deliver, deliveries, asked } = await subscribed()
+  await subscription.stop()
+  await deliver('a')
+  expect([asked(), deliveries]).toEqual([['release a'], []])
+})
+
 test('close sends the last acknowledgements, releases the rest, also late arrivals, and leaves no timer', async () => {
   const { subscription, deliver, deliveries, asked, closed } = await subscribed({}, 5)
   await deliver('abc', 60_000)
@@ -143,7 +150,7 @@ test('close sends the last acknowledgements, releases the rest, also late arriva
   await pass()
   subscription.ack(deliveries.slice(1, 2))
   await deliver('d')
-  expect([asked(), deliveries.length, closed]).toEqual([['ack a', 'ack b', 'release cd'], 3, []])
+  expect([asked(), deliveries.length, closed]).toEqual([['ack a', 'release d', 'ack b', 'release c'], 3, []])
   await pass(5_001)
   await closing
   expect([closed, vi.getTimerCount()]).toEqual([[1], 0])
