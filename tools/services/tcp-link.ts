@@ -69,10 +69,10 @@ export function tcpLink(client: Socket, server: Socket, onPacket: (link: TcpLink
     silence() {
       silent = true
     },
-    resetClient: () => void client.resetAndDestroy(),
+    resetClient: () => reset(client),
     reset() {
-      client.resetAndDestroy()
-      server.resetAndDestroy()
+      reset(client)
+      reset(server)
     },
   }
 
@@ -100,6 +100,12 @@ export function tcpLink(client: Socket, server: Socket, onPacket: (link: TcpLink
   client.on('end', clientIsGone).on('close', clientIsGone).on('error', ignore)
   server.on('end', serverIsGone).on('close', serverIsGone).on('error', ignore)
   return link
+}
+
+/** Node.js 20 never closes a socket that is reset while it sends its FIN, and then spins instead of exiting. */
+function reset(socket: Socket): void {
+  if (socket.connecting || (socket.writableEnded && !socket.writableFinished)) socket.destroy()
+  else socket.resetAndDestroy()
 }
 
 function gone(socket: Socket): Promise<void> {

@@ -182,7 +182,6 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
       rules.clear()
       if (server.listening) server.close()
       for (const link of links) link.reset()
-      // A socket that was half closed when it was reset may never say that it is closed.
       await Promise.all([...links].map((link) => bounded(link.closed, CLOSE_BOUND_MS)))
     },
   }
