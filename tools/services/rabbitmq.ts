@@ -24,6 +24,7 @@ import { watchFolder } from './watchdog.ts'
 const run = promisify(execFile)
 
 const NODE_NAME = 'effectively-once@localhost'
+const COOKIE = '.erlang.cookie'
 const START_MS = 90_000
 const STOP_MS = 30_000
 
@@ -92,15 +93,27 @@ export async function startRabbit(options: RabbitServiceOptions = {}): Promise<R
   }
 }
 
-async function startNode(server: string, ports: NodePorts, options: RabbitServiceOptions): Promise<RabbitService> {
+/** @param member - For a cluster, whose nodes have names of their own and share a cookie and the port of epmd. */
+export async function startNode(
+  server: string,
+  ports: NodePorts,
+  options: RabbitServiceOptions,
+  member?: { readonly name: string; readonly cookie: string },
+): Promise<RabbitService> {
+  const nodeName = member?.name ?? NODE_NAME
   const { port, epmdPort } = ports
   const owner = await runAs()
   const folder = await mkdtemp(join(tmpdir(), 'effectively-once-mq-'))
   watchFolder(folder)
   const home = await trimmedHome(server, folder, options.plugins ?? [])
-  const environment = { ...(await configure(folder, home, ports, options)), PATH: await pathFor(server) }
+  const environment = {
+    ...(await configure(folder, home, ports, options)),
+    PATH: await pathFor(server),
+    RABBITMQ_NODENAME: nodeName,
+  }
   await chmod(folder, 0o755)
-  for (const name of ['', 'mnesia', 'log', 'enabled_plugins']) {
+  if (member !== undefined) await writeFile(join(folder, COOKIE), member.cookie, { mode: 0o400 })
+  for (const name of ['', 'mnesia', 'log', 'enabled_plugins', ...(member === undefined ? [] : [COOKIE])]) {
     if (owner.uid !== undefined) await chown(join(folder, name), owner.uid, owner.gid)
   }
   const identity = owner.uid === undefined ? {} : owner
@@ -152,7 +165,7 @@ async function startNode(server: string, ports: NodePorts, options: RabbitServic
     stop,
     ctl,
     async restart() {
-      const pid = await readFile(join(folder, 'mnesia', `${NODE_NAME}.pid`), 'utf8')
+      const pid = await readFile(join(folder, 'mnesia', `${nodeName}.pid`), 'utf8')
       // Erlang shuts down cleanly, and then the shell ends the group.
       process.kill(Number(pid), 'SIGTERM')
       if (group !== undefined) await bounded(group.ended, STOP_MS)
@@ -252,7 +265,7 @@ async function trimmedHome(server: string, folder: string, plugins: readonly str
   return home
 }
 
-/** Writes the node's configuration and returns its environment, except PATH: nothing of the machine's own node leaks in. */
+/** Writes the node's configuration and returns its environment, except PATH and the name: nothing of the machine's own node leaks in. */
 async function configure(
   folder: string,
   home: string,
@@ -284,7 +297,6 @@ async function configure(
     RABBITMQ_SCRIPTS_DIR: join(home, 'sbin'),
     RABBITMQ_PLUGINS_DIR: join(home, 'plugins'),
     RABBITMQ_CONF_ENV_FILE: join(folder, 'environment.conf'),
-    RABBITMQ_NODENAME: NODE_NAME,
     RABBITMQ_BASE: folder,
     RABBITMQ_MNESIA_BASE: join(folder, 'mnesia'),
     RABBITMQ_LOG_BASE: join(folder, 'log'),
