@@ -42,6 +42,9 @@ const config: KnipConfig = {
     'express4',
     // Used in examples/existing.
     '@nestjs/typeorm',
+    // Used in examples/nats.
+    '@nats-io/jetstream',
+    '@nats-io/transport-node',
     // Started by name in test/tools/drill/in-tests.heavy.test.ts.
     'jest',
     // Fetched by scripts/check/module-systems.ts.
