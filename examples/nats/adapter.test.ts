@@ -21,8 +21,8 @@ void describe('NATS JetStream', { concurrency: 4 }, () => {
     messagesMax: 1_200,
     timeoutMs: 60_000,
   })
-  for (const { name, needs, run } of cases) {
-    void test(name, { skip: needs && harness.lacks(needs) }, () => run(harness))
+  for (const each of cases) {
+    void test(each.name, { skip: each.needs && harness.lacks(each.needs) }, () => each.run(harness))
   }
   // #endregion
 

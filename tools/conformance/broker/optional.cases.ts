@@ -8,7 +8,7 @@ import assert from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import type { Depth } from '../../../src/contracts/broker/contract.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import { assertSameIds, type Claim, idsOf, kindsOf, message, publish } from './scene.ts'
+import { assertSameIds, type Claim, idsOf, kindsOf, message } from './scene.ts'
 
 export const optionalCases: readonly Claim[] = [
   {
@@ -32,7 +32,7 @@ export const optionalCases: readonly Claim[] = [
     name: 'R24: of a batch that fails in part, exactly the confirmed messages arrive, and the others after a resend',
     when: ({ failsPartly }) => failsPartly,
     async run(scene) {
-      assert.ok(scene.setup.refuseNext, 'the set-up needs refuseNext')
+      assert.ok(scene.setup.refuseNext !== undefined, 'the set-up needs refuseNext')
       const source = await scene.setup.queue(['t'])
       const publisher = await scene.publisher()
       const sent = scene.messages(10, 't')
@@ -82,7 +82,7 @@ export const optionalCases: readonly Claim[] = [
     name: 'deliveries whose locks have ended are reported as lost, cannot be settled, and come again',
     when: ({ losesLocks }) => losesLocks,
     async run(scene) {
-      assert.ok(scene.setup.loseLocks, 'the set-up needs loseLocks')
+      assert.ok(scene.setup.loseLocks !== undefined, 'the set-up needs loseLocks')
       const source = await scene.setup.queue(['t'])
       const ids = await scene.fill(3)
       const { subscription, deliveries, lost, has } = await scene.read(source, 3)
@@ -102,7 +102,7 @@ export const optionalCases: readonly Claim[] = [
     name: 'a rejected delivery becomes a dead letter with its id and bytes, and does not come again',
     when: ({ rejects }) => rejects,
     async run(scene) {
-      assert.ok(scene.setup.deadLetters, 'the set-up needs deadLetters')
+      assert.ok(scene.setup.deadLetters !== undefined, 'the set-up needs deadLetters')
       const source = await scene.setup.queue(['t'])
       await scene.fill(3)
       const { subscription, deliveries, has } = await scene.read(source, 10)

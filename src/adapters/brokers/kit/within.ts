@@ -15,7 +15,7 @@ export async function within<Value>(
   let abort = () => {}
   const ended = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(`${what} within ${ms} ms`)), ms)
-    abort = () => reject(signal.reason)
+    abort = () => reject(signal.reason as Error)
     if (signal.aborted) abort()
     signal.addEventListener('abort', abort)
   })

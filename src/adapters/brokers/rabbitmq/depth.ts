@@ -28,7 +28,11 @@ export async function depthOf(
       const dead = spec?.deadLetterQueue && (await channel.checkQueue?.(spec.deadLetterQueue.name))
       return { ready: own?.messageCount, consumers: own?.consumerCount, deadLetters: dead?.messageCount }
     })
-    return await within('no depth', asking, options.openTimeoutMs, signal).finally(() => hangUp(connection))
+    try {
+      return await within('no depth', asking, options.openTimeoutMs, signal)
+    } finally {
+      await hangUp(connection)
+    }
   } catch (error) {
     signal.throwIfAborted()
     // Without its cause, which may quote the URL.

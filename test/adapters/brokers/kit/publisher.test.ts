@@ -34,12 +34,12 @@ async function opened(members: Partial<Sender<number, string>> = {}) {
     results,
     sent: () => requests.map(({ given }) => given.join('')),
     /** One message for each letter. */
-    publish(ids: string, more: Partial<OutgoingMessage> = {}) {
+    publish: (ids: string, more: Partial<OutgoingMessage> = {}) => {
       for (const id of ids) {
         publisher.publish(message('t', { id, payload: '', ...more }), ({ kind }) => results.push(`${id} ${kind}`))
       }
     },
-    confirm(index: number) {
+    confirm: (index: number) => {
       requests[index]?.answer(requests[index].given.map(() => CONFIRMED))
       return pass()
     },

@@ -54,8 +54,8 @@ async function subscribed(members: Partial<Receiver<number, string>> = {}, prefe
     lost,
     asked: () => acts.map(({ given }) => given),
     /** Answers the last receive with one message for each letter. */
-    deliver(handles: string, lockMs?: number) {
-      receives.at(-1)?.answer([...handles].map((handle) => received(handle, lockMs)))
+    deliver: (handles: string, lockMs?: number) => {
+      receives.at(-1)?.answer(Array.from(handles, (handle) => received(handle, lockMs)))
       return pass()
     },
   }
@@ -77,7 +77,7 @@ test('SC43: a settlement without an answer ends the connection, and each of its 
   await deliver('abc')
   subscription.ack(deliveries.slice(0, 1))
   await pass(10_100)
-  expect([lost.toSorted(), closed, subscription.ack(deliveries)]).toEqual([['a', 'b', 'c'], [1], 0])
+  expect([lost.map(String).toSorted(), closed, subscription.ack(deliveries)]).toEqual([['a', 'b', 'c'], [1], 0])
   expect(subscription.state.kind).toBe('open')
 })
 
