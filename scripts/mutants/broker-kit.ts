@@ -18,7 +18,7 @@ export const brokerKitMutants: readonly Mutant[] = [
       'this.#holder.lose(refused ?? [])',
       '',
       SUBSCRIPTION,
-      'under random faults each delivery is settled or lost once',
+      'a renewal that fails or hangs is repeated',
     ],
   }),
 ]

@@ -178,6 +178,7 @@ test.for([0, 1, 2, 3, 4, 5])(
     const lockedUntil = new Map<string, number>()
     const sent = new Map<string, string>()
     const done = new Set<string>()
+    const taken = new Set<string>()
     const broken: string[] = []
     const act = (name: string) => async (_: number, handles: readonly string[]) => {
       const signal = scene.sessions.at(-1)?.signal
@@ -188,7 +189,8 @@ test.for([0, 1, 2, 3, 4, 5])(
       const fate = below(60)
       await (fate === 0 ? new Promise(() => {}) : pause(below(80), signal))
       if (fate === 1) throw new Error('reset')
-      const refused = handles.filter(() => below(25) === 0)
+      const refused = handles.filter((handle) => taken.has(handle) || below(25) === 0)
+      for (const handle of refused) taken.add(handle)
       for (const handle of handles.filter((one) => !refused.includes(one))) {
         if (name === 'renew') lockedUntil.set(handle, performance.now() + LOCK_MS)
         else done.add(handle)
