@@ -66,6 +66,14 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
     expect(await applied('a')).toEqual([1])
   })
 
+  test('two binary ids that are not UTF-8 are two messages', async () => {
+    const receipts = await make().receiveAll([0xfe, 0xff].map((byte) => paid('', { id: Buffer.of(byte) })))
+    expect([outcomes(receipts), await applied('fe', 'ff')]).toEqual([
+      ['applied', 'applied'],
+      [1, 1],
+    ])
+  })
+
   test('I9: calls with one message at the same time apply it once, and none resolves before the commit', async () => {
     const calls = [make(), make(), make()].map(async (inbox) => {
       const { outcome } = await inbox.receive(paid('a'))

@@ -5,7 +5,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { deliveryOf } from '../../../contracts/broker/headers.ts'
+import { deliveryOf, headerText } from '../../../contracts/broker/headers.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import type { InboxMessage } from './options.ts'
 
@@ -60,7 +60,8 @@ function finite(value: number | undefined): number | undefined {
 
 function idOf(where: string, id: InboxMessage['id']): string | undefined {
   if (id === undefined || id === null || typeof id === 'string') return id ?? undefined
-  if (id instanceof Uint8Array) return Buffer.from(id).toString()
+  // Two binary ids could give the same text.
+  if (id instanceof Uint8Array) return headerText(id) ?? (Buffer.from(id).toString('hex') || undefined)
   // A larger number may have been rounded to the id of another message.
   if (typeof id === 'number') return Number.isSafeInteger(id) ? String(id) : undefined
   throw new TypeError(`${where}: id of a message takes text, bytes or a number, got ${describe(id)}`)
