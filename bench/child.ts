@@ -5,22 +5,21 @@
  */
 
 import { readFileSync } from 'node:fs'
-import amqp from 'amqplib'
 import pg from 'pg'
+import { brokerAt, sourceAt } from './adapters.ts'
 import { applyBatch } from './projection.ts'
-import { brokers, core, stores } from './subject.ts'
+import { core, stores } from './subject.ts'
 
-const [, , role, databaseUrl, amqpUrl, queue = ''] = process.argv
+const [, , role, databaseUrl, brokerUrl = '', queue = ''] = process.argv
 const pool = new pg.Pool({ connectionString: databaseUrl, max: 5, pipeline: true })
 const once = core.createOnce({ store: stores.postgres(pool) })
-const connect = (): Promise<amqp.ChannelModel> => amqp.connect(amqpUrl ?? '')
 
 const running =
   role === 'relay'
-    ? once.relay({ broker: brokers.rabbitmq(connect, { exchange: '' }) })
+    ? once.relay({ broker: brokerAt(brokerUrl) })
     : once.consumer({
         name: 'bench',
-        source: brokers.rabbitmqQueue(connect, queue, { deadLetters: 'configured' }),
+        source: sourceAt(brokerUrl, queue),
         handleBatch: applyBatch,
         batchMax: 500,
         prefetch: 2_000,

@@ -4,19 +4,22 @@
  * @module
  */
 
-import amqp from 'amqplib'
 import type pg from 'pg'
 import type { ConsumerEvent } from '../src/domain/inbox/events.ts'
 import type { ConsumerOptions } from '../src/domain/inbox/options.ts'
 import type { Once } from '../src/once.ts'
-import { type BenchBroker, type Prepared, prepareMessages, publishAll, startBroker } from './broker.ts'
+import { sourceAt } from './adapters.ts'
+import type { BenchBroker } from './broker.ts'
 import { startChild } from './children.ts'
 import type { CpuUsed } from './cpu.ts'
 import { type BenchDatabase, startDatabase } from './database.ts'
+import { startBenchKafka } from './kafka.ts'
+import { CONCURRENCY, PREFETCH, type Prepared, prepareMessages } from './messages.ts'
 import { median, quartiles } from './paired.ts'
 import { applyBatch, applyOne, insertOne, PROJECTION } from './projection.ts'
+import { startBenchRabbit } from './rabbitmq.ts'
 import { type Result, valueResult } from './report.ts'
-import { brokers, core, stores } from './subject.ts'
+import { core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 interface Bench {
@@ -29,12 +32,8 @@ interface Bench {
 /** Consumes the whole queue and returns messages a second. */
 type Consume = (bench: Bench, queue: string, count: number) => Promise<number>
 
-/** Used by the baselines, and by the consumer where a result says so. */
-const PREFETCH = 500
 /** The consumer's default: two batches in progress, and as many messages again on their way. */
 const BATCH = { batchMax: 500, prefetch: 2_000 }
-/** Messages handled at the same time, by us and by the baseline. */
-const CONCURRENCY = 20
 /** Messages for the warm-up of the code that handles them one by one. */
 const WARM_UP = 5_000
 
@@ -43,7 +42,7 @@ export async function inboxSuite(options: SuiteOptions): Promise<SuiteResult> {
   const database = await startDatabase()
   let broker: BenchBroker | undefined
   try {
-    broker = await startBroker()
+    broker = await (options.broker === 'kafka' ? startBenchKafka() : startBenchRabbit())
     const pool = database.pool({ pipeline: true, max: CONCURRENCY + 5 })
     const once = core.createOnce({ store: stores.postgres(pool) })
     await once.migrate()
@@ -61,7 +60,11 @@ export async function inboxSuite(options: SuiteOptions): Promise<SuiteResult> {
       results.push(await compared(bench, options, 'inbox-each', 10_000, oneByOne, bareTransactions, 0.95))
     }
     if (wanted('inbox-rss')) results.push(await memory(bench, options))
-    return { durable: database.durable, versions: { postgresql: database.version, rabbitmq: broker.version }, results }
+    return {
+      durable: database.durable,
+      versions: { postgresql: database.version, [broker.name]: broker.version },
+      results,
+    }
   } finally {
     await broker?.stop()
     await database.stop()
@@ -81,7 +84,7 @@ async function compared(
   const used = new Map<Consume, CpuUsed[]>([candidate, baseline].map((consume) => [consume, []]))
   const run = async (consume: Consume, messages: readonly Prepared[] = prepareMessages(count)): Promise<number> => {
     const queue = await bench.broker.queue()
-    await publishAll(bench.broker, queue, messages)
+    await bench.broker.publishAll(queue, messages)
     await bench.database.settle()
     const before = bench.database.cpu.read()
     const rate = await consume(bench, queue, messages.length)
@@ -156,7 +159,7 @@ async function throughConsumer(
   })
   const consumer = once.consumer({
     name: 'bench',
-    source: brokers.rabbitmqQueue(() => amqp.connect(broker.url), queue, { deadLetters: 'configured' }),
+    source: sourceAt(broker.url, queue),
     onEvent: (event: ConsumerEvent) => {
       if (event.event === 'applied') applied += 1
       if (applied >= count) done()
@@ -178,10 +181,10 @@ async function projected(pool: pg.Pool): Promise<number> {
   return rows[0].n
 }
 
-const acknowledgeAll: Consume = (bench, queue, count) => plainConsumer(bench, queue, count, undefined)
+const acknowledgeAll: Consume = (bench, queue, count) => bench.broker.consumeAll(queue, count)
 
 const bareTransactions: Consume = (bench, queue, count) =>
-  plainConsumer(bench, queue, count, async (body) => {
+  bench.broker.consumeAll(queue, count, async (body) => {
     const client = await bench.pool.connect()
     await client.query('begin')
     await client.query(insertOne(JSON.parse(body.toString())))
@@ -189,59 +192,9 @@ const bareTransactions: Consume = (bench, queue, count) =>
     client.release()
   })
 
-/** A consumer without this package: work, at most CONCURRENCY at once, then acknowledge. Without work: only acknowledge. */
-async function plainConsumer(
-  { broker }: Bench,
-  queue: string,
-  count: number,
-  work: ((body: Buffer) => Promise<void>) | undefined,
-): Promise<number> {
-  const startedAt = performance.now()
-  const connection = await amqp.connect(broker.url)
-  const channel = await connection.createChannel()
-  await channel.prefetch(PREFETCH)
-  let left = count
-  let running = 0
-  const queued: amqp.ConsumeMessage[] = []
-  await new Promise<void>((resolve, reject) => {
-    const acknowledge = (message: amqp.ConsumeMessage) => {
-      channel.ack(message)
-      left -= 1
-      if (left === 0) resolve()
-    }
-    const startNext = () => {
-      while (running < CONCURRENCY) {
-        const message = queued.shift()
-        if (message === undefined || work === undefined) return
-        running += 1
-        work(message.content).then(() => {
-          acknowledge(message)
-          running -= 1
-          startNext()
-        }, reject)
-      }
-    }
-    channel
-      .consume(queue, (message) => {
-        if (message === null) return
-        if (work === undefined) {
-          acknowledge(message)
-          return
-        }
-        queued.push(message)
-        startNext()
-      })
-      .catch(reject)
-  })
-  const seconds = (performance.now() - startedAt) / 1_000
-  await channel.close()
-  await connection.close()
-  return count / seconds
-}
-
 async function memory(bench: Bench, { say, messages: count = 100_000 }: SuiteOptions): Promise<Result> {
   const queue = await bench.broker.queue()
-  await publishAll(bench.broker, queue, prepareMessages(count))
+  await bench.broker.publishAll(queue, prepareMessages(count))
   const before = await projected(bench.pool)
   const child = await startChild('consumer', bench.database.url, bench.broker.url, queue)
   try {

@@ -6,7 +6,7 @@
 
 import { readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
-import { Argument, Command, InvalidArgumentError } from 'commander'
+import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { guardSuite } from './guard.ts'
 import { httpSuite } from './http.ts'
 import { importSuite } from './import.ts'
@@ -36,6 +36,7 @@ interface Flags {
   readonly pairs?: number
   readonly only?: string
   readonly messages?: number
+  readonly broker?: 'rabbitmq' | 'kafka'
   readonly strict: boolean
 }
 
@@ -46,6 +47,7 @@ const program = new Command('bench')
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option('--messages <n>', 'fewer messages than the goals are about (relay, inbox, listeners)', atLeast(1_000))
   .option('--only <name>', 'only the result of this name')
+  .addOption(new Option('--broker <name>', 'of relay and inbox; default rabbitmq').choices(['rabbitmq', 'kafka']))
   .option('--strict', 'exit 1 when a goal is missed', false)
   .action(async (name: string, flags: Flags) => {
     const suite = SUITES[name]
@@ -88,6 +90,7 @@ function packageVersions(): Record<string, string> {
     node: process.versions.node,
     pg: versionOf('node_modules/pg/'),
     amqplib: versionOf('node_modules/amqplib/'),
+    kafkajs: versionOf('node_modules/kafkajs/'),
   }
 }
 

@@ -1,22 +1,25 @@
 /**
- * Relay: a full outbox to a quorum queue with confirms, against publishing the same messages from memory.
+ * Relay: a full outbox to a broker with confirms, against publishing the same messages from memory.
  *
  * @module
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import amqp from 'amqplib'
 import type pg from 'pg'
 import type { PublishResult } from '../src/contracts/broker/contract.ts'
 import type { RelayEvent } from '../src/domain/relay/events.ts'
 import type { Once } from '../src/once.ts'
-import { BATCH, BATCHES, type BenchBroker, type Prepared, prepareMessages, publishAll, startBroker } from './broker.ts'
+import { brokerAt } from './adapters.ts'
+import type { BenchBroker } from './broker.ts'
 import { startChild } from './children.ts'
 import { type BenchDatabase, startDatabase } from './database.ts'
+import { startBenchKafka } from './kafka.ts'
+import { BATCH, BATCHES, type Prepared, prepareMessages } from './messages.ts'
 import { median, quartiles } from './paired.ts'
+import { startBenchRabbit } from './rabbitmq.ts'
 import { OLD_SNAPSHOT, oldSnapshotSuite } from './relay-snapshot.ts'
 import { type Result, type Say, valueResult } from './report.ts'
-import { brokers, core, stores } from './subject.ts'
+import { core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 const HISTORY_ROWS = 1_000_000
@@ -38,7 +41,7 @@ export async function relaySuite(options: SuiteOptions): Promise<SuiteResult> {
   const database = await startDatabase()
   let broker: BenchBroker | undefined
   try {
-    broker = await startBroker()
+    broker = await (options.broker === 'kafka' ? startBenchKafka() : startBenchRabbit())
     const pool = database.pool({ pipeline: true })
     const once = core.createOnce({ store: stores.postgres(pool) })
     await once.migrate()
@@ -49,7 +52,7 @@ export async function relaySuite(options: SuiteOptions): Promise<SuiteResult> {
     if (wanted('relay-rss')) results.push(await memory(bench, options))
     results.push(...(await backlog(bench, options)))
     if (only === undefined) results.push(...(await oldSnapshotSuite(options)).results)
-    const versions = { postgresql: database.version, rabbitmq: broker.version }
+    const versions = { postgresql: database.version, [broker.name]: broker.version }
     return { durable: database.durable, versions, results }
   } finally {
     await broker?.stop()
@@ -62,7 +65,7 @@ async function backlog(bench: Bench, options: SuiteOptions): Promise<Result[]> {
   const { say, pairs = 3, messages: count = 100_000, only } = options
   const messages = prepareMessages(count)
   const variants = [
-    { name: 'relay-rabbitmq', limit: 0.75, history: false, writer: false },
+    { name: `relay-${bench.broker.name}`, limit: 0.75, history: false, writer: false },
     { name: 'relay-history', limit: 0.68, history: true, writer: false },
     { name: 'relay-open-writer', limit: undefined, history: false, writer: true },
     { name: PUBLISHER, limit: 0.95, history: false, writer: false },
@@ -114,7 +117,7 @@ async function backlog(bench: Bench, options: SuiteOptions): Promise<Result[]> {
 async function fromMemory({ broker }: Bench, messages: readonly Prepared[]): Promise<number> {
   const queue = await broker.queue()
   const startedAt = performance.now()
-  await publishAll(broker, queue, messages)
+  await broker.publishAll(queue, messages)
   const seconds = (performance.now() - startedAt) / 1_000
   await broker.remove(queue)
   return messages.length / seconds
@@ -126,7 +129,7 @@ async function fromMemory({ broker }: Bench, messages: readonly Prepared[]): Pro
  */
 async function throughPublisher({ broker }: Bench, messages: readonly Prepared[]): Promise<number> {
   const queue = await broker.queue()
-  const ours = brokers.rabbitmq(() => amqp.connect(broker.url), { exchange: '' })
+  const ours = brokerAt(broker.url)
   const publisher = ours.openPublisher({ publishTimeoutMs: 10_000 })
   await publisher.ready(AbortSignal.timeout(10_000))
   const createdAtMs = Date.now()
@@ -180,7 +183,7 @@ async function throughRelay(
     done = resolve
   })
   const relay = bench.once.relay({
-    broker: brokers.rabbitmq(() => amqp.connect(bench.broker.url), { exchange: '' }),
+    broker: brokerAt(bench.broker.url),
     history,
     onEvent: (event: RelayEvent) => {
       if (event.event === 'published') published += event.count
@@ -242,7 +245,7 @@ async function openWriter({ pool }: Bench): Promise<() => Promise<void>> {
 
 /** From the answer to COMMIT to the delivery at a consumer of this process. */
 async function idle(bench: Bench, say: Say): Promise<Result[]> {
-  const relay = bench.once.relay({ broker: brokers.rabbitmq(() => amqp.connect(bench.broker.url), { exchange: '' }) })
+  const relay = bench.once.relay({ broker: brokerAt(bench.broker.url) })
   await relay.start()
   const same = await idleSamples(bench)
   await relay.stop()
@@ -267,9 +270,8 @@ async function idle(bench: Bench, say: Say): Promise<Result[]> {
 
 async function idleSamples({ once, broker }: Bench): Promise<number[]> {
   const queue = await broker.queue()
-  const channel = await broker.connection.createChannel()
   let arrived: (at: number) => void = () => {}
-  await channel.consume(queue, () => arrived(performance.now()), { noAck: true })
+  const stopListening = await broker.listen(queue, () => arrived(performance.now()))
   const samples: number[] = []
   for (let sample = 0; sample < IDLE_SAMPLES + 5; sample++) {
     // Longer than any batch is gathered, and out of step with every timer.
@@ -283,7 +285,7 @@ async function idleSamples({ once, broker }: Bench): Promise<number[]> {
     const committedAt = performance.now()
     samples.push(Math.max(0, (await delivered) - committedAt))
   }
-  await channel.close()
+  await stopListening()
   await broker.remove(queue)
   // The first ones connect, prepare and compile.
   return samples.slice(5)
@@ -294,7 +296,7 @@ async function memory(bench: Bench, { say, messages: count = 100_000 }: SuiteOpt
   await fillOutbox(bench, queue, prepareMessages(count))
   const child = await startChild('relay', bench.database.url, bench.broker.url)
   try {
-    await bench.once.relay({ broker: brokers.rabbitmq(() => amqp.connect(bench.broker.url), { exchange: '' }) }).drain()
+    await bench.once.relay({ broker: brokerAt(bench.broker.url) }).drain()
     const peak = await child.stop()
     return valueResult(
       {

@@ -8,6 +8,7 @@
  */
 
 import { existsSync } from 'node:fs'
+import type * as Kafkas from '../src/adapters/brokers/kafka/index.ts'
 import type * as Brokers from '../src/adapters/brokers/rabbitmq/index.ts'
 import type * as Stores from '../src/adapters/stores/postgres/index.ts'
 import type * as Core from '../src/index.ts'
@@ -25,3 +26,5 @@ export const core: typeof Core = (await load('index.js')) as typeof Core
 export const stores: typeof Stores = (await load('stores/postgres/index.js')) as typeof Stores
 /** `effectively-once/rabbitmq` */
 export const brokers: typeof Brokers = (await load('brokers/rabbitmq/index.js')) as typeof Brokers
+/** `effectively-once/kafka` */
+export const kafkas: typeof Kafkas = (await load('brokers/kafka/index.js')) as typeof Kafkas

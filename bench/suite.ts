@@ -12,6 +12,8 @@ export interface SuiteOptions {
   readonly pairs?: number | undefined
   /** Fewer messages than the goals are about, for a quick look. */
   readonly messages?: number | undefined
+  /** For the suites relay and inbox. Default: RabbitMQ. */
+  readonly broker?: 'rabbitmq' | 'kafka' | undefined
   /** Only the result of this name. */
   readonly only?: string | undefined
 }
