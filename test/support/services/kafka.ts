@@ -15,7 +15,7 @@ import { watchFolder } from '../../../tools/services/watchdog.ts'
 export const KAFKA_LOGIN = { username: 'shop', password: 'shop-secret' } as const
 
 /** The user that Event Hubs asks for; only by PLAIN. */
-export const CONNECTION_STRING_LOGIN = { username: '$ConnectionString', password: 'Endpoint=sb://127.0.0.1/' } as const
+const CONNECTION_STRING_LOGIN = { username: '$ConnectionString', password: 'Endpoint=sb://127.0.0.1/' } as const
 
 /** A short life needs neither the optimising compiler nor threads that collect garbage. */
 const CHEAP_JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xshare:auto', '-XX:-UsePerfData']
@@ -48,7 +48,7 @@ export interface KafkaNode {
 export interface KafkaService extends KafkaAddresses {
   readonly nodes: readonly KafkaNode[]
   /** Kills all nodes and deletes their data. */
-  stop(): Promise<void>
+  readonly stop: () => Promise<void>
 }
 
 export interface KafkaServiceOptions {
@@ -80,7 +80,9 @@ export async function startKafka(options: KafkaServiceOptions = {}): Promise<Kaf
   const folder = await mkdtemp(join(tmpdir(), 'effectively-once-kafka-'))
   const unwatch = watchFolder(folder)
   const blocks = await Promise.all(Array.from({ length: options.nodes ?? 1 }, () => reservePorts()))
-  const saslPorts = await Promise.all(blocks.map(({ distPort }) => options.advertiseSasl?.(distPort) ?? distPort))
+  const saslPorts = await Promise.all(
+    blocks.map(async ({ distPort }) => (await options.advertiseSasl?.(distPort)) ?? distPort),
+  )
   const nodes = blocks.map(({ port }, index) => nodeOf(index + 1, port, join(folder, `node-${index + 1}`)))
   const stop = async () => {
     await Promise.all(nodes.map((node) => node.kill()))

@@ -73,7 +73,7 @@ function withAdmin<Result>(
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted()
-    const abort = () => reject(signal.reason)
+    const abort = () => reject(signal.reason as Error)
     const admin = dialect.admin()
     signal.addEventListener('abort', abort)
     void admin

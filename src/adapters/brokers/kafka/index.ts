@@ -80,7 +80,7 @@ export function kafkaTopic(
 }
 
 function dialectOf(where: string, client: KafkaClient): Dialect {
-  if ([client?.producer, client?.consumer, client?.admin].some((member) => typeof member !== 'function')) {
+  if ((['producer', 'consumer', 'admin'] as const).some((name) => typeof client?.[name] !== 'function')) {
     throw new TypeError(`${where}: client must be a Kafka object of kafkajs or of Confluent's KafkaJS`)
   }
   // Only kafkajs has a logger on this object.
