@@ -93,7 +93,11 @@ export default {
       name: 'adapters-are-independent',
       severity: 'error',
       comment: 'each adapter can be read, tested and removed alone',
-      from: { path: '^src/adapters/(stores|brokers|frameworks|runners)/([^/]+)/' },
+      from: {
+        path: '^src/adapters/(stores|brokers|frameworks|runners)/([^/]+)/',
+        // It reads a message with RabbitMQ's own code, so that the message gets the same mark as in a consumer.
+        pathNot: '^src/adapters/frameworks/nestjs/microservice\\.ts$',
+      },
       to: {
         path: '^src/adapters/(stores|brokers|frameworks|runners)/',
         pathNot: '^src/adapters/$1/($2|delivery|kit)/',

@@ -42,9 +42,8 @@ const config: KnipConfig = {
     'express4',
     // Used in examples/existing.
     '@nestjs/typeorm',
-    // Used in examples/nats.
-    '@nats-io/jetstream',
-    '@nats-io/transport-node',
+    // Used in examples/azure.
+    '@azure/event-hubs',
     // Started by name in test/tools/drill/in-tests.heavy.test.ts.
     'jest',
     // Fetched by scripts/check/module-systems.ts.
