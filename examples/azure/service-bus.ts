@@ -21,7 +21,6 @@ const relay = once.relay({ broker: serviceBus(client, { entity: 'shop', sessions
 const consumer = once.consumer({
   name: 'billing',
   source: serviceBusQueue(client, { topic: 'shop', subscription: 'billing', sessions: true }),
-  orderBy: true,
   handle: async ({ tx, message }) => {
     const { orderId } = message.body as { orderId: string }
     await tx.query('insert into invoices values ($1)', [orderId])

@@ -13,8 +13,9 @@ import { eventually } from '../support/eventually.ts'
 import { runExample } from '../support/example.ts'
 import { createTopic, kafkaClient, sharedKafka } from '../support/kafka.ts'
 
+const require = createRequire(import.meta.url)
 // Its types need skipLibCheck.
-const { EventHubProducerClient } = createRequire(import.meta.url)('@azure/event-hubs')
+const { EventHubProducerClient } = require('@azure/event-hubs')
 
 const [PRODUCE, FETCH, OFFSET_COMMIT, DESCRIBE_CONFIGS] = [0, 1, 8, 32]
 

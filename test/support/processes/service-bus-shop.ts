@@ -21,7 +21,6 @@ await once
   .consumer({
     name: 'billing',
     source: serviceBusQueue(client, { queue: QUEUE, sessions: true }),
-    orderBy: true,
     leaseMs: 2_000,
     handle: async ({ tx, message }) => {
       await tx.query('insert into invoices (key, number) values ($1, $2)', [message.orderingKey, message.body])

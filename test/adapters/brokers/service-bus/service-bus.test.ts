@@ -61,13 +61,16 @@ describe.concurrent('Service Bus', () => {
 
   test('I8: later messages of a session do not overtake a released one', async (context) => {
     const { scene, source } = await busScene(context, { requiresSession: true })
-    const ids = await scene.fill(3, { orderingKey: 'k' })
-    const { subscription, deliveries, has } = await scene.read(source, 1)
-    await has(1)
-    subscription.release(deliveries)
-    await has(2)
-    await scene.drain({ subscription, deliveries, has, lost: [], states: [] }, ids)
-    expect(idsOf(deliveries)).toEqual([ids[0], ...ids])
+    const first = await scene.fill(1, { orderingKey: 'k' })
+    const reader = await scene.read(source, 10)
+    await reader.has(1)
+    await reader.subscription.pause()
+    const later = await scene.fill(2, { orderingKey: 'k' })
+    await scene.quiet()
+    reader.subscription.release(reader.deliveries)
+    await reader.subscription.resume()
+    await reader.has(4)
+    expect([source.ordered, idsOf(reader.deliveries)]).toEqual([true, [...first, ...first, ...later]])
   })
 
   test('idle sessions make room for others, also on a subscription of a topic', async (context) => {
