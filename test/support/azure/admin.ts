@@ -32,7 +32,7 @@ export function adminOf({ port, entities }: StandIn): ServiceBusAdministrationCl
     name: 'stand-in',
     async sendRequest(request) {
       const path = pathOf(new URL(request.url).pathname.slice(1))
-      if (request.method === 'PUT') create(entities, path, String(request.body))
+      if (request.method === 'PUT') create(entities, path, request.body as string)
       const entity = entities.all.get(path)
       if (request.method === 'DELETE') entities.delete(path)
       const bodyAsText = entity === undefined ? '' : entryOf(request.url, entity)

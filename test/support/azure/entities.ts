@@ -79,7 +79,8 @@ export class Entities {
   /** Stores all, or returns why it stores none. */
   put(path: string, messages: readonly Message[]): AmqpError | undefined {
     const hub = this.hubs.get(path)
-    if (hub !== undefined) return void hub.add(messages)
+    hub?.add(messages)
+    if (hub !== undefined) return undefined
     const entity = this.all.get(path)
     if (entity === undefined) return notFound(path)
     const { sessions, partitioned, duplicatesMs } = entity.settings

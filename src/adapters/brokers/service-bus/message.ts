@@ -72,7 +72,8 @@ export function toDelivery(message: BusReceived, source: string, topic: string):
 function bodyOf({ body, _rawAmqpMessage: { bodyType } }: BusReceived): Uint8Array {
   if (body instanceof Uint8Array) return body
   if (body === undefined || body === null) return new Uint8Array(0)
-  if (bodyType === 'data' && Array.isArray(body) && body.every(Buffer.isBuffer)) return Buffer.concat(body)
+  if (bodyType === 'data' && Array.isArray(body) && body.every((part) => Buffer.isBuffer(part)))
+    return Buffer.concat(body)
   return Buffer.from(typeof body === 'string' ? body : JSON.stringify(body))
 }
 

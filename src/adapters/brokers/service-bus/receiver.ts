@@ -41,8 +41,8 @@ export class Entity {
 
   /** Rejects unless the entity exists and the client may listen. */
   async check(abortSignal: AbortSignal): Promise<void> {
-    const receiver = this.receiver()
-    await receiver.peekMessages(1, { abortSignal }).finally(() => receiver.close())
+    // A receiver that only peeks has no link to close.
+    await this.receiver().peekMessages(1, { abortSignal })
   }
 
   receiver(): BusReceiver {
