@@ -20,8 +20,10 @@ describe.concurrent('with the real client', () => {
       rejects: true,
       // The service counts locked messages as active, so `ready` is not what the suite expects.
       depth: ['deadLetters'],
-      messagesMax: 2_500,
-      timeoutMs: 60_000,
+      // Without sessions, more than the client's ring of 2_048 holds. A session gives 32 at a time.
+      messagesMax: sessions ? 200 : 2_500,
+      // A request that is in flight at a cut can hold the whole client for its own time limit of 60 seconds.
+      timeoutMs: 100_000,
     }
     const name = `broker contract on Service Bus ${sessions ? 'with' : 'without'} sessions`
     const plain = brokerCases(traits)
