@@ -30,10 +30,11 @@ await consumer.run({
     await inbox.receive({ id, topic, headers, orderingKey: key?.toString(), body: value })
   },
 })
-const draining = setInterval(() => inbox.drain().catch(console.error), 10_000)
+const draining = setInterval(() => void inbox.drain().catch(console.error), 10_000)
 
-process.once('SIGTERM', async () => {
+async function stop() {
   clearInterval(draining)
   await consumer.disconnect()
   await pool.end()
-})
+}
+process.once('SIGTERM', () => void stop())

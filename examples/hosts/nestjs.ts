@@ -50,10 +50,11 @@ await once.migrate()
 await pool.query('create table if not exists invoices (order_id text not null)')
 const app = await NestFactory.createMicroservice(AppModule, { ...microservice, logger: ['error'] })
 await app.listen()
-const draining = setInterval(() => inbox.drain().catch(console.error), 10_000)
+const draining = setInterval(() => void inbox.drain().catch(console.error), 10_000)
 
-process.once('SIGTERM', async () => {
+async function stop() {
   clearInterval(draining)
   await app.close()
   await pool.end()
-})
+}
+process.once('SIGTERM', () => void stop())
