@@ -1,8 +1,8 @@
 /** Mutants of the kit for broker adapters. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const PUBLISHER = 'test/adapters/brokers/kit/publisher.test.ts'
-const SUBSCRIPTION = 'test/adapters/brokers/kit/subscription.test.ts'
+const PUBLISHER = 'test/adapters/brokers/kit/publisher.heavy.test.ts'
+const SUBSCRIPTION = 'test/adapters/brokers/kit/subscription.heavy.test.ts'
 
 export const brokerKitMutants: readonly Mutant[] = [
   ...inFile('src/adapters/brokers/kit/publisher.ts', {

@@ -191,25 +191,28 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
     expect([await applied('a'), await waiting()]).toMatchObject([[0], [{ attempts: 0, claimed: false }]])
   })
 
-  test.runIf(name === 'memory')('no timer outlives a call', async () => {
-    const inbox = make({ whenFailed: 'store', handleBatch }, { onEvent: undefined, quiet: true })
-    await inbox.drain()
-    failing.add('b')
-    const timers: { _destroyed?: boolean }[] = []
-    const hook = createHook({
-      init(_id, type, _trigger, resource) {
-        // The summary of repeated warnings only prints, and holds no process.
-        const stack = /Timeout|Immediate/.test(type) ? String(new Error('here').stack) : ''
-        if (/domain.inbox/.test(stack) && !stack.includes('troubles.ts')) timers.push(resource)
-      },
-    }).enable()
-    await inbox.receiveAll([paid('a'), paid('b'), paid(''), paid('c', { deliveryCount: 1 })])
-    await scene.inbox.hasten('billing')
-    await inbox.drain()
-    hook.disable()
-    expect(timers.length).toBeGreaterThan(0)
-    expect(timers.filter((timer) => timer._destroyed !== true).length).toBe(0)
-  })
+  // A pool of pg has a timer for each idle connection.
+  if (name === 'memory') {
+    test('no timer outlives a call', async () => {
+      const inbox = make({ whenFailed: 'store', handleBatch }, { onEvent: undefined, quiet: true })
+      await inbox.drain()
+      failing.add('b')
+      const timers: { _destroyed?: boolean }[] = []
+      const hook = createHook({
+        init(_id, type, _trigger, resource) {
+          // The summary of repeated warnings only prints, and holds no process.
+          const stack = /Timeout|Immediate/.test(type) ? String(new Error('here').stack) : ''
+          if (/domain.inbox/.test(stack) && !stack.includes('troubles.ts')) timers.push(resource)
+        },
+      }).enable()
+      await inbox.receiveAll([paid('a'), paid('b'), paid(''), paid('c', { deliveryCount: 1 })])
+      await scene.inbox.hasten('billing')
+      await inbox.drain()
+      hook.disable()
+      expect(timers.length).toBeGreaterThan(0)
+      expect(timers.filter((timer) => timer._destroyed !== true).length).toBe(0)
+    })
+  }
 
   test('wrong options and members of a message are refused by name', async () => {
     expect(() => make({ source: {} } as never)).toThrow('inbox: unknown option "source"')

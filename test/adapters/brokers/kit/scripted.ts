@@ -3,6 +3,7 @@ import { afterEach, beforeEach, vi } from 'vitest'
 import type { Connector, Session } from '../../../../src/adapters/brokers/index.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 
+/** For a file with a process of its own: in a shared one, the clock would also count the timers of earlier files. */
 export function useSimulatedClock(): void {
   beforeEach(() => {
     vi.useFakeTimers({
