@@ -62,17 +62,17 @@ test.skipIf(amqpUrl === null)('events are acknowledged after their commit, and a
   await app.listen()
 
   for (const [messageId, data] of [
-    ['a', { cents: 1 }],
-    ['a', { cents: 1 }],
-    ['b', 'text'],
-    [undefined, 3],
+    ['a', '{"account":9007199254740993}'],
+    ['a', '{"account":9007199254740993}'],
+    ['b', '"text"'],
+    [undefined, '3'],
   ] as const) {
-    control.sendToQueue(queue, Buffer.from(JSON.stringify({ pattern: 'paid', data })), messageId && { messageId })
+    control.sendToQueue(queue, Buffer.from(`{"pattern":"paid","data":${data}}`), messageId && { messageId })
   }
   await eventually('all have an outcome', () => outcomes.length === 4)
   await app.close()
   expect(outcomes.sort()).toEqual(['applied', 'applied', 'duplicate', 'quarantined'])
-  expect(bodies).toEqual([{ cents: 1 }, 'text'])
+  expect(bodies).toEqual([{ account: 9_007_199_254_740_993n }, 'text'])
   // The closed channel has given back any event that it did not acknowledge.
   expect(await control.get(queue)).toBe(false)
 })

@@ -8,6 +8,7 @@
 import { isUtf8 } from 'node:buffer'
 import { headerText } from '../../../contracts/broker/headers.ts'
 import type { Inbox, InboxMessage, Receipt } from '../../../domain/inbox/hosted/options.ts'
+import { memberBytes } from '../../../domain/inbox/message/body.ts'
 import { describe } from '../../../shared/options.ts'
 import { backoffMs } from '../../../shared/waiting.ts'
 import type { AmqpMessage } from '../../brokers/rabbitmq/amqp.ts'
@@ -98,11 +99,11 @@ function unlessClosed(settle: () => void): void {
   } catch {}
 }
 
-/** The JSON of `data`, if a client of Nest has sent the message as `{ pattern, data }`. */
-function dataIn(content: Buffer): string | undefined {
+/** The JSON of `data`, if a client of Nest has sent the message as `{ pattern, data }`. Parsing it would round large ids. */
+function dataIn(content: Buffer): Uint8Array | string | undefined {
   try {
-    const { pattern, data = null } = JSON.parse(content.toString())
-    return pattern === undefined ? undefined : JSON.stringify(data)
+    const { pattern } = JSON.parse(content.toString())
+    return pattern === undefined ? undefined : (memberBytes(content, 'data') ?? 'null')
   } catch {
     return undefined
   }
