@@ -42,8 +42,6 @@ const config: KnipConfig = {
     'express4',
     // Used in examples/existing.
     '@nestjs/typeorm',
-    // Used in examples/azure.
-    '@azure/event-hubs',
     // Started by name in test/tools/drill/in-tests.heavy.test.ts.
     'jest',
     // Fetched by scripts/check/module-systems.ts.
