@@ -19,6 +19,8 @@ const BY_NAME: Readonly<Record<string, string>> = {
   type: 'memo',
   mode: 'canonical',
   fingerprintMode: 'canonical',
+  outbox: 'effectively_once.outbox',
+  audit: 'effectively_once.audit',
   'job.effect_decided state': 'done',
   'job.write_step state': 'done',
   'job.store_step state': 'done',
