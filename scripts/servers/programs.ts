@@ -24,6 +24,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     isForRelease: true,
   },
 
+  mongodb: { install: () => fromConda('mongodb=8.0.23') },
   moto: { install: () => fromConda('moto=5.1.22', 'flask', 'flask-cors') },
 }
 
