@@ -5,6 +5,7 @@
  */
 
 import { createAdmin } from './admin.ts'
+import type { PartialStore } from './contracts/store/partial.ts'
 import type { Store } from './contracts/store/store.ts'
 import { deprecatedMembers } from './deprecated.ts'
 import { encryptedStore } from './domain/encrypted/store.ts'
@@ -34,6 +35,7 @@ import { inBackground, withoutWork } from './domain/transaction/running.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { Once } from './once.ts'
+import type { OnceOn, WithMembers } from './once-on.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable } from './shared/option-table.ts'
 import { describe } from './shared/options.ts'
@@ -75,6 +77,12 @@ export interface OnceOptions<Tx> {
   readonly quiet?: boolean | undefined
 }
 
+/** The options for a store with the members `Has`, which may lack parts. */
+interface OptionsOn<Tx, Has extends PropertyKey> extends Omit<OnceOptions<Tx>, 'store'> {
+  /** The database, for example `postgres(pool)`. */
+  readonly store: PartialStore<Tx> | (PartialStore<Tx> & WithMembers<Has>)
+}
+
 export const ONCE_OPTIONS: OptionTable<
   OnceOptions<unknown>,
   'secrets' | 'encryption' | 'outbox' | 'horizon' | 'onEvent'
@@ -103,8 +111,8 @@ const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
  * @example
  * const once = createOnce({ store: postgres(pool) })
  */
-export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
-  const engine = createEngine(options)
+export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: OptionsOn<Tx, Has>): OnceOn<Tx, Has> {
+  const engine = createEngine(options as OnceOptions<Tx>)
   const { store, followUp, ring } = engine
   if (ring !== undefined) rememberRing(engine, ring)
   const unstarted = new Unstarted(engine.reporter)
@@ -166,7 +174,7 @@ export function createOnce<Tx>(options: OnceOptions<Tx>): Once<Tx> {
   }
   lendEngine(once, engine)
   reportOlderVersions(engine.reporter)
-  return once
+  return once as OnceOn<Tx, Has>
 }
 
 function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {

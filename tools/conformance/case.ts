@@ -11,6 +11,8 @@ export interface ConformanceCase<Harness> {
   readonly name: string
   /** A capability that the case needs; a harness without it skips the case and says why. */
   readonly needs?: string | undefined
+  /** Parts and traits of a store that the case needs. `skipReason` checks them together with `needs`. */
+  readonly requires?: readonly string[] | undefined
   run(harness: Harness): Promise<void>
 }
 
@@ -18,4 +20,15 @@ export interface ConformanceCase<Harness> {
 export interface Capabilities {
   /** Returns undefined if the harness has the capability, otherwise the reason why not. */
   lacks(need: string): string | undefined
+  /** The same for an entry of `requires`; `partialHarness` answers from the store. Default: the store has everything. */
+  storeLacks?(feature: string): string | undefined
+}
+
+/** Why a case does not apply to a harness; undefined if it must run. */
+export function skipReason(
+  { needs, requires = [] }: Pick<ConformanceCase<never>, 'needs' | 'requires'>,
+  harness: Capabilities,
+): string | undefined {
+  const missing = requires.map((feature) => harness.storeLacks?.(feature)).find((reason) => reason !== undefined)
+  return missing ?? (needs === undefined ? undefined : harness.lacks(needs))
 }

@@ -5,6 +5,7 @@
  * @module
  */
 
+export type { PartialStore } from '../../src/contracts/store/partial.ts'
 export type { Store } from '../../src/contracts/store/store.ts'
 export {
   type BrokerCase,
@@ -14,7 +15,7 @@ export {
   brokerCases,
   brokerConformance,
 } from '../conformance/broker/index.ts'
-export type { Capabilities, ConformanceCase } from '../conformance/case.ts'
+export { type Capabilities, type ConformanceCase, skipReason } from '../conformance/case.ts'
 export { eraseCases } from '../conformance/store/erase.cases.ts'
 export type { OpenStore, StoreHarness } from '../conformance/store/harness.ts'
 export { inboxCases } from '../conformance/store/inbox.cases.ts'
@@ -22,6 +23,11 @@ export { inboxWaitingCases } from '../conformance/store/inbox-waiting.cases.ts'
 export { jobCases } from '../conformance/store/job.cases.ts'
 export { operationCases } from '../conformance/store/operation.cases.ts'
 export { outboxCases } from '../conformance/store/outbox.cases.ts'
+export {
+  type OpenPartialStore,
+  type PartialHarnessOptions,
+  partialHarness,
+} from '../conformance/store/partial-harness.ts'
 export { progressCases } from '../conformance/store/progress.cases.ts'
 export { retentionCases } from '../conformance/store/retention.cases.ts'
 export {

@@ -24,6 +24,11 @@ export interface InboxMark {
   /** Namespace of the message id; '' when ids need none. */
   readonly source: string
   readonly messageId: string
+  /**
+   * Only for a `partitioned` store: where the mark and the handler's writes lie. It is hashed into `id`. Waiting and
+   * quarantined messages keep it.
+   */
+  readonly partition?: string | undefined
   /** SHA-256 of the content. */
   readonly fingerprint: Uint8Array
   /** Encrypted digests of the content's members. Marks and rows of `wait` keep them for `firstContent`. */
@@ -224,9 +229,9 @@ export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOpti
   /** Reads one verdict for each mark from the primary, and writes nothing. `new` if the mark does not exist. */
   lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | 'duplicate' | 'mismatch' | 'expired')[]>
   /** Reads the mark with this id, even an expired one, or else the waiting row. Optional: without it a mismatch names no members. */
-  firstContent?(id: string): Promise<FirstContent | undefined>
+  firstContent?(id: string, partition?: string): Promise<FirstContent | undefined>
   /** The text that `keepResults` stored in the mark with this id; undefined if there is none. */
-  readResult?(id: string): Promise<string | undefined>
+  readResult?(id: string, partition?: string): Promise<string | undefined>
   /** Stores a redelivered message before it runs: as attempt 1, claimed by `owner` for `leaseMs`. (I15) */
   claimDelivery(
     mark: InboxMark,

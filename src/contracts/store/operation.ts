@@ -21,6 +21,8 @@ export interface OperationIdentity {
   readonly id: string
   /** JSON list of the scope's parts. */
   readonly scope: string
+  /** Only for a `partitioned` store: where the record and the work's writes lie. It is hashed into `id`. */
+  readonly partition?: string | undefined
 }
 
 /** One try of one operation. */
@@ -114,9 +116,9 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   /** `openGuarded` in the words of release 0.1.0 (./legacy.ts). */
   open(attempt: Attempt, options: OpenOptions): Promise<OpenOperation<Tx>>
   /** The live record, by the store's clock, from the primary; grouped with other look-ups of the same moment. */
-  lookup(id: string): Promise<FoundRecord | undefined>
+  lookup(id: string, partition?: string): Promise<FoundRecord | undefined>
   /** Whether a gated attempt of some process holds the operation at this moment. Takes no lock that others could meet. */
-  running(id: string): Promise<boolean>
+  running(id: string, partition?: string): Promise<boolean>
   /**
    * Decides an ambiguous COMMIT after waiting for the attempt's own locks, on a new connection, within `boundMs`.
    * Only meaningful for attempts that were gated.

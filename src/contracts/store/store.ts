@@ -16,12 +16,15 @@ import type { ProgressStore } from './progress.ts'
 import type { ReferenceStore } from './reference.ts'
 import type { RepairStore } from './repair.ts'
 import type { RouteStore } from './route.ts'
+import type { StoreTraits } from './traits.ts'
 
-/** `Tx` is the user's own handle type, which every callback gets as `tx`. */
+/** A store with all parts; ./partial.ts has the type for fewer. `Tx` is the user's own handle type, which every callback gets as `tx`. */
 export interface Store<Tx> {
   readonly name: string
   /** The same object for stores that can work in each other's transactions, on the same tables. Default: the store itself. */
   readonly identity?: object | undefined
+  /** Default: those of PostgreSQL. */
+  readonly traits?: StoreTraits | undefined
   readonly operations: OperationStore<Tx>
   readonly outbox: OutboxStore
   readonly inbox: InboxStore<Tx>

@@ -35,10 +35,12 @@ const CONTROL = /\p{Cc}/u
  * @throws {TypeError} for a scope that is missing or malformed.
  * @throws {OnceError} IDEMPOTENCY_KEY_MISSING, IDEMPOTENCY_KEY_INVALID.
  */
-export function identify(scope: ScopeInput, key: string): OperationIdentity {
+export function identify(scope: ScopeInput, key: string, partition?: string): OperationIdentity {
   const parts = scopeParts(scope)
   checkKey(key)
-  return { id: uuidOf(parts, key), scope: JSON.stringify(parts) }
+  if (partition === undefined) return { id: uuidOf(parts, key), scope: JSON.stringify(parts) }
+  // No scope has an empty part, so this id equals none without a partition.
+  return { id: uuidOf([...parts, '', partition], key), scope: JSON.stringify(parts), partition }
 }
 
 /** A number above 2^53 stays a number, and is refused: it may have been rounded to the id of another user. */

@@ -38,6 +38,11 @@ interface Intent {
   readonly key: string
   /** When the key was made, for `whenExpired`. Default: the time in a key that is a UUIDv7 or a ULID. */
   readonly madeAt?: Date | undefined
+  /**
+   * Only for Cosmos DB and other partitioned stores, which need it: the partition that the work writes to. Every retry must
+   * name the same, because the key in another partition is another operation.
+   */
+  readonly partition?: string | undefined
 }
 
 /** An operation: scope, key and payload. */
@@ -87,11 +92,13 @@ export type OutcomeOfWork<W> = Outcome<Exclude<Awaited<W>, Rejected<unknown>>, R
 /** The text of a missing value in a template: `user:${user?.id}`. */
 const MISSING = /(?<!\w)(?:undefined|null|NaN|\[object \w+\])(?!\w)/
 
+const MEMBERS = ['scope', 'key', 'payload', 'fingerprint', 'madeAt', 'ignoreMembers', 'partition']
+
 /** A new attempt of the operation: its identity, its fingerprint and a fresh token. */
 export function newAttempt(operation: Operation, reporter?: Reporter): Attempt {
   if (typeof operation !== 'object' || operation === null) throw new TypeError('an operation is an object')
-  refuseUnknownOptions('operation', operation, ['scope', 'key', 'payload', 'fingerprint', 'madeAt', 'ignoreMembers'])
-  const { id, scope } = identify(operation.scope, operation.key)
+  refuseUnknownOptions('operation', operation, MEMBERS)
+  const { id, scope, partition } = identify(operation.scope, operation.key, operation.partition)
   if (reporter !== undefined && MISSING.test(scope)) {
     reporter.report(
       'scope-of-nobody',
@@ -99,7 +106,7 @@ export function newAttempt(operation: Operation, reporter?: Reporter): Attempt {
         'Correct the code that makes the scope.',
     )
   }
-  return { id, scope, token: randomUUID(), fingerprint: fingerprintOf(operation), made: madeOf(operation) }
+  return { id, scope, partition, token: randomUUID(), fingerprint: fingerprintOf(operation), made: madeOf(operation) }
 }
 
 function madeOf({ key, madeAt }: Operation): Attempt['made'] {

@@ -215,7 +215,7 @@ class Transaction<Tx, W> {
   }
 
   async #lookup(): Promise<Found | undefined> {
-    const record = await this.#engine.store.operations.lookup(this.#first.id)
+    const record = await this.#engine.store.operations.lookup(this.#first.id, this.#first.partition)
     this.#leased = false
     if (record === undefined) return undefined
     if (isFinished(record)) return { record, replayed: !this.#tokens.includes(record.token) }

@@ -1,5 +1,5 @@
 import { describe, test } from 'vitest'
-import type { Capabilities, ConformanceCase } from '../../../tools/conformance/case.ts'
+import { type Capabilities, type ConformanceCase, skipReason } from '../../../tools/conformance/case.ts'
 
 /**
  * Runs a suite on each harness. A case that needs a capability that a harness cannot have by its nature is not registered, and the
@@ -12,7 +12,7 @@ export function runConformance<H extends Capabilities>(
   for (const [name, harness] of Object.entries(harnesses)) {
     describe(name, () => {
       for (const one of cases) {
-        const reason = one.needs === undefined ? undefined : harness.lacks(one.needs)
+        const reason = skipReason(one, harness)
         if (reason === undefined) test(one.name, () => one.run(harness))
         else console.log(`not applicable to ${name}: "${one.name}": ${reason}`)
       }

@@ -112,7 +112,7 @@ export class InboxOpener<C extends PgClient> {
   }
 
   #gateOfBatch(runs: readonly InboxRun[], options: InboxOpenOptions): PgStatement {
-    const column = (name: Exclude<keyof InboxMark, 'memberDigests'>) => runs.map((run) => run.mark[name])
+    const column = (name: Exclude<keyof InboxMark, 'memberDigests' | 'partition'>) => runs.map((run) => run.mark[name])
     const values = {
       ids: new PgArray('uuid', column('id')),
       consumer: runs[0]?.mark.consumer ?? '',
