@@ -15,9 +15,9 @@ import {
   type StoredMessage,
 } from '../../../src/contracts/store/eraser.ts'
 import { isFinished } from '../../../src/contracts/store/operation.ts'
-import type { ConformanceCase } from '../case.ts'
 import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, messageOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 
 const ACME = '["acme"]'
 const PAID = { state: 'done', result: '"receipt"', resultVersion: 1 } as const
@@ -64,7 +64,7 @@ async function isErased({ opened }: JobBench, id: string): Promise<boolean> {
   return isFinished(record) && record.outcomeVersion === ERASED
 }
 
-export const eraseCases: readonly ConformanceCase<StoreHarness>[] = [
+const cases: readonly StoreCase[] = [
   {
     name: 'T7, I1: an erased operation has no data, and keeps its key and the states of its calls',
     run: (harness) =>
@@ -143,6 +143,7 @@ export const eraseCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'T7: the eraser reads unpublished and published messages in pages, and empties only the given ones',
+    requires: ['outbox'],
     run: (harness) =>
       withEraser(harness, async (bench, eraser) => {
         const { outbox } = bench.opened.store
@@ -163,3 +164,5 @@ export const eraseCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
 ]
+
+export const eraseCases: readonly StoreCase[] = requiring(['eraser', 'jobs'], cases)

@@ -72,6 +72,8 @@ export interface InboxBench {
   readonly inbox: InboxStore<unknown>
   /** Applies messages in one transaction, each with a write of its message id. Returns the verdicts. */
   readonly apply: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<readonly InboxVerdict[]>
+  /** As one batch, or one after the other if the store has no batches. */
+  readonly applyAll: InboxBench['apply']
   /** Takes the marks and leaves the transaction open. */
   readonly hold: (runs: readonly InboxRun[], options?: InboxOpenOptions) => Promise<InboxTransaction<unknown>>
   /** The verdict on one run. Rolls back. */
@@ -90,19 +92,26 @@ export async function withInbox(harness: StoreHarness, run: (bench: InboxBench) 
     await open.ask()
     return open
   }
+  const apply: InboxBench['apply'] = async (runs, options) => {
+    const open = await hold(runs, options)
+    const verdicts = await open.ask()
+    for (const [index, { mark }] of runs.entries()) {
+      if (verdicts[index] === 'new') await opened.write(open.tx, mark.messageId)
+    }
+    const finished = await open.commit(undefined, [])
+    assert.deepEqual(finished, verdicts.includes('new') ? 'committed' : 'refused')
+    return verdicts
+  }
   try {
     await run({
       opened,
       inbox,
       hold,
-      async apply(runs, options) {
-        const open = await hold(runs, options)
-        const verdicts = await open.ask()
-        for (const [index, { mark }] of runs.entries()) {
-          if (verdicts[index] === 'new') await opened.write(open.tx, mark.messageId)
-        }
-        const finished = await open.commit(undefined, [])
-        assert.deepEqual(finished, verdicts.includes('new') ? 'committed' : 'refused')
+      apply,
+      async applyAll(runs, options) {
+        if (opened.store.traits?.batches !== false) return await apply(runs, options)
+        const verdicts: InboxVerdict[] = []
+        for (const one of runs) verdicts.push(...(await apply([one], options)))
         return verdicts
       },
       async verdictOn(one) {

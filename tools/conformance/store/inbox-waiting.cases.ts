@@ -7,8 +7,6 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ClaimedWaiting, WaitingClaim } from '../../../src/contracts/store/inbox.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   ACT,
   CONSUMER,
@@ -23,6 +21,7 @@ import {
   waitingOf,
   withInbox,
 } from './inbox-setup.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 
 const idsOf = (claimed: readonly ClaimedWaiting[]): string[] => claimed.map(({ mark }) => mark.messageId)
 
@@ -34,7 +33,7 @@ function eventsOf(history: readonly unknown[]): unknown[] {
   })
 }
 
-export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
+const cases: readonly StoreCase[] = [
   {
     name: 'R34: a waiting message comes back byte for byte, and each claim is counted',
     run: (harness) =>
@@ -427,6 +426,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
   {
     name: 'B81, I13: marks of waiting and quarantined messages outlive their retention; the others go, oldest first',
     needs: 'clock',
+    requires: ['purges'],
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, apply, claimDue, verdictOn }) => {
         const options = { ...OPTIONS, retentionMs: DAY_MS }
@@ -494,5 +494,7 @@ export const inboxWaitingCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
 ]
+
+export const inboxWaitingCases: readonly StoreCase[] = requiring(['inbox'], cases)
 
 const idsOfEntries = (entries: readonly { readonly id: string }[]): string[] => entries.map(({ id }) => id)

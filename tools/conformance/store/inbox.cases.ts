@@ -8,8 +8,6 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { InboxMark, InboxRun, InboxVerdict } from '../../../src/contracts/store/inbox.ts'
 import { openInbox } from '../../../src/contracts/store/open.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   CONSUMER,
   DAY_MS,
@@ -22,13 +20,15 @@ import {
   withInbox,
 } from './inbox-setup.ts'
 import { inboxDigestCases } from './member-digests.cases.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { MESSAGE } from './transaction-kinds.ts'
 
-export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
+const cases: readonly StoreCase[] = [
   ...transactionCases(MESSAGE),
   {
     name: 'R65: a result commits with its mark, or not at all',
+    requires: ['batches'],
     run: (harness) =>
       withInbox(harness, async ({ inbox, hold }) => {
         if (inbox.readResult === undefined) return
@@ -52,9 +52,23 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
   {
+    name: 'R65: the result of a single message commits with its mark, or not at all',
+    run: (harness) =>
+      withInbox(harness, async ({ inbox, hold }) => {
+        for (const isCommitted of [true, false]) {
+          const mark = markOf()
+          const open = await hold([{ mark }])
+          if (open.keepResults === undefined) return void (await open.rollback())
+          open.keepResults(new Map([[mark.id, '"é, {x}"']]))
+          await (isCommitted ? open.commit(undefined, []) : open.rollback())
+          assert.equal(await inbox.readResult?.(mark.id), isCommitted ? '"é, {x}"' : undefined)
+        }
+      }),
+  },
+  {
     name: 'R32: unmarked runs leave no mark, and wait for an earlier message of their key',
     run: (harness) =>
-      withInbox(harness, async ({ inbox, apply, applied }) => {
+      withInbox(harness, async ({ inbox, apply, applyAll, applied }) => {
         const options = { ...OPTIONS, unmarked: true }
         const [mark, earlier] = [markOf(), markOf()]
         assert.deepEqual(await apply([{ mark }], options), ['new'])
@@ -65,12 +79,13 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         assert.deepEqual(await inbox.lookup([mark]), ['new'])
         await inbox.wait([waitingOf(earlier, { delivery: deliveryOf({ orderingKey: 'a' }) })])
         const runs = [{ mark, stopKey: 'a' }, { mark: markOf(), stopKey: 'b' }, { mark: markOf() }]
-        assert.deepEqual(await apply(runs, options), ['behind', 'new', 'new'])
+        assert.deepEqual(await applyAll(runs, options), ['behind', 'new', 'new'])
         assert.deepEqual(await apply([{ mark: earlier, stopKey: 'a' }], options), ['new'])
       }),
   },
   {
     name: 'I9: without marksFirst a batch runs whole, or not at all if it has a duplicate',
+    requires: ['batches', 'asksLate'],
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, apply, applied, verdictOn }) => {
         const marks = [markOf(), markOf(), markOf()]
@@ -95,18 +110,19 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   {
     name: 'R33, SC42: the same id with other content is a mismatch, alone and in a batch',
     run: (harness) =>
-      withInbox(harness, async ({ inbox, apply, verdictOn, applied }) => {
+      withInbox(harness, async ({ inbox, apply, applyAll, verdictOn, applied }) => {
         const mark = markOf()
         await apply([{ mark }])
         const other = otherContent(mark)
         assert.equal(await verdictOn({ mark: other }), 'mismatch')
         assert.deepEqual(await inbox.lookup([other]), ['mismatch'])
-        assert.deepEqual(await apply([{ mark: markOf() }, { mark: other }]), ['new', 'mismatch'])
+        assert.deepEqual(await applyAll([{ mark: markOf() }, { mark: other }]), ['new', 'mismatch'])
         assert.equal(await applied(mark), 1)
       }),
   },
   {
     name: 'R30: of a batch only the new messages are new',
+    requires: ['batches'],
     run: (harness) =>
       withInbox(harness, async ({ apply, applied }) => {
         const marks = Array.from({ length: 50 }, () => markOf())
@@ -128,6 +144,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'SC41: the same id twice in one batch is new once, and a mismatch with other content',
+    requires: ['batches'],
     run: (harness) =>
       withInbox(harness, async ({ apply, applied }) => {
         const mark = markOf()
@@ -139,10 +156,10 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   {
     name: 'SC41: texts of every kind are kept as they are',
     run: (harness) =>
-      withInbox(harness, async ({ inbox, apply }) => {
+      withInbox(harness, async ({ inbox, applyAll }) => {
         const texts = ['Größe', "'; drop table inbox; --", '{"a":1}', '\u{1f600}', 'a\tb\nc', '\\x00', '\u0001', '"']
         const marks = texts.map((text) => markOf('a', { messageId: text, source: text }))
-        await apply(marks.map((mark) => ({ mark })))
+        await applyAll(marks.map((mark) => ({ mark })))
         for (const mark of marks) await inbox.wait([waitingOf(markOf('a', { messageId: mark.messageId }))])
         const entries = await inbox.listWaiting({ consumer: CONSUMER, limit: 100 })
         assert.deepEqual(
@@ -155,7 +172,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
     name: 'B81: a mark past its retention is reported as expired, and only the operator runs the message again',
     needs: 'clock',
     run: (harness) =>
-      withInbox(harness, async ({ opened, inbox, apply, verdictOn, applied }) => {
+      withInbox(harness, async ({ opened, inbox, apply, applyAll, verdictOn, applied }) => {
         const mark = markOf()
         await apply([{ mark }], { ...OPTIONS, retentionMs: DAY_MS })
         await opened.advance(DAY_MS - 60_000)
@@ -163,7 +180,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
         await opened.advance(60_001)
         assert.equal(await verdictOn({ mark }), 'expired')
         assert.deepEqual(await inbox.lookup([mark]), ['expired'])
-        assert.deepEqual(await apply([{ mark: markOf() }, { mark }]), ['new', 'expired'])
+        assert.deepEqual(await applyAll([{ mark: markOf() }, { mark }]), ['new', 'expired'])
         assert.equal(await verdictOn({ mark: otherContent(mark), override: true }), 'mismatch')
         assert.deepEqual(await apply([{ mark, override: true }]), ['new'])
         assert.equal(await applied(mark), 2)
@@ -172,6 +189,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'B79: a message that is being worked on is busy elsewhere, and free after a rollback',
+    requires: ['exclusive'],
     run: (harness) =>
       withInbox(harness, async ({ inbox, hold, verdictOn }) => {
         const mark = markOf()
@@ -191,7 +209,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
           const mark = markOf()
           const attempts = Array.from({ length: 8 }, async (_, index) => {
             // Batches wait for the other transaction's row, single messages get the verdict `busy`.
-            const runs = index % 2 === 0 ? [{ mark }] : [{ mark }, { mark: markOf() }]
+            const runs =
+              index % 2 === 0 || opened.store.traits?.batches === false ? [{ mark }] : [{ mark }, { mark: markOf() }]
             for (;;) {
               const open = await openInbox(inbox, runs, { ...OPTIONS, isolation })
               const verdicts = await open.ask()
@@ -204,6 +223,9 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
               if (verdicts[0] === 'new') await opened.write(open.tx, mark.messageId)
               const finished = await open.commit(undefined, [])
               if (finished === 'conflict') continue
+              // Without an exclusive verdict, the commit is the first to meet the other's mark.
+              if (opened.store.traits?.exclusive === false && verdicts[0] === 'new' && finished !== 'committed')
+                continue
               return verdicts[0]
             }
           })
@@ -216,6 +238,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'B83: batches that share messages in another order all get their answers',
+    requires: ['batches', 'exclusive'],
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, applied }) => {
         const marks = Array.from({ length: 30 }, () => markOf())
@@ -281,7 +304,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   {
     name: 'R35: a message is refused while an earlier one of its key waits, in its consumer only',
     run: (harness) =>
-      withInbox(harness, async ({ inbox, apply, verdictOn, claimDue, hold }) => {
+      withInbox(harness, async ({ inbox, applyAll, verdictOn, claimDue, hold }) => {
         const delivery = deliveryOf({ orderingKey: 'order-1' })
         const head = markOf()
         await inbox.wait([waitingOf(head, { delivery })])
@@ -294,7 +317,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
           { mark: markOf(), stopKey: 'order-2' },
           { mark: markOf() },
         ]
-        assert.deepEqual(await apply(batch), ['behind', 'new', 'new'])
+        assert.deepEqual(await applyAll(batch), ['behind', 'new', 'new'])
         const { claim } = single(await claimDue())
         const open = await hold([{ mark: head, claim, stopKey: 'order-1' }])
         assert.deepEqual(await open.ask(), ['new'])
@@ -327,6 +350,7 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'R35: of two transactions that look at one entity the second waits for the first, and sees its version',
+    requires: ['waitsForLocks'],
     run: (harness) =>
       withInbox(harness, async ({ hold }) => {
         const first = await hold([{ mark: markOf() }])
@@ -339,6 +363,8 @@ export const inboxCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
 ]
+
+export const inboxCases: readonly StoreCase[] = requiring(['inbox'], cases)
 
 async function known(apply: (runs: readonly InboxRun[]) => Promise<unknown>): Promise<InboxMark> {
   const mark = markOf()

@@ -6,9 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { type EffectCall, type EffectIntent, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, again, DAY_MS, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const PAID = { result: '"paid"', resultVersion: 1 } as const
 const ATTEMPT = { to: 'attempt', attempt: 2, keyAgeMaxMs: null } as const
@@ -32,7 +31,7 @@ async function waiting({ jobs }: JobBench): Promise<readonly (readonly [string, 
   return (await jobs.unaccounted(100)).map(({ providerKey, applied }) => [providerKey, applied])
 }
 
-export const jobCallCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobCallCases: readonly StoreCase[] = [
   {
     name: 'I5, I11: the answer that a former owner gets settles an effect that is unknown, audited, and only once',
     needs: 'clock',

@@ -9,8 +9,6 @@ import { randomUUID } from 'node:crypto'
 import { openOperation } from '../../../src/contracts/store/open.ts'
 import { type Attempt, isFinished } from '../../../src/contracts/store/operation.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   again,
   assertFenced,
@@ -26,6 +24,7 @@ import {
   still,
   withJobs,
 } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const CALLERS = 32
 
@@ -53,7 +52,7 @@ async function withShiftedClock(ms: number, run: () => Promise<void>): Promise<v
   }
 }
 
-export const jobClaimCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobClaimCases: readonly StoreCase[] = [
   {
     name: 'SC50, I1: of 32 callers that claim one operation at once exactly one has it, with fence 1',
     run: (harness) =>

@@ -7,8 +7,6 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   ACT,
   again,
@@ -22,10 +20,11 @@ import {
   releaseOf,
   withJobs,
 } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const HOUR_MS = 3_600_000
 
-export const jobDueCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobDueCases: readonly StoreCase[] = [
   {
     name: 'SC49: an enqueued job exists once, has no owner, and is claimed by taking it over',
     run: (harness) =>

@@ -6,9 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { type EffectChange, LOOKS_REFUTED } from '../../../src/contracts/store/job.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, effectOf, jobOf, present, recordOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const HOUR_MS = 3_600_000
 const ATTEMPT: EffectChange = { to: 'attempt', attempt: 2, keyAgeMaxMs: null }
@@ -18,7 +17,7 @@ function assertAge(ageMs: number | null | undefined, passedMs: number): void {
   assert(typeof ageMs === 'number' && ageMs >= passedMs && ageMs < passedMs + 10 * 60_000, `age ${String(ageMs)}`)
 }
 
-export const jobEffectCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobEffectCases: readonly StoreCase[] = [
   {
     name: 'R15, R16, I10, B84: an intent is stored with its frozen request and key before the call, and counts as an attempt',
     run: (harness) =>

@@ -7,9 +7,8 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type EffectChange, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const PAID = { state: 'done', result: '"paid with the first"', resultVersion: 1 } as const
 const NOT_APPLIED = { state: 'notApplied' } as const
@@ -39,7 +38,7 @@ async function audited({ opened }: JobBench): Promise<readonly string[]> {
   return (await opened.audited()).map(({ act }) => act)
 }
 
-export const jobFormerKeyCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobFormerKeyCases: readonly StoreCase[] = [
   {
     name: 'I11: an effect is found by its operation and name, and by each key that was sent for it',
     run: (harness) =>

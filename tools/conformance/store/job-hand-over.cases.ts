@@ -6,11 +6,10 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
-export const jobHandOverCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobHandOverCases: readonly StoreCase[] = [
   {
     name: 'I5: a closure is handed over only as it was read, without an owner and without an outcome',
     run: (harness) =>

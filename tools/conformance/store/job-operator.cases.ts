@@ -8,8 +8,6 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type JobRecord, type Lease, LOOKS_PROVEN, NO_RESULT } from '../../../src/contracts/store/job.ts'
 import { isFinished } from '../../../src/contracts/store/operation.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   ACT,
   CLAIMS_MAX,
@@ -22,6 +20,7 @@ import {
   releaseOf,
   withJobs,
 } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const HOUR_MS = 3_600_000
 const PAID = { state: 'done', result: '{"id":"ch_1"}', resultVersion: 2 } as const
@@ -56,7 +55,7 @@ async function assertAudited(
     assert(rows[index]?.subject.includes(id), 'the subject names the operation')
 }
 
-export const jobOperatorCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobOperatorCases: readonly StoreCase[] = [
   {
     name: 'I11, I16: a proven answer is attached to an unknown effect, by name or by key; the operation is due, audited',
     run: (harness) =>

@@ -6,11 +6,10 @@
 
 import assert from 'node:assert/strict'
 import { PARK_DELAY_MS } from '../../../src/contracts/store/park.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, DAY_MS, jobOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
-export const jobParkCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobParkCases: readonly StoreCase[] = [
   {
     name: 'R39: only an operation that was stored for it is parked, once, and its reason outlasts the redrive',
     run: (harness) =>

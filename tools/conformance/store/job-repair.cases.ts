@@ -6,9 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const WRONG = { state: 'done', result: '"wrong"', resultVersion: 1 } as const
 const PAID = { ...WRONG, result: '"ch_1"' } as const
@@ -23,7 +22,7 @@ async function unknownJob({ jobs, claimWithEffect }: JobBench) {
   return { id: lease.id, call: { providerKey }, record: recordOf(jobOf({ id: lease.id }), randomUUID()) }
 }
 
-export const jobRepairCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobRepairCases: readonly StoreCase[] = [
   {
     name: 'I1: the outcome of an operator can be undone until a look-up returns it',
     run: (harness) =>

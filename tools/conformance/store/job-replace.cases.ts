@@ -9,8 +9,6 @@ import { randomUUID } from 'node:crypto'
 import type { JobReplacing } from '../../../src/contracts/store/job-replace.ts'
 import { isFinished } from '../../../src/contracts/store/operation.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   ACT,
   again,
@@ -23,6 +21,7 @@ import {
   stepOf,
   withJobs,
 } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const HOUR_MS = 3_600_000
 const BY = 'nightly@2026-11-30T02:30:00.000Z'
@@ -42,7 +41,7 @@ function knowsLatest<Tx>(jobs: JobReplacing<Tx>): jobs is KnowsLatest<Tx> {
   return jobs.latest !== undefined && jobs.latestIn !== undefined && jobs.end !== undefined
 }
 
-export const jobReplaceCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobReplaceCases: readonly StoreCase[] = [
   {
     name: 'SC52: after each start for one key the latest payload runs, one job at a time',
     run: (harness) =>

@@ -6,15 +6,14 @@
 
 import assert from 'node:assert/strict'
 import { openStep } from '../../../src/contracts/store/open.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { STEP } from './transaction-kinds.ts'
 
 const OPTIONS = { idleTimeoutMs: 30_000 }
 
-export const jobStepCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobStepCases: readonly StoreCase[] = [
   ...transactionCases(STEP),
   {
     name: 'SC48: a step of a name that is there is not stored again, and its writes and messages are undone',

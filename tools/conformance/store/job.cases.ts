@@ -4,8 +4,6 @@
  * @module
  */
 
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { jobCallCases } from './job-call.cases.ts'
 import { jobClaimCases } from './job-claim.cases.ts'
 import { jobDueCases } from './job-due.cases.ts'
@@ -18,8 +16,9 @@ import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
 import { jobDigestCases } from './member-digests.cases.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 
-export const jobCases: readonly ConformanceCase<StoreHarness>[] = [
+const cases: readonly StoreCase[] = [
   ...jobClaimCases,
   ...jobStepCases,
   ...jobEffectCases,
@@ -33,3 +32,5 @@ export const jobCases: readonly ConformanceCase<StoreHarness>[] = [
   ...jobRepairCases,
   ...jobDigestCases,
 ]
+
+export const jobCases: readonly StoreCase[] = requiring(['jobs'], cases)

@@ -6,10 +6,9 @@
 
 import assert from 'node:assert/strict'
 import type { NewJob } from '../../../src/contracts/store/job.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { markOf, OPTIONS, waitingOf, withInbox } from './inbox-setup.ts'
 import { jobOf, recordOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 function textOf(digests: Uint8Array | undefined): string {
   return Buffer.from(digests ?? []).toString()
@@ -19,7 +18,7 @@ function digested(text: string, job: NewJob = jobOf()): NewJob {
   return { ...job, fingerprint: { ...job.fingerprint, keyId: 'k1', memberDigests: Buffer.from(text) } }
 }
 
-export const jobDigestCases: readonly ConformanceCase<StoreHarness>[] = [
+export const jobDigestCases: readonly StoreCase[] = [
   {
     name: 'R04: the digests of members stay with a job that is claimed, enqueued, replaced or completed',
     run: (harness) =>
@@ -49,19 +48,19 @@ export const jobDigestCases: readonly ConformanceCase<StoreHarness>[] = [
   },
 ]
 
-export const inboxDigestCases: readonly ConformanceCase<StoreHarness>[] = [
+export const inboxDigestCases: readonly StoreCase[] = [
   {
     name: 'R33: the digests of members stay with a mark, alone and in a batch, and with a waiting row',
     run: (harness) =>
-      withInbox(harness, async ({ inbox, apply }) => {
+      withInbox(harness, async ({ inbox, apply, applyAll }) => {
         if (inbox.firstContent === undefined) return
         const marks = 'abcdefg'.split('').map((text) => markOf(text, { memberDigests: Buffer.from(text) }))
         const runs = marks.map((mark) => ({ mark }))
         const lazy = { ...OPTIONS, marksFirst: false }
         await apply(runs.slice(0, 1))
         await apply(runs.slice(1, 2), lazy)
-        await apply([...runs.slice(2, 4), { mark: markOf() }])
-        await apply(runs.slice(4, 6), lazy)
+        await applyAll([...runs.slice(2, 4), { mark: markOf() }])
+        await applyAll(runs.slice(4, 6), lazy)
         await inbox.wait(marks.slice(6).map((mark) => waitingOf(mark)))
         for (const [index, mark] of marks.entries()) {
           const first = await inbox.firstContent(mark.id)

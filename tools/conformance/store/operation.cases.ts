@@ -16,8 +16,8 @@ import {
   type OperationTransaction,
 } from '../../../src/contracts/store/operation.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
-import type { ConformanceCase } from '../case.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
+import type { StoreCase } from './partial-harness.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { OPERATION, WITHOUT_KEY } from './transaction-kinds.ts'
 
@@ -50,6 +50,13 @@ async function withStore(harness: StoreHarness, run: (opened: OpenStore<unknown>
   }
 }
 
+/** Opens as the flows do: a store that asks first gets its question before any statement. */
+async function opening({ store }: OpenStore<unknown>, attempt: Attempt, options: OpenOptions = OPTIONS) {
+  const operation = await openOperation(store.operations, attempt, options)
+  if (store.traits?.asksFirst === true) await operation.ask()
+  return operation
+}
+
 /** Opens, writes once, and leaves the transaction open. */
 async function begun(
   opened: OpenStore<unknown>,
@@ -57,14 +64,14 @@ async function begun(
   name: string,
   options: OpenOptions = OPTIONS,
 ): Promise<OperationTransaction<unknown>> {
-  const operation = await openOperation(opened.store.operations, attempt, options)
+  const operation = await opening(opened, attempt, options)
   await opened.write(operation.tx, name)
   return operation
 }
 
 /** The verdict on an attempt whose first statement was sent; the attempt is rolled back unless it is claimed. */
 async function verdictOn(opened: OpenStore<unknown>, attempt: Attempt, name: string): Promise<string | undefined> {
-  const operation = await openOperation(opened.store.operations, attempt, OPTIONS)
+  const operation = await opening(opened, attempt)
   await Promise.resolve()
     .then(() => opened.write(operation.tx, name))
     .catch(() => {})
@@ -73,11 +80,12 @@ async function verdictOn(opened: OpenStore<unknown>, attempt: Attempt, name: str
   return verdict
 }
 
-export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
+export const operationCases: readonly StoreCase[] = [
   ...transactionCases(OPERATION),
   ...transactionCases(WITHOUT_KEY),
   {
     name: 'I4: while one attempt works, the same payload is busy and runs nothing',
+    requires: ['exclusive'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const attempt = attemptOn(randomUUID())
@@ -89,6 +97,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'SC10, I4: while one attempt works, another payload under the key is recognised and runs nothing',
+    requires: ['detectsOtherPayload'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const attempt = attemptOn(randomUUID(), { amount: 1 })
@@ -120,7 +129,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const results = await Promise.all(
           Array.from({ length: 8 }, async () => {
             const attempt = attemptOn(id)
-            const operation = await openOperation(opened.store.operations, attempt, OPTIONS)
+            const operation = await opening(opened, attempt)
             try {
               await opened.write(operation.tx, 'order')
             } catch {
@@ -207,13 +216,14 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
         const attempt = attemptOn(randomUUID(), { amount: 1 })
         const first = await openOperation(operations, attempt, OPTIONS)
         assert.equal(await first.ask(), 'claimed')
+        const { exclusive = true, detectsOtherPayload = true } = opened.store.traits ?? {}
         const verdicts = []
         for (const payload of [{ amount: 1 }, { amount: 2 }]) {
           const other = await openOperation(operations, attemptOn(attempt.id, payload), OPTIONS)
           verdicts.push(await other.ask())
           await other.rollback()
         }
-        assert.deepEqual(verdicts, ['busy', 'otherPayload'])
+        if (exclusive) assert.deepEqual(verdicts, ['busy', detectsOtherPayload ? 'otherPayload' : 'busy'])
         await opened.write(first.tx, 'order')
         assert.equal(await first.commit(recordOf(attempt), []), 'committed')
         const late = await openOperation(operations, attemptOn(attempt.id, { amount: 1 }), OPTIONS)
@@ -223,6 +233,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'an operation is running from its verdict to the end of its transaction',
+    requires: ['showsRunning'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const { operations } = opened.store
@@ -245,7 +256,8 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
       withStore(harness, async (opened) => {
         const { operations } = opened.store
         const attempt = attemptOn(randomUUID())
-        assert.equal(await operations.verifyCommit(attempt, 1_000), 'notCommitted')
+        const none = opened.store.traits?.provesNoCommit === false ? 'unresolved' : 'notCommitted'
+        assert.equal(await operations.verifyCommit(attempt, 1_000), none)
         await (await begun(opened, attempt, 'order')).commit(recordOf(attempt), [])
         assert.equal(await operations.verifyCommit(attempt, 1_000), 'committed')
         assert.equal(await operations.verifyCommit(attemptOn(attempt.id), 1_000), 'other')
@@ -253,6 +265,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'verifyCommit stays unresolved, within its bound, while the old transaction is alive',
+    requires: ['provesNoCommit'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const attempt = attemptOn(randomUUID())
@@ -264,6 +277,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'in(tx): a claim blocks others until the transaction of the caller ends, and its outcome commits with it',
+    requires: ['in', 'exclusive'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const { operations } = opened.store
@@ -283,6 +297,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'in(tx): succeeding in another transaction than the one that claimed writes nothing',
+    requires: ['in'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const { operations } = opened.store
@@ -296,6 +311,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'SC25, B41: a handle without a transaction is refused',
+    requires: ['in'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const idle = await opened.idleHandle()
@@ -310,6 +326,7 @@ export const operationCases: readonly ConformanceCase<StoreHarness>[] = [
   {
     name: 'the one-statement form stores its rows once, and a duplicate is undone',
     needs: 'statement',
+    requires: ['statement'],
     run: (harness) =>
       withStore(harness, async (opened) => {
         const { operations } = opened.store

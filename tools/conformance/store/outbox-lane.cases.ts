@@ -7,8 +7,6 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { LaneLease, LaneStep, OutboxStore } from '../../../src/contracts/store/outbox.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   ACT,
   BYTES,
@@ -21,6 +19,7 @@ import {
   SETTLED,
   withOutbox,
 } from './outbox-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 type Step = (outbox: OutboxStore, lease: LaneLease, seqs: readonly number[]) => Promise<LaneStep>
 
@@ -83,7 +82,7 @@ async function nothingChanges(bench: OutboxBench, run: (seqs: readonly number[])
   assert.deepEqual(await state(), before)
 }
 
-export const outboxLaneCases: readonly ConformanceCase<StoreHarness>[] = [
+export const outboxLaneCases: readonly StoreCase[] = [
   {
     name: 'SC30: of many relays that want a lane exactly one gets it, and the others learn when to ask again',
     run: (harness) =>

@@ -7,8 +7,6 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { PendingRow } from '../../../src/contracts/store/outbox.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import {
   ACT,
   BYTES,
@@ -21,10 +19,11 @@ import {
   SETTLED,
   withOutbox,
 } from './outbox-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 const seqsOf = (rows: readonly PendingRow[]): number[] => rows.map((row) => row.seq)
 
-export const outboxParkedCases: readonly ConformanceCase<StoreHarness>[] = [
+export const outboxParkedCases: readonly StoreCase[] = [
   {
     name: 'R24: a parked row keeps id, seq and content, counts its attempts, and is due after its delay',
     needs: 'clock',

@@ -5,9 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { ACT, BYTES, invalid, LEASE_MS, present, rowOf, SETTLED, withOutbox } from './outbox-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 
 /** Holds a transaction open until it is let go. */
 function latch(): { readonly opened: Promise<void>; open(): void } {
@@ -18,9 +17,10 @@ function latch(): { readonly opened: Promise<void>; open(): void } {
   return { opened, open }
 }
 
-export const outboxRowCases: readonly ConformanceCase<StoreHarness>[] = [
+export const outboxRowCases: readonly StoreCase[] = [
   {
     name: 'R22, I6: messages of a transaction are read after its commit, and never when it rolled back',
+    requires: ['in'],
     run: (harness) =>
       withOutbox(harness, async ({ opened, pendingIds }) => {
         const { operations } = opened.store
@@ -102,6 +102,7 @@ export const outboxRowCases: readonly ConformanceCase<StoreHarness>[] = [
   },
   {
     name: 'B37, SC26: a message that commits late is read, although later ones were read, sent and settled before',
+    requires: ['in'],
     run: (harness) =>
       withOutbox(harness, async ({ outbox, opened, commit, own, pendingIds }) => {
         const { operations } = opened.store

@@ -6,7 +6,9 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+import { openOperation } from '../../../src/contracts/store/open.ts'
 import type { LaneLease, OutboxRow, OutboxStore, ParkedRow, PendingRow } from '../../../src/contracts/store/outbox.ts'
+import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
 export const LEASE_MS = 30_000
@@ -51,7 +53,8 @@ export async function withOutbox(harness: StoreHarness, run: (bench: OutboxBench
       opened,
       outbox,
       async commit(rows) {
-        await opened.transaction((tx) => operations.addIn(tx, rows))
+        if ((operations as Partial<typeof operations>).addIn === undefined) await commitAlone(opened, rows)
+        else await opened.transaction((tx) => operations.addIn(tx, rows))
         const found = new Map<string, PendingRow>()
         for (const lane of new Set(rows.map((row) => row.lane))) {
           for (const row of await readAll(outbox, lane)) found.set(row.id, row)
@@ -70,6 +73,13 @@ export async function withOutbox(harness: StoreHarness, run: (bench: OutboxBench
   } finally {
     await opened.close()
   }
+}
+
+/** As a route without a key does, for a store that cannot join a transaction of the application. */
+async function commitAlone({ store }: OpenStore<unknown>, rows: readonly OutboxRow[]): Promise<void> {
+  const attempt = { id: randomUUID(), scope: '["conformance"]', token: randomUUID(), fingerprint: fingerprint(null) }
+  const transaction = await openOperation(store.operations, attempt, { gated: false, idleTimeoutMs: 30_000 })
+  assert.equal(await transaction.commit(undefined, rows), 'committed')
 }
 
 /** Page by page; a page may end early, for instance before a large row. */

@@ -4,14 +4,11 @@
  * @module
  */
 
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
 import { outboxLaneCases } from './outbox-lane.cases.ts'
 import { outboxParkedCases } from './outbox-parked.cases.ts'
 import { outboxRowCases } from './outbox-row.cases.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 
-export const outboxCases: readonly ConformanceCase<StoreHarness>[] = [
-  ...outboxLaneCases,
-  ...outboxRowCases,
-  ...outboxParkedCases,
-]
+const cases: readonly StoreCase[] = [...outboxLaneCases, ...outboxRowCases, ...outboxParkedCases]
+
+export const outboxCases: readonly StoreCase[] = requiring(['outbox'], cases)

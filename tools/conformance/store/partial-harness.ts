@@ -9,9 +9,15 @@ import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 import type { ConformanceCase } from '../case.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
+/** A part or trait that a case names in `requires`. */
+export type StoreFeature =
+  | ('outbox' | 'inbox' | 'jobs' | 'progress' | 'eraser' | 'repairs' | 'statement' | 'in')
+  | ('exclusive' | 'detectsOtherPayload' | 'showsRunning' | 'batches' | 'provesNoCommit')
+  | ('purges' | 'asksLate' | 'waitsForLocks')
+
 type Offer = (store: PartialStore<unknown>, traits: StoreTraits) => unknown
 
-const FEATURES = {
+const FEATURES: Readonly<Record<StoreFeature, Offer>> = {
   outbox: (store) => store.outbox,
   inbox: (store) => store.inbox,
   jobs: (store) => store.jobs,
@@ -29,10 +35,7 @@ const FEATURES = {
   purges: (_, traits) => traits.expiresItself !== true,
   asksLate: (_, traits) => traits.asksFirst !== true,
   waitsForLocks: (_, traits) => traits.conflictsAtOnce !== true && traits.exclusive !== false,
-} satisfies Record<string, Offer>
-
-/** A part or trait that a case names in `requires`. */
-export type StoreFeature = keyof typeof FEATURES
+}
 
 export interface StoreCase extends ConformanceCase<StoreHarness> {
   readonly requires?: readonly StoreFeature[] | undefined

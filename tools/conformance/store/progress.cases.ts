@@ -7,12 +7,11 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ProgressIdentity } from '../../../src/contracts/store/progress.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { StoreHarness } from './harness.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 
 const line = (): ProgressIdentity => ({ id: randomUUID(), scope: '["conformance"]', name: 'orders' })
 
-export const progressCases: readonly ConformanceCase<StoreHarness>[] = [
+const cases: readonly StoreCase[] = [
   {
     name: 'R37: an advance commits with the writes of its transaction, or not at all',
     async run(harness) {
@@ -80,3 +79,5 @@ export const progressCases: readonly ConformanceCase<StoreHarness>[] = [
     },
   },
 ]
+
+export const progressCases: readonly StoreCase[] = requiring(['progress'], cases)

@@ -15,8 +15,8 @@ import {
   type PurgedOperations,
 } from '../../../src/contracts/store/operation.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
-import type { ConformanceCase } from '../case.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
+import { requiring, type StoreCase } from './partial-harness.ts'
 
 const OPTIONS: OpenOptions = { gated: true, idleTimeoutMs: 30_000 }
 const DAY_MS = 24 * 3_600_000
@@ -76,7 +76,7 @@ function recordOf(attempt: Attempt, life: Life): NewRecord {
 
 const BYTES = Buffer.from('an answer')
 
-export const retentionCases: readonly ConformanceCase<StoreHarness>[] = [
+const cases: readonly StoreCase[] = [
   {
     name: 'I13, R40: expired records are removed after their grace, and no live one ever',
     needs: 'clock',
@@ -181,3 +181,5 @@ export const retentionCases: readonly ConformanceCase<StoreHarness>[] = [
       }),
   },
 ]
+
+export const retentionCases: readonly StoreCase[] = requiring(['purges'], cases)

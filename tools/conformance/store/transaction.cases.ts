@@ -5,16 +5,20 @@
  */
 
 import assert from 'node:assert/strict'
+import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
+import type { PartialStore } from '../../../src/contracts/store/partial.ts'
 import { endByVerdict } from '../../../src/contracts/store/transaction.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import type { ConformanceCase } from '../case.ts'
-import type { OpenStore, StoreHarness } from './harness.ts'
+import type { OpenStore } from './harness.ts'
 import { LEASE_MS } from './job-setup.ts'
 import { rowOf } from './outbox-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
 import type { Subject, TransactionKind } from './transaction-kinds.ts'
 
 interface Bench extends Subject {
   readonly opened: OpenStore<unknown>
+  /** So many messages, or none if the store has no outbox. */
+  readonly messages: (count: number, orderingKey?: string) => readonly OutboxRow[]
   readonly write: (transaction: { readonly tx: unknown }) => Promise<void>
   /** Asserts the number of committed writes, and the outbox in order. */
   readonly assertKept: (writes: number, messages: readonly { readonly id: string }[]) => Promise<void>
@@ -23,15 +27,15 @@ interface Bench extends Subject {
 /** The database notices a cut connection a little later. Looks, 10 ms apart. */
 const LOOKS_MAX = 500
 
-export function transactionCases(kind: TransactionKind): ConformanceCase<StoreHarness>[] {
+export function transactionCases(kind: TransactionKind): StoreCase[] {
   const cases = [
     caseOf(
       kind,
       'writes, record and messages commit together, and the messages keep their order (I6)',
       async (bench) => {
-        const messages = Array.from({ length: 20 }, () => rowOf('order-1'))
+        const messages = bench.messages(20, 'order-1')
         const transaction = await bench.open()
-        assert.equal(transaction.isAsked, false)
+        assert.equal(transaction.isAsked, bench.opened.store.traits?.asksFirst === true)
         await bench.write(transaction)
         assert.equal(transaction.isAsked, true)
         assert.deepEqual(await transaction.ask(), kind.allowed)
@@ -48,7 +52,7 @@ export function transactionCases(kind: TransactionKind): ConformanceCase<StoreHa
       await transaction.rollback()
     }),
     caseOf(kind, 'a work without statements commits, with or without messages (R09)', async (bench) => {
-      for (const messages of [[], [rowOf()]]) {
+      for (const messages of [[], bench.messages(1)]) {
         const subject = await kind.subject(bench.opened.store)
         assert.equal(await (await subject.open()).commit(subject.record, messages), 'committed')
         await bench.assertKept(0, messages)
@@ -95,7 +99,7 @@ export function transactionCases(kind: TransactionKind): ConformanceCase<StoreHa
       for (const hasStatement of [true, false]) {
         const transaction = await bench.open()
         if (hasStatement) await assert.rejects(bench.write(transaction))
-        assert.equal(await transaction.commit(bench.record, [rowOf()]), endByVerdict(refusal.verdict))
+        assert.equal(await transaction.commit(bench.record, bench.messages(1)), endByVerdict(refusal.verdict))
         assert.deepEqual(await transaction.ask(), refusal.verdict)
       }
       await bench.assertKept(0, [])
@@ -105,23 +109,28 @@ export function transactionCases(kind: TransactionKind): ConformanceCase<StoreHa
   return [...cases, { ...refused, needs: refusal.after === 'the lease' ? 'clock' : undefined }]
 }
 
-function caseOf(
-  kind: TransactionKind,
-  claim: string,
-  run: (bench: Bench) => Promise<void>,
-): ConformanceCase<StoreHarness> {
+function caseOf(kind: TransactionKind, claim: string, run: (bench: Bench) => Promise<void>): StoreCase {
   return {
     name: `${kind.ids}: transaction of ${kind.name}: ${claim}`,
     async run(harness) {
       const opened = await harness.open()
       try {
+        const subject = await kind.subject(opened.store)
+        const { outbox, traits }: PartialStore<unknown> = opened.store
         await run({
-          ...(await kind.subject(opened.store)),
+          ...subject,
           opened,
+          async open() {
+            const transaction = await subject.open()
+            if (traits?.asksFirst === true) await transaction.ask()
+            return transaction
+          },
+          messages: (count, orderingKey) =>
+            Array.from({ length: outbox === undefined ? 0 : count }, () => rowOf(orderingKey)),
           write: async ({ tx }) => await opened.write(tx, 'work'),
           async assertKept(writes, messages) {
             assert.equal(await opened.count('work'), writes)
-            const { rows } = await opened.store.outbox.read(0, [], 100, 1_000_000)
+            const rows = (await outbox?.read(0, [], 100, 1_000_000))?.rows ?? []
             assert.deepEqual(
               rows.map(({ id }) => id),
               messages.map(({ id }) => id),
