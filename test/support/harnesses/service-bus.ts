@@ -3,7 +3,6 @@ import { serviceBus, serviceBusQueue } from '../../../src/adapters/brokers/servi
 import type { BrokerHarness } from '../../../tools/conformance/broker/index.ts'
 import { isRealNamespace, openNamespace } from '../azure/namespace.ts'
 import { MESSAGE_BYTES_MAX } from '../azure/stand-in.ts'
-import { eventually } from '../eventually.ts'
 
 export function serviceBusHarness(sessions: boolean, lockMs: number): BrokerHarness {
   return {
@@ -31,16 +30,7 @@ export function serviceBusHarness(sessions: boolean, lockMs: number): BrokerHarn
         async loseLocks() {
           for (const queue of namespace.standIn.entities.queues()) queue.endLocks()
         },
-        async disconnect() {
-          // A request that is in flight at a cut can hold Azure's whole client for 60 s or more. A reader of sessions keeps four waiting.
-          const isCalm = () =>
-            [...namespace.standIn.entities.queues()].every(
-              ({ settings, acceptors, readers, messages }) =>
-                !settings.sessions || (acceptors.size % 4 === 0 && (readers.size === 0 || messages.size > 0)),
-            )
-          await eventually('no request is in flight', isCalm, 20_000).catch(() => {})
-          namespace.standIn.cut()
-        },
+        disconnect: async () => namespace.standIn.cut(),
         block: () => Promise.reject(new Error('Service Bus does not block connections')),
         close: () => namespace.close(),
       }

@@ -32,8 +32,7 @@ export async function busScene(context: TestContext, options: CreateQueueOptions
     block: async () => {},
     close: () => namespace.close(),
   }
-  // A request that is in flight at a cut can hold the whole client for its own time limit of 60 seconds.
-  const scene = new Scene(setup, withDefaults({ timeoutMs: 100_000 }))
+  const scene = new Scene(setup, withDefaults({ timeoutMs: 50_000 }))
   context.onTestFinished(() => scene.close())
   const holds = (ready: number, deadLetters = 0) =>
     scene.eventually(`${ready} messages and ${deadLetters} dead letters`, async () => {

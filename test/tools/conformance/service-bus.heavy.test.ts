@@ -7,7 +7,7 @@ import { runConformance } from './run.ts'
 /** Only the cases about locks wait for it. A process that stands still for two thirds of it loses its locks. */
 const SHORT_LOCK_MS = 15_000
 
-describe.concurrent('with the real client', { timeout: 360_000 }, () => {
+describe.concurrent('with the real client', () => {
   for (const sessions of [false, true]) {
     const traits: BrokerTraits = {
       returns: false,
@@ -22,9 +22,8 @@ describe.concurrent('with the real client', { timeout: 360_000 }, () => {
       depth: ['deadLetters'],
       // Without sessions, more than the client's ring of 2_048 holds. A session gives 32 at a time.
       messagesMax: sessions ? 200 : 2_500,
-      // A request that is in flight at a cut can hold the whole client for its own time limit of 60 seconds,
-      // and a reader of sessions has four.
-      timeoutMs: 330_000,
+      // Below the client's own time limit, which would end a stall.
+      timeoutMs: 50_000,
     }
     const name = `broker contract on Service Bus ${sessions ? 'with' : 'without'} sessions`
     const plain = brokerCases(traits)

@@ -46,6 +46,7 @@ export function resultOf(error: unknown, isOnlyEntity: boolean): PublishResult {
 
 /** Without the tracking id, which would make each repeat of an error a new state. */
 export function troubleOf(error: unknown): string {
+  if (error instanceof Error && error.name === 'AbortError') return 'the connection to Service Bus was lost'
   const code = codeOf(error)
   const words = reasonOf(error).replace(/\s*(Reference|TrackingId):.*/, '')
   return code === undefined || words.startsWith(code) ? words : `${code}: ${words}`

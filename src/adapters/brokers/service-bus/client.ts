@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { EventEmitter } from 'node:events'
+
 interface Abortable {
   readonly abortSignal?: Pick<AbortSignal, 'aborted' | 'addEventListener' | 'removeEventListener'>
 }
@@ -98,4 +100,16 @@ export interface BusAdmin {
 export function neverRetries(client: BusClient): boolean {
   const { _clientOptions: options } = client as { _clientOptions?: { retryOptions?: { maxRetries?: unknown } } }
   return options?.retryOptions?.maxRetries === 0
+}
+
+/** A connection of rhea-promise. It emits `disconnected`, and the client then replaces it. */
+interface BusConnection extends EventEmitter {
+  isOpen(): boolean
+  /** Calls of `open` and `close` that have not ended. */
+  readonly actionInitiated: number
+}
+
+/** Private too. If it is renamed, only the stalls of ./abort.ts return. */
+export function connectionOf(client: BusClient): BusConnection | undefined {
+  return (client as { _connectionContext?: { connection?: BusConnection } })._connectionContext?.connection
 }

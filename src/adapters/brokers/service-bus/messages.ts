@@ -59,7 +59,7 @@ export async function takeMessages(entity: Entity, into: BusSubscription, sessio
   const flow = receiver.subscribe(handlers, {
     autoCompleteMessages: false,
     maxConcurrentCalls,
-    abortSignal: session.signal,
+    abortSignal: entity.abortSignalOf(session.signal),
   })
   await setImmediate()
   const attached = into.gate.until(() => !isAttaching, session.signal)

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { setMaxListeners } from 'node:events'
 import type { OutgoingMessage, Publisher, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
 import { ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import { batchPublisher } from '../kit/publisher.ts'
+import { called } from './abort.ts'
 import { isAboutMessages, resultOf, rethrow } from './classify.ts'
 import { type BusClient, type BusMessage, type BusSender, neverRetries } from './client.ts'
 import { bytesOf, toBusMessage } from './message.ts'
@@ -48,7 +48,9 @@ export function openPublisher(client: BusClient, { entity, sessions }: Target, o
         const used = senders.get(destination) ?? { sender: client.createSender(destination), requests: 0 }
         senders.set(destination, used)
         used.requests += 1
-        const results = await new Request(used.sender, signal, isOnlyEntity).send(batch)
+        const results = await called(client, signal, (abortSignal) =>
+          new Request(used.sender, abortSignal, isOnlyEntity).send(batch),
+        )
         used.requests -= 1
         closeIdle(senders)
         return results
@@ -67,10 +69,10 @@ export function isEntityName(name: unknown): name is string {
 }
 
 /** An empty batch opens the link, which proves that the entity exists and that the client may send. */
-async function opened(client: BusClient, entity: string, abortSignal: AbortSignal): Promise<Senders> {
+async function opened(client: BusClient, entity: string, signal: AbortSignal): Promise<Senders> {
   const sender = client.createSender(entity)
   try {
-    await sender.createMessageBatch({ abortSignal })
+    await called(client, signal, (abortSignal) => sender.createMessageBatch({ abortSignal }))
     return new Map([[entity, { sender, requests: 0 }]])
   } catch (error) {
     sender.close().catch(() => {})
@@ -95,8 +97,6 @@ class Request {
     this.#sender = sender
     this.#options = { abortSignal }
     this.#isOnlyEntity = isOnlyEntity
-    // Each call of the client adds a listener, and Node.js warns at the eleventh.
-    setMaxListeners(0, abortSignal)
   }
 
   async send(batch: readonly BusMessage[]): Promise<PublishResult[]> {

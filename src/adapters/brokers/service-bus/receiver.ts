@@ -9,6 +9,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { beginCall, called } from './abort.ts'
 import { hadLock } from './classify.ts'
 import type { BusClient, BusReceived, BusReceiver, BusReceiverOptions, BusSessionReceiver } from './client.ts'
 import { toDelivery } from './message.ts'
@@ -42,9 +43,14 @@ export class Entity {
   }
 
   /** Rejects unless the entity exists and the client may listen. */
-  async check(abortSignal: AbortSignal): Promise<void> {
+  async check(signal: AbortSignal): Promise<void> {
     // A receiver that only peeks has no link to close.
-    await this.receiver().peekMessages(1, { abortSignal })
+    await called(this.#client, signal, (abortSignal) => this.receiver().peekMessages(1, { abortSignal }))
+  }
+
+  /** For a call that lasts until `signal` aborts. */
+  abortSignalOf(signal: AbortSignal): AbortSignal {
+    return beginCall(this.#client, signal).abortSignal
   }
 
   receiver(): BusReceiver {
@@ -55,6 +61,10 @@ export class Entity {
 
   /** The call may still resolve after `signal` has aborted. */
   nextSession(signal: AbortSignal): Promise<BusSessionReceiver> {
+    return called(this.#client, signal, (abortSignal) => this.#accept(abortSignal))
+  }
+
+  #accept(signal: AbortSignal): Promise<BusSessionReceiver> {
     // If the client sees `aborted` when the session arrives, it closes the link and leaves a failure of that unhandled.
     const abortSignal = {
       aborted: false,
@@ -64,6 +74,10 @@ export class Entity {
     return this.#subscription === undefined
       ? this.#client.acceptNextSession(this.#parent, { ...OPTIONS, abortSignal })
       : this.#client.acceptNextSession(this.#parent, this.#subscription, { ...OPTIONS, abortSignal })
+  }
+
+  renewSession(receiver: BusSessionReceiver, signal: AbortSignal): Promise<unknown> {
+    return called(this.#client, signal, (abortSignal) => receiver.renewSessionLock({ abortSignal }))
   }
 
   deliveryOf(message: BusReceived, isSuspect = false): Delivery {

@@ -33,7 +33,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
   const owned = new Set<OwnedSession>()
   const locks = new Locks<OwnedSession>({
     held: () => owned,
-    renew: async (due) => ((await due[0]?.renew()) ? [] : due),
+    renew: async (due) => ((await due[0]?.renew(entity)) ? [] : due),
     renewMax: 1,
     lose: (lost) => {
       for (const one of lost) void one.close()
@@ -121,8 +121,6 @@ class OwnedSession implements Lock {
     this.#into = into
     this.#onClosed = onClosed
     this.#settle = settlerOf(receiver)
-    // The client leaves a listener behind for each renewal.
-    setMaxListeners(0, this.#ending.signal)
     // As a promise, because `subscribe` throws if the session is lost already.
     const subscribe = async () =>
       receiver.subscribe(
@@ -132,8 +130,8 @@ class OwnedSession implements Lock {
     subscribe().catch(() => this.close())
   }
 
-  async renew(): Promise<boolean> {
-    return await hadLock(this.#receiver.renewSessionLock({ abortSignal: this.#ending.signal }))
+  async renew(entity: Entity): Promise<boolean> {
+    return await hadLock(entity.renewSession(this.#receiver, this.#ending.signal))
   }
 
   /** Gives the consumer no more messages, and closes the session when it has settled those that it has. */

@@ -1,7 +1,9 @@
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { serviceBus, serviceBusQueue } from '../../../../src/adapters/brokers/service-bus/index.ts'
 import { idsOf, kindsOf, message, publish } from '../../../../tools/conformance/broker/scene.ts'
+import { tcpProxy } from '../../../../tools/services/tcp-proxy.ts'
+import { connectionStringOf } from '../../../support/azure/stand-in.ts'
 import { busScene } from '../../../support/scenes/service-bus.ts'
 
 describe.concurrent('Service Bus', () => {
@@ -142,6 +144,39 @@ describe.concurrent('Service Bus', () => {
       expect(seen).not.toContain('a delivery')
     },
   )
+
+  test('a cut during a token request does not stall the client', async (context) => {
+    const { scene, namespace } = await busScene(context)
+    namespace.standIn.fault = () => {
+      namespace.standIn.fault = undefined
+      namespace.standIn.cut()
+      return undefined
+    }
+    const states: object[] = []
+    await scene.publisher({ onState: (state) => states.push(state) })
+    expect(states).toEqual([{ kind: 'closed', reason: 'the connection to Service Bus was lost' }, { kind: 'open' }])
+  })
+
+  test('a publisher that closes while the client connects leaves the connection to the others', async (context) => {
+    const { scene, namespace, queue } = await busScene(context)
+    const proxy = scene.owns(await tcpProxy({ target: { port: namespace.standIn.port } }))
+    const client = namespace.client(undefined, connectionStringOf(proxy.port))
+    const broker = serviceBus(client, { entity: queue })
+    const opening = proxy.hold('AMQP')
+    const first = broker.openPublisher({ publishTimeoutMs: scene.publishTimeoutMs })
+    await opening.met
+    opening.disarm()
+    const states: object[] = []
+    const onState = (state: object) => states.push(state)
+    const second = scene.owns(broker.openPublisher({ publishTimeoutMs: scene.publishTimeoutMs, onState }))
+    await first.close()
+    // Timers fire in their order, so the adapter's shorter one has run.
+    await setTimeout(20)
+    opening.release()
+    await second.ready(scene.signal())
+    expect(states).toEqual([{ kind: 'open' }])
+    expect(proxy.open).toBe(1)
+  })
 
   test('wrong options are TypeErrors that name the option', async (context) => {
     const { client } = await busScene(context)
