@@ -17,6 +17,7 @@ const RELEASE = 'test/**/*.release.test.ts'
 const SERVER = 'test/support/global-setup.ts'
 
 const KAFKA = 'test/support/global-setup.kafka.ts'
+const MONGODB = 'test/support/global-setup.mongodb.ts'
 
 /** CI reads the results from this file. */
 const REPORT = process.env['EO_TEST_REPORT']
@@ -59,7 +60,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'heavy',
           include: [HEAVY, ...SIZED, ...MIXING],
           provide: { heavy: true },
-          globalSetup: [SERVER, 'test/support/global-setup.heavy.ts', KAFKA],
+          globalSetup: [SERVER, 'test/support/global-setup.heavy.ts', KAFKA, MONGODB],
           sequence: AFTER_QUICK,
         },
       },
@@ -69,7 +70,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'release',
           include: [RELEASE, ...MIXING],
           provide: { heavy: true, release: true },
-          globalSetup: [SERVER, KAFKA],
+          globalSetup: [SERVER, KAFKA, MONGODB],
           testTimeout: 1_200_000,
           sequence: AFTER_QUICK,
         },

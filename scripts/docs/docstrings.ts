@@ -119,6 +119,10 @@ declare const outbox: Outbox, order: { id: string }`,
 import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'`,
+  'src/adapters/stores/mongodb/index.ts': `
+import { MongoClient } from 'mongodb'
+import { mongodb } from 'effectively-once/mongodb'
+declare const client: MongoClient`,
   'src/adapters/runners/bullmq/index.ts': `${APPLICATION}
 import { type Job, Worker } from 'bullmq'
 import { processor } from 'effectively-once/bullmq'

@@ -52,6 +52,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
     isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
   './pglite': 'pglite',
+  './mongodb': 'mongodb',
   './ledger': 'createLedger transfer',
   './kafka': 'kafka kafkaTopic',
   './brokers': `Held Link asCloudEvents batchPublisher deliveryOf headerText headersOf pullSubscription reasonOf

@@ -4,7 +4,7 @@
  * @module
  */
 
-/** An open transaction of Prisma, TypeORM, Sequelize, Knex, Kysely, Drizzle or MikroORM, for the PostgreSQL store. */
+/** An open transaction of Prisma, TypeORM, Sequelize, Knex, Kysely, Drizzle or MikroORM, for the PostgreSQL store; or a session of MongoDB. */
 export type LibraryTransaction =
   // Prisma
   | { readonly $queryRawUnsafe: unknown }
@@ -21,3 +21,5 @@ export type LibraryTransaction =
   | { readonly setTransaction: unknown }
   // MikroORM
   | { readonly getTransactionContext: unknown }
+  // MongoDB's driver, Mongoose
+  | { readonly inTransaction: unknown; readonly endSession: unknown }

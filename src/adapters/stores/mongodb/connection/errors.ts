@@ -1,0 +1,67 @@
+/**
+ * Errors of the store: turns a driver's error into the caller's. The text names the database, never a password or a value.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../../shared/errors.ts'
+import { classify, nameOf } from './classify.ts'
+
+/** MongoDB stores documents of 16 MiB. The rest is left for our own fields and the command around them. */
+export const CONTENT_BYTES_MAX: number = 16 * 1024 * 1024 - 64 * 1024
+
+/** The error that a caller gets for one of our own calls: mapped to a code where one fits, else as it is. */
+export function toOnceError(error: unknown, doing: string, database: string): unknown {
+  switch (classify(error)) {
+    case 'connection':
+      return unavailable(`No answer from ${placeOf(database)} while ${doing}: ${nameOf(error)}`, error)
+    case 'conflict':
+    case 'aborted':
+      return unavailable(`${placeOf(database)} could not continue ${doing} for the moment: ${nameOf(error)}`, error)
+    case 'privilege':
+      return new OnceError('SCHEMA_MISSING', `${placeOf(database)} refused the user while ${doing}: ${nameOf(error)}`, {
+        cause: error,
+        hint: 'Check the credentials, and grant the role readWrite on this database. Behind mongos, `migrate` also needs clusterManager.',
+      })
+    case 'tooLarge':
+      return new OnceError('OUTCOME_TOO_LARGE', `A limit of MongoDB was exceeded while ${doing}: ${nameOf(error)}`, {
+        cause: error,
+        hint: 'A document holds 16 MB. Write less in one transaction, and keep large content elsewhere.',
+      })
+    case 'duplicate':
+    case 'other':
+      return error
+  }
+}
+
+export function unavailable(message: string, cause?: unknown): OnceError {
+  return new OnceError('STORE_UNAVAILABLE', message, { cause })
+}
+
+export function placeOf(database: string): string {
+  return `MongoDB (database ${database})`
+}
+
+/**
+ * Call it before the first write of a document with users' content.
+ *
+ * @param what - Such as `The outcome`.
+ * @throws {OnceError} OUTCOME_TOO_LARGE.
+ */
+export function refuseTooLarge(what: string, ...content: readonly (string | Uint8Array | null | undefined)[]): void {
+  const bytes = content.reduce((sum, part) => sum + Buffer.byteLength(part ?? ''), 0)
+  if (bytes <= CONTENT_BYTES_MAX) return
+  throw new OnceError('OUTCOME_TOO_LARGE', `${what} has ${bytes} bytes, but a document of MongoDB holds 16 MB`, {
+    hint: 'Keep large content elsewhere, and store a reference to it.',
+  })
+}
+
+/**
+ * Call it for each stored document before its fields are used.
+ *
+ * @throws {OnceError} SCHEMA_NEWER.
+ */
+export function refuseNewerFormat(what: string, { format }: { readonly format: number }, known: number): void {
+  if (format > known)
+    throw new OnceError('SCHEMA_NEWER', `${what} has format ${format}, but this release reads up to ${known}`)
+}

@@ -1,0 +1,72 @@
+/**
+ * Session: how this store starts, commits and ends a transaction, whatever the client's own settings say.
+ *
+ * @module
+ */
+
+import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
+import type { DriverDb, MongoSession } from '../driver.ts'
+import { classify, hasLabel } from './classify.ts'
+
+const COMMIT_AGAIN = { minMs: 20, maxMs: 500 }
+
+/** One transaction in a session of its own. Nothing is sent before the first call in `session`. */
+export class Session {
+  /**
+   * For the calls of the transaction. The driver's own session commits each write by itself once its transaction is over. This
+   * one reports that it has ended as soon as the end begins, which the driver checks just before it sends a command.
+   */
+  readonly session: MongoSession
+  readonly #own: MongoSession
+  readonly #boundMs: number
+  #isOver = false
+
+  constructor(db: DriverDb, boundMs: number) {
+    this.#boundMs = boundMs
+    this.#own = db.client.startSession()
+    this.#own.startTransaction({
+      // Only this level gives all shards the same snapshot.
+      readConcern: { level: 'snapshot' },
+      writeConcern: { w: 'majority', wtimeoutMS: boundMs },
+      readPreference: 'primary',
+    })
+    this.session = new Proxy(this.#own, {
+      get: (own, member) => (member === 'hasEnded' ? this.#isOver : (Reflect.get(own, member) as unknown)),
+    })
+  }
+
+  /**
+   * Commits, and commits again while the answer is missing: the server then reports the end of the first try, and never
+   * applies a transaction twice. Rejects only if the transaction certainly did not commit.
+   */
+  async commit(): Promise<'committed' | 'unresolved'> {
+    this.#isOver = true
+    const deadlineMs = performance.now() + this.#boundMs
+    for (let sends = 1; ; sends += 1) {
+      try {
+        const answer = await bounded(this.#own.commitTransaction(), deadlineMs - performance.now())
+        return answer.kind === 'done' ? 'committed' : 'unresolved'
+      } catch (error) {
+        const isLoss = classify(error) === 'connection'
+        // The server gives this label to a commit only if a majority agrees that the transaction is gone.
+        if (hasLabel(error, 'TransientTransactionError') && !isLoss) throw error
+        // Any other error proves nothing, because the driver may have sent the commit twice.
+        const mayPass = isLoss || hasLabel(error, 'UnknownTransactionCommitResult')
+        const pauseMs = backoffMs(sends, COMMIT_AGAIN)
+        if (!mayPass || performance.now() + pauseMs >= deadlineMs) return 'unresolved'
+        await pause(pauseMs)
+      }
+    }
+  }
+
+  /**
+   * Rolls back unless committed, and never rejects. False if the server did not answer in time, and rolls back later.
+   *
+   * @param first - The first call. Until it has its answer, the driver would send no rollback.
+   */
+  async end(first?: Promise<unknown>): Promise<boolean> {
+    this.#isOver = true
+    const end = () => this.#own.endSession().catch(() => {})
+    return (await bounded(first?.then(end, end) ?? end(), this.#boundMs)).kind === 'done'
+  }
+}

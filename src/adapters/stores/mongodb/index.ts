@@ -1,0 +1,46 @@
+/**
+ * The door `effectively-once/mongodb`: the store on the MongoDB client that the application already has.
+ *
+ * @module
+ */
+
+import { integer, OptionTable } from '../../../shared/option-table.ts'
+import { processWide } from '../../../shared/process-wide.ts'
+import type { DriverDb, MongoDb, MongoTx } from './driver.ts'
+import { type MongoStore, storeOn } from './store.ts'
+
+export type { MongoDb, MongoSession, MongoTx } from './driver.ts'
+export type { MongoStore } from './store.ts'
+
+export interface MongoOptions {
+  /** How long to wait for the answer to a call of this package, milliseconds. Default 10_000; 100 to 300_000. */
+  readonly answerTimeoutMs?: number | undefined
+}
+
+const OPTIONS = /* @__PURE__ */ new OptionTable<MongoOptions>(() => ({
+  answerTimeoutMs: integer(100, 300_000, 10_000),
+}))
+
+/**
+ * Stores everything in a MongoDB replica set or sharded cluster, through your client.
+ *
+ * @throws {TypeError} `db` is not a database of the driver, or an option is unknown or out of range.
+ * @example
+ * const store = mongodb(client.db('shop'))
+ */
+export function mongodb<D extends MongoDb>(db: D, options: MongoOptions = {}): MongoStore<MongoTx<D>> {
+  if (typeof db?.collection !== 'function' || typeof db.client?.startSession !== 'function') {
+    throw new TypeError("mongodb() takes a database, such as client.db('shop')")
+  }
+  const { answerTimeoutMs } = OPTIONS.read('mongodb', options)
+  return storeOn(() => db as unknown as DriverDb, identityOf(db), answerTimeoutMs) as MongoStore<MongoTx<D>>
+}
+
+const identities = /* @__PURE__ */ processWide('mongodb identities', () => new WeakMap<object, Map<string, object>>())
+
+function identityOf({ client, databaseName }: MongoDb): object {
+  const byName = identities.get(client) ?? new Map<string, object>()
+  const identity = byName.get(databaseName) ?? {}
+  identities.set(client, byName.set(databaseName, identity))
+  return identity
+}

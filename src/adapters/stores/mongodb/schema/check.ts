@@ -1,0 +1,139 @@
+/**
+ * Check: whether this release can work with the deployment and its collections.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../../shared/errors.ts'
+import { classify, codeOf } from '../connection/classify.ts'
+import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
+import { placeOf } from '../connection/errors.ts'
+import type { Document } from '../driver.ts'
+import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
+
+/** Raise it with each new collection or index. */
+export const SCHEMA_VERSION = 1
+/** The oldest `SCHEMA_VERSION` whose release can work with this one's documents. */
+export const COMPATIBLE_FROM = 1
+
+export interface MigrationDocument {
+  readonly _id: 'schema'
+  readonly version: number
+  readonly compatibleFrom: number
+}
+
+export const MIGRATION: CollectionDeclaration<MigrationDocument> = { name: `${PREFIX}migration`, indexes: [] }
+
+const NAMESPACE_NOT_FOUND = 26
+
+export interface Deployment {
+  /** Null before the first migration. */
+  readonly version: number | null
+  /** By the name of each sharded collection. Undefined on a replica set, and if the user may not read them. */
+  readonly shardKeys: ReadonlyMap<string, Document> | undefined
+  readonly isSharded: boolean
+}
+
+/** The check before the first call: three round trips at most. */
+export async function checkDeployment(
+  database: MongoDatabase,
+  collections: readonly CollectionDeclaration[],
+): Promise<void> {
+  const { version } = await readDeployment(database, collections)
+  if (version === null) throw notMigrated(database, 'are missing')
+  if (version < SCHEMA_VERSION) throw notMigrated(database, `have version ${version}, not ${SCHEMA_VERSION}`)
+}
+
+/** Also finds indexes that were dropped, or that a restore has left out. */
+export async function checkSchema(
+  database: MongoDatabase,
+  collections: readonly CollectionDeclaration[],
+): Promise<void> {
+  await checkDeployment(database, collections)
+  for (const collection of collections) {
+    const missing = await missingIndexes(database, collection)
+    if (missing === undefined) throw notMigrated(database, `lack ${collection.name}`)
+    if (missing[0] !== undefined) throw notMigrated(database, `lack the index ${missing[0].name} of ${collection.name}`)
+  }
+}
+
+/** @throws {OnceError} For what no migration cures: a standalone server, a newer schema, a wrong shard key. */
+export async function readDeployment(
+  database: MongoDatabase,
+  collections: readonly CollectionDeclaration[],
+): Promise<Deployment> {
+  const { db } = database
+  const place = placeOf(db.databaseName)
+  const hello = await database.answer('connecting', () => db.command({ hello: 1 }, { readPreference: 'primary' }))
+  const isSharded = hello['msg'] === 'isdbgrid'
+  if (!isSharded && hello['setName'] === undefined) {
+    throw new OnceError('SCHEMA_MISSING', `${place} is a standalone server, which has no transactions`, {
+      hint: 'Start mongod with `--replSet rs0`, and run `rs.initiate()` once in mongosh. One member is enough, and the data stays.',
+    })
+  }
+  if (hello['isWritablePrimary'] !== true) {
+    throw new OnceError('REPLICA_REFUSED', `${place} is not the primary of its replica set`, {
+      hint: 'After a fail-over, a retry succeeds. Otherwise remove `directConnection` from the address.',
+    })
+  }
+  const schema = await database.answer('reading the version of the collections', () =>
+    database.collection(MIGRATION).findOne({ _id: 'schema' }),
+  )
+  if (schema !== null && schema.compatibleFrom > SCHEMA_VERSION) {
+    const message = `The effectively-once collections in ${place} have version ${schema.version}; this release knows ${SCHEMA_VERSION}`
+    throw new OnceError('SCHEMA_NEWER', message)
+  }
+  const shardKeys = isSharded ? await readShardKeys(database, collections) : undefined
+  for (const { name, shardKey = { _id: 1 } } of collections) {
+    const found = shardKeys?.get(name)
+    if (found === undefined || String(Object.keys(found)) === String(Object.keys(shardKey))) continue
+    const message = `${name} in ${place} is sharded by ${JSON.stringify(found)}, so two shards could accept the same key`
+    const hint = `Run in mongosh: sh.reshardCollection("${db.databaseName}.${name}", ${JSON.stringify(shardKey)})`
+    throw new OnceError('SCHEMA_MISSING', message, { hint })
+  }
+  return { version: schema?.version ?? null, shardKeys, isSharded }
+}
+
+/** Undefined if the collection itself is missing. */
+export function missingIndexes(
+  database: MongoDatabase,
+  collection: CollectionDeclaration,
+): Promise<IndexDeclaration[] | undefined> {
+  return database.answer('reading the indexes', async () => {
+    try {
+      const found = await database.collection(collection).listIndexes().toArray()
+      return collection.indexes.filter(({ name }) => !found.some((index) => index.name === name))
+    } catch (error) {
+      if (codeOf(error) === NAMESPACE_NOT_FOUND) return undefined
+      throw error
+    }
+  })
+}
+
+function readShardKeys(
+  database: MongoDatabase,
+  collections: readonly CollectionDeclaration[],
+): Promise<Map<string, Document> | undefined> {
+  const { client, databaseName } = database.db
+  const names = collections.map(({ name }) => `${databaseName}.${name}`)
+  return database.answer('reading the shard keys', async () => {
+    try {
+      const found = await client
+        .db('config')
+        .collection<{ _id: string; key: Document }>('collections', OWN_OPTIONS)
+        // A collection that was only moved to another shard is listed too.
+        .find({ _id: { $in: names }, unsplittable: { $ne: true } })
+        .toArray()
+      return new Map(found.map(({ _id, key }) => [_id.slice(databaseName.length + 1), key]))
+    } catch (error) {
+      if (classify(error) === 'privilege') return undefined
+      throw error
+    }
+  })
+}
+
+function notMigrated(database: MongoDatabase, lack: string): OnceError {
+  const message = `The effectively-once collections in ${placeOf(database.db.databaseName)} ${lack}`
+  const hint = 'Run `npx --no effectively-once migrate` on this database, or call `once.migrate()` at the start.'
+  return new OnceError('SCHEMA_MISSING', message, { hint })
+}

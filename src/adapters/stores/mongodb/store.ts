@@ -1,0 +1,55 @@
+/**
+ * The MongoDB store, put together from its parts.
+ *
+ * A part has a folder, and in it:
+ * - `documents.ts`: the type and format number of each document, and a `CollectionDeclaration` for `COLLECTIONS` below.
+ * - its class, which takes the `TransactionHost` and gets a line in `storeOn` and in `MongoStore`.
+ *
+ * It reaches MongoDB through `host.database` (./connection/database.ts): `run` for single calls, `transaction` for several.
+ * Users' code runs in a `MongoTransaction` with the part's `MongoGuard`, and the `…In` methods use `inCallersTransaction`.
+ * Instants are BSON dates from `NOW` (./connection/expressions.ts); the tests move every date to let time pass. Users' text is
+ * never the name of a field, and in a pipeline it needs `literal`. Acts of operators call `audit`.
+ *
+ * @module
+ */
+
+import type { OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
+import type { StoreTraits } from '../../../contracts/store/traits.ts'
+import { MongoDatabase } from './connection/database.ts'
+import type { DriverDb, MongoTx } from './driver.ts'
+import { OPERATIONS } from './operation/documents.ts'
+import { MongoOperations } from './operation/store.ts'
+import { AUDIT } from './schema/audit.ts'
+import { checkDeployment, checkSchema } from './schema/check.ts'
+import { type CollectionDeclaration, merged } from './schema/declaration.ts'
+import type { TransactionHost } from './transaction/transaction.ts'
+
+/** The store that `mongodb` returns. It has no `once.statement`. */
+export interface MongoStore<Tx> extends PartialStore<Tx> {
+  readonly operations: OperationPart<Tx> &
+    Required<Pick<OperationPart<Tx>, 'assertTransaction' | 'addIn' | 'claimIn' | 'lookupIn' | 'succeedIn'>>
+}
+
+export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ merged([
+  // The operations come first, because other parts add indexes to their collection.
+  OPERATIONS,
+  AUDIT,
+])
+
+const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
+
+export function storeOn(db: () => DriverDb, identity: object, answerTimeoutMs: number): MongoStore<MongoTx> {
+  const database = new MongoDatabase(db, answerTimeoutMs, (own) => checkDeployment(own, COLLECTIONS))
+  const host: TransactionHost = {
+    database,
+    addRows: () => Promise.reject(new TypeError('the MongoDB store has no outbox')),
+  }
+  return {
+    name: 'mongodb',
+    identity,
+    traits: TRAITS,
+    operations: new MongoOperations(host, undefined),
+    migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
+    check: () => checkSchema(database, COLLECTIONS),
+  }
+}

@@ -1,0 +1,185 @@
+/**
+ * The guarded transaction on MongoDB, for every kind. A `MongoGuard` has the question and the record of one kind.
+ *
+ * The question is always answered before the first call of the work. A transaction reads writes that only the primary has, so
+ * a refusal counts only after a commit has waited for a majority; that commit must contain nothing of the work.
+ *
+ * @module
+ */
+
+import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import {
+  type AnyVerdict,
+  type CommitEnd,
+  endByVerdict,
+  type GuardedTransaction,
+} from '../../../../contracts/store/transaction.ts'
+import { OnceError } from '../../../../shared/errors.ts'
+import { usedLate } from '../../../../shared/used-late.ts'
+import { classify, failureOf, nameOf } from '../connection/classify.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import { placeOf, toOnceError, unavailable } from '../connection/errors.ts'
+import { Session } from '../connection/session.ts'
+import type { MongoSession, MongoTx } from '../driver.ts'
+import { Handle } from './handle.ts'
+
+/** The question and the record of one kind. Its methods pass `{ session }` to each call, and throw the driver's errors. */
+export interface MongoGuard<Verdict, Record> {
+  /** For error messages: "while claiming the operation". */
+  readonly doing: { readonly ask: string; readonly commit: string }
+  /**
+   * Sends at least one call in the session, because the first call of a transaction must not run beside another.
+   *
+   * The writes of a question that refuses are committed. A batch that runs commits too late for its duplicates, so the
+   * guard confirms each of those by a read without the session, and calls it `busy` if that does not show the mark.
+   */
+  ask(session: MongoSession): Promise<Verdict>
+  /** The refusal if `ask` conflicts with another transaction. Without it, the transaction ends as a conflict. */
+  readonly busy?: Verdict | undefined
+  /** Writes the record, or returns the reason why not; the transaction is then rolled back. */
+  record(session: MongoSession, record: Record): Promise<'exists' | 'fenced' | undefined>
+  /** Called after the rollback if `record` conflicted, to name a lost race. Default: `conflict`. */
+  endOfConflict?(): Promise<'exists' | 'fenced' | undefined>
+  /** Called once, after the session has ended. Must not reject. */
+  ended?(isCommitted: boolean): Promise<void> | void
+}
+
+/** The parts of the store that every transaction needs. */
+export interface TransactionHost {
+  readonly database: MongoDatabase
+  /** Inserts messages in the session's transaction, and throws the driver's errors. */
+  addRows(session: MongoSession, rows: readonly OutboxRow[]): Promise<void>
+}
+
+/** Use it as `await host.database.checked(); return new MongoTransaction(host, guard)`. */
+export class MongoTransaction<Verdict extends AnyVerdict, Record>
+  implements GuardedTransaction<MongoTx, Verdict, Record>
+{
+  readonly tx: MongoTx
+  readonly #host: TransactionHost
+  readonly #guard: MongoGuard<Verdict, Record>
+  readonly #own: Session
+  readonly #handle: Handle
+  #asking: Promise<Verdict> | undefined
+  #verdict: Promise<Verdict> | undefined
+  #ending: Promise<boolean> | undefined
+
+  constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>) {
+    const { database } = host
+    this.#host = host
+    this.#guard = guard
+    this.#own = new Session(database.db, database.answerTimeoutMs)
+    this.#handle = new Handle(database.db, this.#own.session, () => this.ask())
+    this.tx = this.#handle.tx
+  }
+
+  get isAsked(): boolean {
+    return this.#verdict !== undefined
+  }
+
+  get conflict(): unknown {
+    return failureOf(this.#handle.failure) === 'retry' ? this.#handle.failure : undefined
+  }
+
+  get hasMetLoss(): boolean {
+    return failureOf(this.#handle.failure) === 'connectionLost'
+  }
+
+  ask(): Promise<Verdict> {
+    this.#verdict ??= this.#ask()
+    return this.#verdict
+  }
+
+  async now(): Promise<Date> {
+    await this.#handle.opened()
+    return await this.#host.database.now()
+  }
+
+  /** Our own calls while the work runs, such as those of `ifNewer`. Fails after a refusal and after the end. */
+  run<T>(doing: string, act: (session: MongoSession) => Promise<T>): Promise<T> {
+    return this.#handle.call((session) => this.#host.database.answer(doing, () => act(session)))
+  }
+
+  async commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    const refusal = endByVerdict(await this.ask())
+    if (refusal !== undefined) return refusal
+    if (this.#ending !== undefined) throw usedLate('tx was used')
+    this.#handle.close()
+    let result: CommitEnd | undefined
+    try {
+      result = await this.#commit(record, outbox)
+    } catch (error) {
+      if (failureOf(error) !== 'retry') throw this.#whyNotCommitted(error)
+      result = 'conflict'
+    } finally {
+      await this.#end(result === 'committed')
+    }
+    return result === 'conflict' ? ((await this.#guard.endOfConflict?.()) ?? result) : result
+  }
+
+  /** The work cannot commit through its session, and after its own rollback there is nothing left to keep. */
+  async untouched(): Promise<boolean> {
+    return true
+  }
+
+  async rollback(): Promise<'rolledBack' | 'lost'> {
+    return (await this.#end(false)) && !this.hasMetLoss ? 'rolledBack' : 'lost'
+  }
+
+  abort(): void {
+    void this.#end(false)
+  }
+
+  async #ask(): Promise<Verdict> {
+    // A key that is taken after the end would be held until the server's time limit.
+    if (this.#ending !== undefined) throw usedLate('tx was used')
+    const { database } = this.#host
+    const { doing, busy } = this.#guard
+    let isAllowed = false
+    try {
+      const verdict = await database.answer(doing.ask, () => (this.#asking = this.#guard.ask(this.#own.session)))
+      isAllowed = endByVerdict(verdict) === undefined
+      if (isAllowed) this.#handle.open()
+      else if ((await this.#own.commit()) === 'unresolved') {
+        throw unavailable(`No majority of ${placeOf(database.db.databaseName)} answered while ${doing.ask}`)
+      }
+      return verdict
+    } catch (error) {
+      if (busy !== undefined && failureOf(error) === 'retry') return busy
+      throw toOnceError(error, doing.ask, database.db.databaseName)
+    } finally {
+      if (!isAllowed) await this.#end(false)
+    }
+  }
+
+  async #commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    if (this.#handle.isRolledBack) return 'endedByWork'
+    const { database } = this.#host
+    const refusal = await database.answer(this.#guard.doing.commit, async () => {
+      const reason = await this.#guard.record(this.#own.session, record)
+      if (reason === undefined && outbox.length > 0) await this.#host.addRows(this.#own.session, outbox)
+      return reason
+    })
+    return refusal ?? (await this.#own.commit())
+  }
+
+  #whyNotCommitted(error: unknown): unknown {
+    const { failure } = this.#handle
+    const isAborted = classify(error instanceof OnceError ? error.cause : error) === 'aborted'
+    if (!isAborted || failure === undefined || failureOf(failure) !== 'other') {
+      return toOnceError(error, this.#guard.doing.commit, this.#host.database.db.databaseName)
+    }
+    const message = `A call in the callback failed with ${nameOf(failure)} and the callback caught its error, so MongoDB rolled everything back`
+    const hint = 'Let the error leave the callback, or avoid it: read first, or use an upsert.'
+    return new OnceError('NOT_A_TRANSACTION', message, { cause: failure, hint })
+  }
+
+  #end(isCommitted: boolean): Promise<boolean> {
+    this.#handle.close()
+    this.#ending ??= this.#own.end(this.#asking).then(async (hasAnswered) => {
+      await this.#guard.ended?.(isCommitted)
+      return hasAnswered
+    })
+    return this.#ending
+  }
+}

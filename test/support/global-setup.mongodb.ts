@@ -1,0 +1,33 @@
+import type { TestProject } from 'vitest/node'
+import { selectedTexts } from './selected-files.ts'
+import { installedServer } from './services/installed.ts'
+import { type MongoDeployment, startMongo } from './services/mongodb.ts'
+
+declare module 'vitest' {
+  interface ProvidedContext {
+    /** The addresses of this run's MongoDB; missing if it is not installed or no selected file needs it. */
+    mongo?: string
+    mongoShards?: string
+  }
+}
+
+const SHARED = [
+  { named: 'sharedMongo', key: 'mongo', shape: 'one', variable: 'EO_MONGODB_URL' },
+  { named: 'sharedShards', key: 'mongoShards', shape: 'sharded', variable: 'EO_MONGOS_URL' },
+] as const
+
+/** Starts the deployments that test files share, each if a selected file names it. */
+export default async function setup(project: TestProject): Promise<() => Promise<void>> {
+  const texts = await selectedTexts(project)
+  const started: MongoDeployment[] = []
+  for (const { named, key, shape, variable } of SHARED) {
+    if (!texts.some((text) => text.includes(named))) continue
+    const running = process.env[variable]
+    if (running !== undefined) project.provide(key, running)
+    if (running !== undefined || installedServer('mongodb') === undefined) continue
+    const deployment = await startMongo(shape)
+    started.push(deployment)
+    project.provide(key, deployment.url)
+  }
+  return async () => void (await Promise.all(started.map((deployment) => deployment.stop())))
+}

@@ -1,0 +1,86 @@
+/** MongoDB for heavy and release tests: the run's deployments, databases of their own, fail points, and the clock. */
+import { randomBytes } from 'node:crypto'
+import { type Db, type Document, MongoClient, type MongoClientOptions } from 'mongodb'
+import { inject, onTestFinished } from 'vitest'
+import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
+import { AUDIT } from '../../src/adapters/stores/mongodb/schema/audit.ts'
+import { PREFIX } from '../../src/adapters/stores/mongodb/schema/declaration.ts'
+
+/** A replica set of one member. It starts only for a test file with this name in it: `describe.skipIf(sharedMongo === undefined)`. */
+export const sharedMongo: string | undefined = inject('mongo')
+
+/** The same for mongos with two shards. */
+export const sharedShards: string | undefined = inject('mongoShards')
+
+export interface TestDatabase {
+  readonly client: MongoClient
+  readonly db: Db
+  /** With the name of the database, for other processes and Mongoose. Their calls meet `failCommand` too. */
+  readonly url: string
+  /** Drops the database and closes the client. */
+  close(): Promise<void>
+}
+
+/** An empty database with a client of its own. The caller closes it. */
+export async function openDatabase(url: string | undefined, options: MongoClientOptions = {}): Promise<TestDatabase> {
+  if (url === undefined) throw new Error('this test needs MongoDB and must be skipped without')
+  const name = `eo_${randomBytes(6).toString('hex')}`
+  const [hosts, query] = url.split('/?')
+  const own = `${hosts?.replace(/\/$/, '')}/${name}?appName=${name}${query === undefined ? '' : `&${query}`}`
+  const client = await new MongoClient(own, options).connect()
+  const db = client.db()
+  const close = async () => {
+    // A transaction that a test has left open would hold the drop up for a minute.
+    await db.dropDatabase({ timeoutMS: 3_000 }).catch(() => {})
+    await client.close()
+  }
+  return { client, db, url: own, close }
+}
+
+/** A migrated database that goes when the test ends. */
+export async function freshDatabase(url: string | undefined, options: MongoClientOptions = {}): Promise<TestDatabase> {
+  const opened = await openDatabase(url, options)
+  onTestFinished(() => opened.close())
+  await mongodb(opened.db).migrate()
+  return opened
+}
+
+/**
+ * Makes commands of this database's clients fail, and returns the function that ends it. A server has one such fail point, so a
+ * test file that calls this starts its own server.
+ *
+ * @example failCommand(db, { times: 1 }, { failCommands: ['commitTransaction'], closeConnection: true })
+ */
+export async function failCommand(db: Db, mode: Document | 'alwaysOn', data: Document): Promise<() => Promise<void>> {
+  const admin = db.client.db('admin')
+  await admin.command({ configureFailPoint: 'failCommand', mode, data: { appName: db.databaseName, ...data } })
+  return async () => void (await admin.command({ configureFailPoint: 'failCommand', mode: 'off' }))
+}
+
+/** The names of our collections that hold data of processes. */
+export async function ownCollections(db: Db): Promise<string[]> {
+  const all = await db.listCollections({}, { nameOnly: true }).toArray()
+  return all.map(({ name }) => name).filter((name) => name.startsWith(PREFIX) && name !== `${PREFIX}migration`)
+}
+
+/** Moves every stored date `ms` into the past, as if so much time had passed. Waits for transactions that wrote these documents. */
+export async function advance(db: Db, ms: number): Promise<void> {
+  const names = (await ownCollections(db)).filter((name) => name !== AUDIT.name)
+  await Promise.all(
+    names.map(async (name) => {
+      const collection = db.collection(name)
+      const writes = (await collection.find().toArray()).flatMap((document) => {
+        const moved = datesIn(document, '').map(([path, date]) => [path, new Date(date.getTime() - ms)])
+        const update = { $set: Object.fromEntries(moved) }
+        return moved.length === 0 ? [] : [{ updateOne: { filter: { _id: document._id }, update } }]
+      })
+      if (writes.length > 0) await collection.bulkWrite(writes, { ordered: false, writeConcern: { w: 'majority' } })
+    }),
+  )
+}
+
+function datesIn(value: unknown, path: string): [string, Date][] {
+  if (value instanceof Date) return [[path, value]]
+  if (typeof value !== 'object' || value === null || '_bsontype' in value) return []
+  return Object.entries(value).flatMap(([name, member]) => datesIn(member, path === '' ? name : `${path}.${name}`))
+}

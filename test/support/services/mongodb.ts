@@ -1,0 +1,163 @@
+/** Private MongoDB deployments with transactions and fail points: their own folders and ports, loopback only, no passwords. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Document, MongoClient } from 'mongodb'
+import { folderOf } from '../../../scripts/servers/programs.ts'
+import { freePort } from '../../../tools/services/postgres.ts'
+
+/** `one` and `three` are replica sets. `sharded` is mongos with two shards. `standalone` has no transactions. */
+export type MongoShape = 'one' | 'three' | 'sharded' | 'standalone'
+
+export interface MongoMember {
+  readonly port: number
+  /** Sends a command to the database `admin` of this member alone, such as `configureFailPoint`. */
+  admin(command: Document): Promise<Document>
+  /** With SIGKILL. */
+  kill(): Promise<void>
+  /** After `kill`, with the same data and port. */
+  restart(): Promise<void>
+}
+
+export interface MongoDeployment {
+  /** Without a database. */
+  readonly url: string
+  /** The members of the replica set, or the two shards. */
+  readonly members: readonly MongoMember[]
+  /** Waits until a living member takes writes. */
+  primary(): Promise<MongoMember>
+  stop(): Promise<void>
+}
+
+/** The server is killed when the pipe from this process closes. */
+const SCRIPT = '"$@" & read -r _; kill -KILL $!; wait'
+const START_MS = 180_000
+
+/** @param parameters - Server parameters of each mongod, such as `transactionLifetimeLimitSeconds`. */
+export async function startMongo(
+  shape: MongoShape = 'one',
+  parameters: Readonly<Record<string, number | string>> = {},
+): Promise<MongoDeployment> {
+  const folder = await mkdtemp(join(tmpdir(), 'effectively-once-mongodb-'))
+  const all: Server[] = []
+  const stop = async () => {
+    await Promise.all(all.map((server) => server.kill()))
+    await rm(folder, { recursive: true, force: true })
+  }
+  const start = async (program: string, ...options: string[]) => {
+    const server = new Server(program, await freePort(), folder, options)
+    all.push(server)
+    await server.restart()
+    return server
+  }
+  const settings = Object.entries(parameters).map(([name, value]) => `--setParameter=${name}=${value}`)
+  const set = async (name: string, size: number, ...role: string[]) => {
+    const options = [`--replSet=${name}`, '--oplogSize=128', ...role, ...settings]
+    const members = await Promise.all(Array.from({ length: size }, () => start('mongod', ...options)))
+    await members[0]?.admin({
+      replSetInitiate: {
+        _id: name,
+        members: members.map(({ port }, _id) => ({ _id, host: `127.0.0.1:${port}` })),
+        settings: { electionTimeoutMillis: 4_000, heartbeatIntervalMillis: 500, catchUpTimeoutMillis: 1_000 },
+      },
+    })
+    await primaryOf(members)
+    return members
+  }
+  const deployment = (url: string, members: Server[]) => ({ url, members, primary: () => primaryOf(members), stop })
+  try {
+    if (shape === 'standalone') {
+      const server = await start('mongod', ...settings)
+      return deployment(`mongodb://${hostsOf([server])}/`, [server])
+    }
+    if (shape !== 'sharded') {
+      const members = await set('rs', shape === 'one' ? 1 : 3)
+      return deployment(`mongodb://${hostsOf(members)}/?replicaSet=rs`, members)
+    }
+    const [config, ...shards] = await Promise.all([
+      set('config', 1, '--configsvr'),
+      set('shard0', 1, '--shardsvr'),
+      set('shard1', 1, '--shardsvr'),
+    ])
+    const router = await start('mongos', `--configdb=config/${hostsOf(config)}`)
+    for (const [index, shard] of shards.entries()) await router.admin({ addShard: `shard${index}/${hostsOf(shard)}` })
+    return deployment(`mongodb://${hostsOf([router])}/`, shards.flat())
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+class Server implements MongoMember {
+  readonly port: number
+  readonly #folder: string
+  readonly #command: readonly string[]
+  #shell: ChildProcess | undefined
+
+  constructor(program: string, port: number, parent: string, options: readonly string[]) {
+    const installed = folderOf('mongodb')
+    if (installed === undefined) throw new Error('MongoDB is not installed (npm run test:servers -- mongodb)')
+    this.port = port
+    this.#folder = join(parent, String(port))
+    this.#command = [
+      join(installed, 'bin', program),
+      `--port=${port}`,
+      '--bind_ip=127.0.0.1',
+      '--nounixsocket',
+      '--quiet',
+      `--logpath=${this.#folder}/log`,
+      '--logappend',
+      '--setParameter=enableTestCommands=1',
+      '--setParameter=diagnosticDataCollectionEnabled=false',
+      ...(program === 'mongod' ? [`--dbpath=${this.#folder}`, '--wiredTigerCacheSizeGB=0.25'] : []),
+      ...options,
+    ]
+  }
+
+  get isAlive(): boolean {
+    return this.#shell !== undefined
+  }
+
+  async admin(command: Document): Promise<Document> {
+    const client = new MongoClient(`mongodb://127.0.0.1:${this.port}/?directConnection=true`)
+    try {
+      return await client.db('admin').command(command)
+    } finally {
+      await client.close()
+    }
+  }
+
+  async kill(): Promise<void> {
+    const shell = this.#shell
+    this.#shell = undefined
+    if (shell === undefined || shell.exitCode !== null) return
+    shell.stdin?.end()
+    await once(shell, 'exit')
+  }
+
+  async restart(): Promise<void> {
+    await mkdir(this.#folder, { recursive: true })
+    this.#shell = spawn('/bin/sh', ['-c', SCRIPT, 'mongodb', ...this.#command], { stdio: ['pipe', 'ignore', 'ignore'] })
+    for (const deadlineMs = performance.now() + START_MS; performance.now() < deadlineMs; await sleep(100)) {
+      if (await this.admin({ ping: 1 }).catch(() => undefined)) return
+    }
+    const log = await readFile(`${this.#folder}/log`, 'utf8').catch(() => '')
+    throw new Error(`MongoDB did not start on port ${this.port}: ${log.slice(-2_000)}`)
+  }
+}
+
+async function primaryOf(members: readonly Server[]): Promise<Server> {
+  for (const deadlineMs = performance.now() + START_MS; performance.now() < deadlineMs; await sleep(100)) {
+    for (const member of members.filter(({ isAlive }) => isAlive)) {
+      if ((await member.admin({ hello: 1 }).catch(() => undefined))?.['isWritablePrimary'] === true) return member
+    }
+  }
+  throw new Error('MongoDB elected no primary')
+}
+
+function hostsOf(members: readonly Server[]): string {
+  return members.map(({ port }) => `127.0.0.1:${port}`).join(',')
+}
