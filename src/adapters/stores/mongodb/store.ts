@@ -15,6 +15,8 @@
 
 import type { OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
+import { ADMIN_COLLECTIONS } from './admin/documents.ts'
+import { mongoReferences, mongoRoutes } from './admin/names.ts'
 import { MongoDatabase } from './connection/database.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { OPERATIONS } from './operation/documents.ts'
@@ -34,6 +36,7 @@ export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ mer
   // The operations come first, because other parts add indexes to their collection.
   OPERATIONS,
   AUDIT,
+  ...ADMIN_COLLECTIONS,
 ])
 
 const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
@@ -49,6 +52,8 @@ export function storeOn(db: () => DriverDb, identity: object, answerTimeoutMs: n
     identity,
     traits: TRAITS,
     operations: new MongoOperations(host, undefined),
+    references: mongoReferences(database),
+    routes: mongoRoutes(database),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }
