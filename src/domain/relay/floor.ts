@@ -48,6 +48,11 @@ export class Floor {
     this.#lease = lease
   }
 
+  /** The numbers from the floor to the highest row that was read. A read passes no more dead rows than that. */
+  get span(): number {
+    return this.#highest - this.#seq
+  }
+
   shouldLook(now: number): boolean {
     return this.#highest - this.#closed >= RISE_MIN && now >= this.#lookAt && this.#store.writers !== undefined
   }

@@ -265,7 +265,7 @@ export class Lane {
     const result = await this.#floor.read(reading)
     const ms = Math.round(performance.now() - started)
     const isPlain = reading.pastTopics === undefined
-    if (isPlain && this.#readLimit.took(ms)) emit({ event: 'slowRead', lane: this.lease.lane, ms })
+    if (isPlain && this.#readLimit.took(ms, this.#floor.span)) emit({ event: 'slowRead', lane: this.lease.lane, ms })
     this.#readsSlowly = false
     this.#take(result, reading)
     if (isPlain && result.rows.length === 0 && this.#own.aloneLeft > 0 && this.#window.isEmpty) {

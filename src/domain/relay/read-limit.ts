@@ -9,6 +9,8 @@
 export const SLOW_READ_MS = 50
 const ROWS_PER_SLOW_READ = 1_000
 const ROWS_MAX = 10_000
+/** A read grows by one row for this many that may be dead. With fewer, the process is slow, and more rows only cost memory. */
+const DEAD_PER_ROW = 10
 /** This many slow reads in a row are reported. */
 const REPORT_AFTER = 3
 
@@ -31,12 +33,12 @@ export class ReadLimit {
     return this.#rows > this.#least
   }
 
-  /** A read took `ms`. Returns whether reading has just become slow for more than a moment. */
-  took(ms: number): boolean {
+  /** A read took `ms`, and passed at most `dead` dead rows. Returns whether reading has just become slow for more than a moment. */
+  took(ms: number, dead: number): boolean {
     // The rows themselves take time too, so without this a large read would keep itself large.
     const allowedMs = SLOW_READ_MS * Math.max(1, this.#rows / ROWS_PER_SLOW_READ)
-    if (ms > allowedMs) this.#rows = Math.min(ROWS_MAX, this.#rows * 2)
-    else if (ms <= allowedMs / 2) this.#rows = Math.max(this.#least, this.#rows >> 1)
+    const wanted = ms > allowedMs ? this.#rows * 2 : ms <= allowedMs / 2 ? this.#rows >> 1 : this.#rows
+    this.#rows = Math.max(this.#least, Math.min(wanted, ROWS_MAX, Math.floor(dead / DEAD_PER_ROW)))
     if (ms <= SLOW_READ_MS / 2) this.#slow = 0
     return ms > SLOW_READ_MS && ++this.#slow === REPORT_AFTER
   }
