@@ -158,8 +158,8 @@ export class Fallback<Tx> {
         return await this.#wait(envelope, { kind: 'wait', reason: 'no-handler', dueInMs })
       }
       case 'exhausted':
-        // The last attempt of a request may have ended between its commit and its reply.
-        if (this.isRequest(envelope) && (await this.#store.lookup([envelope.mark]))[0] === 'duplicate') {
+        // The last attempt may have ended after its commit: before its reply, or before a document store removed its row.
+        if ((await this.#store.lookup([envelope.mark]))[0] === 'duplicate') {
           return await this.#verdict(envelope, 'duplicate')
         }
         return await this.#quarantine(envelope, 'exhausted')
