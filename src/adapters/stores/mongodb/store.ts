@@ -13,14 +13,20 @@
  * @module
  */
 
+import type { InboxStore } from '../../../contracts/store/inbox.ts'
 import type { OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
+import type { ProgressStore } from '../../../contracts/store/progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import { ADMIN_COLLECTIONS } from './admin/documents.ts'
 import { mongoReferences, mongoRoutes } from './admin/names.ts'
 import { MongoDatabase } from './connection/database.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
+import { INBOX_COLLECTIONS } from './inbox/documents.ts'
+import { MongoInbox } from './inbox/store.ts'
 import { OPERATIONS } from './operation/documents.ts'
 import { MongoOperations } from './operation/store.ts'
+import { PROGRESS } from './progress/documents.ts'
+import { MongoProgress } from './progress/store.ts'
 import { AUDIT } from './schema/audit.ts'
 import { checkDeployment, checkSchema } from './schema/check.ts'
 import { type CollectionDeclaration, merged } from './schema/declaration.ts'
@@ -30,6 +36,8 @@ import type { TransactionHost } from './transaction/transaction.ts'
 export interface MongoStore<Tx> extends PartialStore<Tx> {
   readonly operations: OperationPart<Tx> &
     Required<Pick<OperationPart<Tx>, 'assertTransaction' | 'addIn' | 'claimIn' | 'lookupIn' | 'succeedIn'>>
+  readonly inbox: InboxStore<Tx>
+  readonly progress: ProgressStore<Tx>
 }
 
 export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ merged([
@@ -37,6 +45,8 @@ export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ mer
   OPERATIONS,
   AUDIT,
   ...ADMIN_COLLECTIONS,
+  ...INBOX_COLLECTIONS,
+  PROGRESS,
 ])
 
 const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
@@ -54,6 +64,8 @@ export function storeOn(db: () => DriverDb, identity: object, answerTimeoutMs: n
     operations: new MongoOperations(host, undefined),
     references: mongoReferences(database),
     routes: mongoRoutes(database),
+    inbox: new MongoInbox(host),
+    progress: new MongoProgress(database),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }

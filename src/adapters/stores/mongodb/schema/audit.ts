@@ -38,6 +38,8 @@ export const AUDIT: CollectionDeclaration<AuditDocument> = {
 }
 
 export interface AuditEntry extends Act {
+  /** For an act that may be repeated, and looks for its document first. Default: a new UUID. */
+  readonly id?: string | undefined
   readonly act: string
   readonly subject: string
   readonly detail?: string | undefined
@@ -52,10 +54,10 @@ export async function audit(
   entries: readonly AuditEntry[],
 ): Promise<void> {
   if (entries.length === 0) return
-  const writes = entries.map(({ act, subject, actor, reason, detail = '{}' }) => {
+  const writes = entries.map(({ id = randomUUID(), act, subject, actor, reason, detail = '{}' }) => {
     position += 1
     const fields = literals({ format: AUDIT_FORMAT, position, act, subject, actor, reason, detail })
-    return { updateOne: { filter: { _id: randomUUID() }, update: [{ $set: { ...fields, at: NOW } }], upsert: true } }
+    return { updateOne: { filter: { _id: id }, update: [{ $set: { ...fields, at: NOW } }], upsert: true } }
   })
   await database.collection(AUDIT).bulkWrite(writes, { session })
 }

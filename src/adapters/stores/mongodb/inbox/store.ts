@@ -1,0 +1,104 @@
+/**
+ * Inbox on MongoDB: marks in the handler's transaction, with the waiting and quarantine that document stores share.
+ *
+ * @module
+ */
+
+import type {
+  FirstContent,
+  InboxMark,
+  InboxOpenOptions,
+  InboxRun,
+  InboxStore,
+  OpenInbox,
+} from '../../../../contracts/store/inbox.ts'
+import { asLegacyInbox } from '../../../../contracts/store/legacy.ts'
+import type { WorkFailure } from '../../../../contracts/store/operation.ts'
+import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
+import { Holding } from '../../documents/holding.ts'
+import { failureOf } from '../connection/classify.ts'
+import type { MongoTx } from '../driver.ts'
+import { MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
+import { NamedIndexes } from './constraints.ts'
+import { MARKS, type MarkDocument } from './documents.ts'
+import { InboxGuard, type InboxParts } from './guard.ts'
+import { LATEST, MongoHolding } from './holding.ts'
+import { type Known, MongoMarks } from './marks.ts'
+
+export class MongoInbox extends Holding implements InboxStore<MongoTx> {
+  readonly #host: TransactionHost
+  readonly #parts: InboxParts
+  readonly #indexes: NamedIndexes
+
+  constructor(host: TransactionHost) {
+    const { database } = host
+    const marks = new MongoMarks(database)
+    super(new MongoHolding(database), (mark) => marks.verdictOn(mark))
+    this.#host = host
+    this.#parts = { database, marks, holding: this }
+    this.#indexes = new NamedIndexes(database)
+  }
+
+  async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<MongoTx>> {
+    if (runs.length === 0) throw new TypeError('an inbox transaction needs at least one run')
+    if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
+      throw new TypeError('a claimed message runs in a transaction of its own')
+    }
+    await this.#host.database.checked()
+    const guard = new InboxGuard(this.#parts, runs, options)
+    const transaction = new MongoTransaction(this.#host, guard)
+    return Object.assign(transaction, {
+      ifNewer: (consumer: string, entity: string, version: bigint) =>
+        transaction.run('comparing a version', (session) => guard.ifNewer(session, consumer, entity, version)),
+      keepResults(results: ReadonlyMap<string, string>) {
+        guard.results = results
+      },
+    })
+  }
+
+  readonly ownOpen: unknown = Reflect.get(this, 'open')
+  open(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<OpenInbox<MongoTx>> {
+    return this.openGuarded(runs, options).then(asLegacyInbox)
+  }
+
+  failureOf(error: unknown): WorkFailure {
+    return failureOf(error)
+  }
+
+  violates(error: unknown, constraints: readonly string[]): Promise<boolean> {
+    return this.#indexes.violates(error, constraints)
+  }
+
+  missingConstraints(constraints: readonly string[]): Promise<readonly string[]> {
+    return this.#indexes.missing(constraints)
+  }
+
+  lookup(marks: readonly InboxMark[]): Promise<readonly ('new' | Known)[]> {
+    return this.#parts.marks.lookup(marks)
+  }
+
+  async firstContent(id: string): Promise<FirstContent | undefined> {
+    const mark = await this.#read(id, 'reading the first content of a message')
+    if (mark === null) return await this.waitingContent(id)
+    return { fingerprint: mark.fingerprint, memberDigests: mark.memberDigests, waits: false }
+  }
+
+  async readResult(id: string): Promise<string | undefined> {
+    return (await this.#read(id, 'reading the result of a message'))?.result
+  }
+
+  purgeMarks(batch: PurgeBatch): Promise<Purged> {
+    return this.#parts.marks.purge(batch)
+  }
+
+  overdueMarksMs(graceMs: number): Promise<number> {
+    return this.#parts.marks.overdueMs(graceMs)
+  }
+
+  /** Only for a mark whose verdict has shown that it is durable. */
+  #read(id: string, doing: string): Promise<MarkDocument | null> {
+    const { database } = this.#host
+    return database.run(doing, () => database.collection(MARKS).findOne({ _id: id }, LATEST))
+  }
+}
