@@ -12,10 +12,11 @@ import {
   type StandstillState,
 } from '../../../src/contracts/store/inspector.ts'
 import { type JobSummary, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
+import type { EffectRow } from '../../../src/contracts/store/step-row.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobs } from './jobs.ts'
 import type { MemoryOutbox } from './outbox.ts'
-import type { EffectRow, JobRow, MemoryRecords } from './records.ts'
+import type { JobRow, MemoryRecords } from './records.ts'
 
 interface Tables {
   readonly records: MemoryRecords

@@ -12,7 +12,6 @@ import {
   type ProvenCall,
   type Resolution,
   resolutionOf,
-  withProof,
 } from '../../../src/contracts/store/effect-resolution.ts'
 import type { HandOver } from '../../../src/contracts/store/hand-over.ts'
 import {
@@ -31,10 +30,11 @@ import {
 } from '../../../src/contracts/store/job.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation.ts'
 import type { OverdueKind } from '../../../src/contracts/store/overdue.ts'
+import { type EffectRow, provenStepRow, type StepRow, unknownEffectsOf } from '../../../src/contracts/store/step-row.ts'
 import type { Unaccounted } from '../../../src/contracts/store/unaccounted.ts'
-import { keysBefore, withStep } from './job-steps.ts'
+import { withStep } from './job-steps.ts'
 import type { JobTable } from './job-table.ts'
-import { type EffectRow, type JobRow, recordOf, type StepRow } from './records.ts'
+import { type JobRow, recordOf } from './records.ts'
 import { type Audit, MemoryUnaccounted } from './unaccounted.ts'
 import { undoLogOf } from './undo-log.ts'
 import { rememberJob } from './undoings.ts'
@@ -115,16 +115,7 @@ export class MemoryJobOperator implements Unaccounted {
     if (verdict === 'busy') return verdict
     const answer = listed === undefined ? 'decided' : this.#note(job, step.name, listed, act)
     if (verdict === 'store') {
-      const { state, result, resultVersion, ...changes } = withProof(facts, proof, call)
-      const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
-      const proven = { ...effect, ...changes, formerKeys, unknownSinceMs: null }
-      const next = withStep(this.#table.records.job(job.id) ?? job, {
-        ...step,
-        state,
-        result,
-        resultVersion,
-        effect: proven,
-      })
+      const next = withStep(this.#table.records.job(job.id) ?? job, provenStepRow(step, effect, facts, proof, call))
       const isDue = facts.operation === 'free' && job.state !== 'parked'
       this.#table.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
       // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
@@ -261,11 +252,6 @@ function hasKey({ effect }: StepRow, providerKey: string): boolean {
 
 function summaryOf(job: JobRow, isHeld: boolean, nowMs: number): JobSummary {
   const { payload, fingerprint: _fingerprint, token: _token, ...visible } = recordOf(job, nowMs)
-  const unknownEffects = [...job.steps.values()].flatMap((step) => {
-    const { name, state, effect } = step
-    if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
-    const ageMs = nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs ?? nowMs)
-    return [{ name, ageMs, providerKey: effect.providerKey }]
-  })
+  const unknownEffects = unknownEffectsOf([...job.steps.values()], isHeld, nowMs)
   return { ...visible, key: keyInPayload(payload), unknownEffects }
 }

@@ -5,9 +5,10 @@
  */
 
 import { ERASED, type StoredOperation } from '../../../src/contracts/store/eraser.ts'
-import type { JobEvent, JobRecord, NewJob, NewStep, StoredEffect } from '../../../src/contracts/store/job.ts'
+import type { JobEvent, JobRecord, NewJob } from '../../../src/contracts/store/job.ts'
 import type { NewRecord, OperationRecord, PurgedOperations } from '../../../src/contracts/store/operation.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/retention.ts'
+import type { StepRow } from '../../../src/contracts/store/step-row.ts'
 import type { MemoryDatabase } from './database.ts'
 import { batchOf, overdueMs } from './retention.ts'
 
@@ -15,25 +16,6 @@ import { batchOf, overdueMs } from './retention.ts'
 export interface Finished extends OperationRecord {
   readonly expiresAtMs: number
   readonly responseExpiresAtMs: number
-}
-
-/** The state of an effect in addition to its step, with instants instead of ages. */
-export interface EffectRow extends Omit<StoredEffect, 'firstAttemptAgeMs' | 'lastAttemptAgeMs' | 'unknownAgeMs'> {
-  readonly firstAttemptAtMs: number
-  readonly lastAttemptAtMs: number
-  /** A new attempt does not reset it, so the age of the doubt counts from its start. */
-  readonly unknownSinceMs: number | null
-  /** The next attempt is the first with its key. */
-  readonly unused: boolean
-  /** Keys that were sent before the present one. */
-  readonly formerKeys: readonly string[]
-  /** The attempt whose call gave the result; null if the result came from a proof, or there is none. */
-  readonly answeredAttempt: number | null
-}
-
-export interface StepRow extends Omit<NewStep, 'effect'> {
-  readonly fence: bigint
-  readonly effect?: EffectRow | undefined
 }
 
 /** A leased operation. It stays with its record when it is finished: steps and history go when the record goes. */

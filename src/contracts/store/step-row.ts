@@ -1,0 +1,113 @@
+/**
+ * Step rows: how a step changes, for stores that read it, decide in the process and write it back. Instants are the store's.
+ *
+ * @module
+ */
+
+import { type EffectFacts, isInDoubt, type ProvenCall, withProof } from './effect-resolution.ts'
+import type { EffectChange, EffectProof, NewStep, StepRecord, StoredEffect, UnknownEffect } from './job.ts'
+
+/** The state of an effect in addition to its step, with instants instead of ages. */
+export interface EffectRow extends Omit<StoredEffect, 'firstAttemptAgeMs' | 'lastAttemptAgeMs' | 'unknownAgeMs'> {
+  readonly firstAttemptAtMs: number
+  readonly lastAttemptAtMs: number
+  /** A new attempt does not reset it, so the age of the doubt counts from its start. */
+  readonly unknownSinceMs: number | null
+  /** The next attempt is the first with its key. */
+  readonly unused: boolean
+  /** Keys that were sent before the present one. */
+  readonly formerKeys: readonly string[]
+  /** The attempt whose call gave the result; null if the result came from a proof, or there is none. */
+  readonly answeredAttempt: number | null
+}
+
+export interface StepRow extends Omit<NewStep, 'effect'> {
+  readonly fence: bigint
+  readonly effect?: EffectRow | undefined
+}
+
+/** An effect's first attempt is counted with its intent. */
+export function newStepRow({ effect: intent, ...step }: NewStep, fence: bigint, nowMs: number): StepRow {
+  if (intent === undefined) return { ...step, fence }
+  const counts = { attempts: 1, keyGeneration: 0, looks: 0, unused: false, formerKeys: [], answeredAttempt: null }
+  const unknownSinceMs = step.state === 'unknown' ? nowMs : null
+  const request = step.state === 'done' || step.state === 'refused' ? 'null' : intent.request
+  const instants = { firstAttemptAtMs: nowMs, lastAttemptAtMs: nowMs, unknownSinceMs }
+  return { ...step, fence, effect: { ...intent, request, ...counts, ...instants } }
+}
+
+/** The step after its owner's change, or why it stays as it is. */
+export function changedStepRow(
+  step: StepRow,
+  effect: EffectRow,
+  change: EffectChange,
+  nowMs: number,
+): StepRow | 'decided' | 'expired' {
+  if (step.state === 'done' || step.state === 'refused') return 'decided'
+  switch (change.to) {
+    case 'attempt': {
+      const firstAttemptAtMs = effect.unused ? nowMs : effect.firstAttemptAtMs
+      if (change.keyAgeMaxMs !== null && !effect.unused && nowMs - firstAttemptAtMs > change.keyAgeMaxMs)
+        return 'expired'
+      const started = { unused: false, firstAttemptAtMs, lastAttemptAtMs: nowMs }
+      const counted = { attempts: Math.max(effect.attempts, change.attempt), looks: 0 }
+      // The doubt keeps its age, unless the last look ended it.
+      const unknownSinceMs = effect.looks > 0 ? null : effect.unknownSinceMs
+      return { ...step, state: 'intended', effect: { ...effect, ...started, ...counted, unknownSinceMs } }
+    }
+    case 'newKey': {
+      const { providerKey } = change
+      const keyGeneration = effect.keyGeneration + 1
+      const fresh = { providerKey, keyGeneration, looks: 0, unused: true, unknownSinceMs: null }
+      return { ...step, state: 'intended', effect: { ...effect, ...fresh, formerKeys: keysBefore(effect) } }
+    }
+    case 'looked':
+      return { ...step, effect: { ...effect, looks: change.looks } }
+    case 'unknown':
+      return { ...step, state: 'unknown', effect: { ...effect, unknownSinceMs: effect.unknownSinceMs ?? nowMs } }
+    case 'done':
+    case 'refused': {
+      const { to: state, result, resultVersion, attempt: answeredAttempt = null } = change
+      const answered = { ...effect, request: 'null', answeredAttempt, unknownSinceMs: null }
+      return { ...step, state, result, resultVersion, effect: answered }
+    }
+  }
+}
+
+/** The step after a proof with the verdict `store`. */
+export function provenStepRow(
+  step: StepRow,
+  effect: EffectRow,
+  facts: EffectFacts,
+  proof: EffectProof,
+  call: ProvenCall,
+): StepRow {
+  const { state, result, resultVersion, ...changes } = withProof(facts, proof, call)
+  const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
+  return { ...step, state, result, resultVersion, effect: { ...effect, ...changes, formerKeys, unknownSinceMs: null } }
+}
+
+export function stepRecordOf({ effect, ...step }: StepRow, nowMs: number): StepRecord {
+  if (effect === undefined) return step
+  const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, ...known } = effect
+  const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known
+  const ages = {
+    firstAttemptAgeMs: unused ? 0 : nowMs - firstAttemptAtMs,
+    lastAttemptAgeMs: nowMs - lastAttemptAtMs,
+    unknownAgeMs: step.state === 'unknown' && unknownSinceMs !== null ? nowMs - unknownSinceMs : null,
+  }
+  return { ...step, effect: { ...visible, ...ages } }
+}
+
+/** The calls without a known result. An intent counts only if the operation has no owner. */
+export function unknownEffectsOf(steps: readonly StepRow[], isHeld: boolean, nowMs: number): UnknownEffect[] {
+  return steps.flatMap(({ name, state, effect }) => {
+    if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
+    return [{ name, ageMs: nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs), providerKey: effect.providerKey }]
+  })
+}
+
+/** The keys that were sent so far: one without an attempt was not. */
+function keysBefore({ formerKeys, providerKey, unused }: EffectRow): readonly string[] {
+  return unused ? formerKeys : [...formerKeys, providerKey]
+}
