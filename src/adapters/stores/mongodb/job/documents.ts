@@ -1,0 +1,153 @@
+/**
+ * The documents of leased operations. Lease, counts and history are the member `job` of the operation's own document, so a
+ * claim, a renewal and an outcome are one write each, without a transaction that a killed process could leave open.
+ *
+ * @module
+ */
+
+import type { JobEvent } from '../../../../contracts/store/job.ts'
+import type { EffectRow, StepRow } from '../../../../contracts/store/step-row.ts'
+import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+
+export const STEP_FORMAT = 1
+export const UNACCOUNTED_FORMAT = 1
+export const LATEST_FORMAT = 1
+
+/** A job keeps the newest entries of its history. */
+export const EVENTS_MAX = 200
+
+/** Has the format number of its document. */
+export interface JobFields {
+  readonly kind: string | null
+  readonly version: number
+  /** Null once the operation has an outcome, like `reason`, `leaseUntil` and `dueAt`. */
+  readonly payload: string | null
+  readonly fence: number
+  readonly claims: number
+  readonly failures: number
+  readonly reason: string | null
+  readonly behind: string | null
+  /** Random; distinguishes the operation from a later one that reuses its expired key. */
+  readonly life: string
+  /** Random; every write except a renewal sets a new one. Writes outside a transaction compare it. */
+  readonly revision: string
+  readonly createdAt: Date
+  readonly leaseUntil: Date | null
+  /** The end of the lease while there is one. Null if no worker will take the operation. */
+  readonly dueAt: Date | null
+  /** When the newest step was added. */
+  readonly steppedAt: Date | null
+  /** Ids of steps whose transaction has passed the fence, and may not have ended (./steps.ts). */
+  readonly committing: readonly string[]
+  /** An effect was resolved during this ownership. */
+  readonly isResolved: boolean
+  readonly events: readonly EventFields[]
+  /** Also counts the entries that `events` has dropped. */
+  readonly eventCount: number
+}
+
+export interface EventFields extends Pick<JobEvent, 'event' | 'detail'> {
+  readonly at: Date
+  readonly fence: number
+}
+
+export type JobDocument = UnfinishedDocument<JobFields> & { readonly job: JobFields }
+
+export const UNFINISHED: readonly JobDocument['state'][] = ['processing', 'unknown', 'parked']
+
+/** A query needs this filter to use the index `due`. */
+export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
+
+/** Both indexes leave finished records out. */
+export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
+  name: OPERATIONS.name,
+  shardKey: OPERATIONS.shardKey,
+  indexes: [
+    { name: 'due', key: { 'job.kind': 1, 'job.version': 1, 'job.dueAt': 1 }, partialFilterExpression: HAS_DUE_TIME },
+    {
+      name: 'unfinished',
+      key: { state: 1, 'job.createdAt': 1, _id: 1 },
+      partialFilterExpression: { state: { $in: UNFINISHED } },
+    },
+  ],
+}
+
+export interface StepDocument extends Omit<StepRow, 'fence' | 'effect'> {
+  /** `OPERATION/NAME`. */
+  readonly _id: string
+  readonly format: number
+  readonly operation: string
+  readonly fence: number
+  readonly effect?: EffectFields | undefined
+}
+
+/** An erased `request` is the text `null`. */
+export interface EffectFields extends Omit<EffectRow, 'firstAttemptAtMs' | 'lastAttemptAtMs' | 'unknownSinceMs'> {
+  readonly firstAttemptAt: Date
+  readonly lastAttemptAt: Date
+  readonly unknownSince: Date | null
+}
+
+/** The steps of one operation share a shard, so `_id` is unique. */
+export const STEPS: CollectionDeclaration<StepDocument> = {
+  name: `${PREFIX}step`,
+  shardKey: { operation: 'hashed' },
+  indexes: [
+    { name: 'position', key: { operation: 1, position: 1 } },
+    { name: 'providerKey', key: { 'effect.providerKey': 1 }, sparse: true },
+    { name: 'formerKeys', key: { 'effect.formerKeys': 1 }, sparse: true },
+  ],
+}
+
+/** Outlives its operation. */
+export interface UnaccountedDocument extends Omit<UnaccountedEffect, 'id' | 'ageMs'> {
+  /** JSON list of the operation's `life`, the effect and the provider's key. */
+  readonly _id: string
+  readonly format: number
+  readonly operation: string
+  readonly foundAt: Date
+  /** Null while it waits for a person. */
+  readonly accountedAt: Date | null
+}
+
+export const UNACCOUNTED: CollectionDeclaration<UnaccountedDocument> = {
+  name: `${PREFIX}unaccounted`,
+  indexes: [
+    { name: 'open', key: { accountedAt: 1, foundAt: 1 } },
+    { name: 'providerKey', key: { providerKey: 1 } },
+  ],
+}
+
+/** Names the newest job of a key that was started with `whenExists: 'latest'`, and is removed with that job. */
+export interface LatestDocument {
+  /** The id that is derived from the key. */
+  readonly _id: string
+  readonly format: number
+  readonly job: string
+}
+
+export const LATEST: CollectionDeclaration<LatestDocument> = {
+  name: `${PREFIX}latest`,
+  indexes: [{ name: 'job', key: { job: 1 } }],
+}
+
+export const JOB_COLLECTIONS: readonly CollectionDeclaration[] = [JOBS, STEPS, UNACCOUNTED, LATEST]
+
+/** `former` of the acts `operation.resolve`, `operation.redrive`, `operation.finish` and `effect.resolve`. */
+export interface FormerJob extends Pick<JobDocument, 'token' | 'state'> {
+  /** Without `payload` for `effect.resolve`, which does not change it. */
+  readonly job: Omit<JobFields, 'events' | 'payload'> & { readonly payload?: string | null | undefined }
+  /** The effect of `effect.resolve`. Its `request` is not copied: the act leaves that in the step. */
+  readonly step?: StepDocument | undefined
+  /** The operation had an owner, which may have read the proof. */
+  readonly wasHeld: boolean
+  /** The actor that resolved the call; null if no later proof can take the place of this one. */
+  readonly actor: string | null
+}
+
+/** `former` of `effect.account`: the ids of the calls that were taken off the list. */
+export interface FormerCalls {
+  readonly calls: readonly string[]
+}
