@@ -1,6 +1,7 @@
 import { type Db, MongoClient } from 'mongodb'
 import { afterAll } from 'vitest'
 import { type MongoTx, mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
+import { LANES, MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import { AUDIT, AUDIT_ORDER, type AuditDocument } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { type OpenPartialStore, partialHarness } from '../../../tools/conformance/store/partial-harness.ts'
@@ -67,7 +68,11 @@ export function openOn(db: Db, close: () => Promise<void>): OpenPartialStore<Mon
       return { tx: asTx(session), close: () => session.endSession() }
     },
     async historyIds() {
-      return []
+      const published = db.collection<{ id: string }>(MESSAGES.name).find({ state: 'published' })
+      return (await published.sort({ publishedAt: 1, seq: 1 }).toArray()).map(({ id }) => id)
+    },
+    async moveToAnotherCluster() {
+      await db.collection(LANES.name).updateMany({}, { $set: { cluster: 'another' } })
     },
     async audited() {
       const documents = await db.collection<AuditDocument>(AUDIT.name).find().sort(AUDIT_ORDER).toArray()

@@ -14,6 +14,7 @@
  */
 
 import type { InboxStore } from '../../../contracts/store/inbox.ts'
+import type { OutboxStore } from '../../../contracts/store/outbox.ts'
 import type { OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
 import type { ProgressStore } from '../../../contracts/store/progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
@@ -25,6 +26,10 @@ import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
 import { OPERATIONS } from './operation/documents.ts'
 import { MongoOperations } from './operation/store.ts'
+import { OutboxCalls } from './outbox/calls.ts'
+import { LANES, MESSAGES } from './outbox/documents.ts'
+import { insertRows } from './outbox/insert.ts'
+import { mongoOutbox } from './outbox/store.ts'
 import { PROGRESS } from './progress/documents.ts'
 import { MongoProgress } from './progress/store.ts'
 import { AUDIT } from './schema/audit.ts'
@@ -38,6 +43,7 @@ export interface MongoStore<Tx> extends PartialStore<Tx> {
     Required<Pick<OperationPart<Tx>, 'assertTransaction' | 'addIn' | 'claimIn' | 'lookupIn' | 'succeedIn'>>
   readonly inbox: InboxStore<Tx>
   readonly progress: ProgressStore<Tx>
+  readonly outbox: OutboxStore
 }
 
 export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ merged([
@@ -47,15 +53,18 @@ export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ mer
   ...ADMIN_COLLECTIONS,
   ...INBOX_COLLECTIONS,
   PROGRESS,
+  MESSAGES,
+  LANES,
 ])
 
 const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
 
 export function storeOn(db: () => DriverDb, identity: object, answerTimeoutMs: number): MongoStore<MongoTx> {
   const database = new MongoDatabase(db, answerTimeoutMs, (own) => checkDeployment(own, COLLECTIONS))
+  const outbox = new OutboxCalls(database)
   const host: TransactionHost = {
     database,
-    addRows: () => Promise.reject(new TypeError('the MongoDB store has no outbox')),
+    addRows: (session, rows) => insertRows(outbox, session, rows),
   }
   return {
     name: 'mongodb',
@@ -66,6 +75,7 @@ export function storeOn(db: () => DriverDb, identity: object, answerTimeoutMs: n
     routes: mongoRoutes(database),
     inbox: new MongoInbox(host),
     progress: new MongoProgress(database),
+    outbox: mongoOutbox(outbox),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }

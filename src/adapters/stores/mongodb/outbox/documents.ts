@@ -5,15 +5,11 @@
  */
 
 import type { ParkReason, QuarantineReason } from '../../../../contracts/store/outbox.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import { SEQ_FITS, type Stamp } from './seq.ts'
 
 export const MESSAGE_FORMAT = 1
 export const LANE_FORMAT = 1
-
-/** BSON's Timestamp: seconds, and a counter within the second. */
-export interface Stamp {
-  readonly t: number
-  readonly i: number
-}
 
 /** A message in the collection `outbox`. `lane` and `seq` identify it; applications may use one `id` twice. */
 export interface MessageDocument {
@@ -80,3 +76,36 @@ export interface FormerMessage {
   /** After a discard: `seq` of the first parked message that waited for it. */
   readonly follower: Stamp | null
 }
+
+/** The indexes of `MESSAGES`, for `hint`. A query of a partial index repeats its filter. */
+export const BY = {
+  place: 'place',
+  key: 'key',
+  due: 'due',
+  id: 'id',
+  quarantined: 'quarantined',
+  published: 'published',
+} as const
+/** The filter of the index `id`. */
+export const IS_ASIDE = { reason: { $exists: true } } as const
+
+/** A pending message is only in the indexes `_id` and `place`. All messages of a lane are on one shard, whose clock orders them. */
+export const MESSAGES: CollectionDeclaration<MessageDocument> = {
+  name: `${PREFIX}outbox`,
+  indexes: [
+    { name: BY.place, key: { lane: 1, state: 1, seq: 1, bytes: 1 } },
+    { name: BY.key, key: { lane: 1, orderingKey: 1, seq: 1 }, partialFilterExpression: { stopsKey: true } },
+    { name: BY.due, key: { lane: 1, nextAt: 1, seq: 1 }, partialFilterExpression: { state: 'parked' } },
+    { name: BY.id, key: { id: 1 }, partialFilterExpression: IS_ASIDE },
+    {
+      name: BY.quarantined,
+      key: { quarantinedAt: 1, lane: 1, seq: 1 },
+      partialFilterExpression: { state: 'quarantined' },
+    },
+    { name: BY.published, key: { publishedAt: 1 }, partialFilterExpression: { state: 'published' } },
+  ],
+  shardKey: { lane: 'hashed' },
+  validator: SEQ_FITS,
+}
+
+export const LANES: CollectionDeclaration<LaneDocument> = { name: `${PREFIX}outbox_lane`, indexes: [] }

@@ -23,6 +23,8 @@ export interface CollectionDeclaration<T = unknown> {
    * that decides by `_id` takes `BY_ID`. A unique index must start with the shard key.
    */
   readonly shardKey?: Readonly<Record<string, 1 | 'hashed'>> | undefined
+  /** Set when the collection is made. */
+  readonly validator?: Document | undefined
   /** Never set. */
   readonly document?: T
 }
@@ -40,9 +42,14 @@ export const BY_ID = { _id: 'hashed' } as const
 /** One declaration for each name. */
 export function merged(declarations: readonly CollectionDeclaration[]): CollectionDeclaration[] {
   const byName = new Map<string, CollectionDeclaration>()
-  for (const { name, indexes, shardKey } of declarations) {
+  for (const { name, indexes, shardKey, validator } of declarations) {
     const known = byName.get(name)
-    byName.set(name, { name, indexes: [...(known?.indexes ?? []), ...indexes], shardKey: known?.shardKey ?? shardKey })
+    byName.set(name, {
+      name,
+      indexes: [...(known?.indexes ?? []), ...indexes],
+      shardKey: known?.shardKey ?? shardKey,
+      validator: known?.validator ?? validator,
+    })
   }
   return [...byName.values()]
 }

@@ -36,9 +36,9 @@ export async function migrate(
   const isCurrent = before !== null && before >= SCHEMA_VERSION
   const commands: Document[] = []
   for (const collection of collections) {
-    const { name, shardKey } = collection
+    const { name, shardKey, validator } = collection
     const missing = await missingIndexes(database, collection)
-    if (missing === undefined) commands.push({ create: name })
+    if (missing === undefined) commands.push({ create: name, ...(validator && { validator }) })
     // A user who may not read the shard keys may not set them either, but can still start with `migrate`.
     const isUnsharded = shardKeys === undefined ? !isCurrent : !shardKeys.has(name)
     if (isSharded && shardKey !== undefined && isUnsharded) {

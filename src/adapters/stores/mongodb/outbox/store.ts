@@ -1,0 +1,54 @@
+/**
+ * The outbox on MongoDB: joins ./lanes.ts, ./pending.ts, ./aside.ts and ./operator.ts to the contract.
+ *
+ * The bell rings only in this process. A change stream would send every message to the relay a second time, and behind mongos
+ * it waits for idle shards longer than a poll does.
+ *
+ * @module
+ */
+
+import type { OutboxStore } from '../../../../contracts/store/outbox.ts'
+import { LocalBell } from '../../../../domain/outbox/bell.ts'
+import { AsideMessages } from './aside.ts'
+import type { OutboxCalls } from './calls.ts'
+import { MongoLanes } from './lanes.ts'
+import { OutboxOperator } from './operator.ts'
+import { PendingMessages } from './pending.ts'
+
+export function mongoOutbox(calls: OutboxCalls): OutboxStore {
+  const lanes = new MongoLanes(calls)
+  const pending = new PendingMessages(calls, lanes)
+  const aside = new AsideMessages(calls, lanes, pending)
+  const operator = new OutboxOperator(calls, lanes)
+  return {
+    bell: new LocalBell(),
+
+    lanes: () => lanes.list(),
+    acquire: (lane, owner, leaseMs) => lanes.acquire(lane, owner, leaseMs).finally(() => pending.forget(lane)),
+    renew: (lease, leaseMs, settled) => lanes.renew(lease, leaseMs, settled),
+    release: (lease) => lanes.release(lease).finally(() => pending.forget(lease.lane)),
+    askForLane: (owner, waitMs) => lanes.ask(owner, waitMs),
+    claimAlone: (lease, leaseMs, seq) => lanes.claimAlone(lease, leaseMs, seq),
+    unclaimAlone: (lease, leaseMs) => lanes.unclaimAlone(lease, leaseMs),
+    adoptCluster: (act) => lanes.adopt(act),
+
+    read: (lane, inFlight, limit, bytesMax, pastTopics) =>
+      pending.read(lane, { inFlight, limit, bytesMax, pastTopics }),
+    settle: (lease, leaseMs, seqs, options) => pending.settle(lease, leaseMs, seqs, options),
+    settleAndRead: (lease, leaseMs, seqs, options, next) => pending.settleAndRead(lease, leaseMs, seqs, options, next),
+
+    stoppedKeys: (lease, leaseMs) => aside.stoppedKeys(lease, leaseMs),
+    park: (lease, leaseMs, rows) => aside.park(lease, leaseMs, rows),
+    parkBehind: (lease, leaseMs, seqs) => aside.parkBehind(lease, leaseMs, seqs),
+    due: (lane, inFlight, limit, bytesMax) => aside.due(lane, inFlight, limit, bytesMax),
+    settleParked: (lease, leaseMs, seqs, options) => aside.settleParked(lease, leaseMs, seqs, options),
+    quarantine: (lease, leaseMs, rows) => aside.quarantine(lease, leaseMs, rows),
+
+    pending: () => operator.pending(),
+    quarantined: (limit, ids) => operator.quarantined(limit, ids),
+    redrive: (ids, act) => operator.redrive(ids, act).finally(() => pending.forget()),
+    discard: (ids, act) => operator.discard(ids, act),
+    purgeHistory: (batch) => operator.purgeHistory(batch),
+    overdueHistoryMs: (graceMs) => operator.overdueHistoryMs(graceMs),
+  }
+}
