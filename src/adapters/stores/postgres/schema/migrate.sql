@@ -19,6 +19,11 @@ select pg_catalog.pg_is_in_recovery() as standby,
     where namespace.nspname = :schemaName::text and relation.relname = 'migration' and relation.relrowsecurity
   ) as row_security;
 
+-- name: migrate.product
+-- prepared: no
+-- A statement of its own, because a database that is not PostgreSQL may fail at any of the others.
+select pg_catalog.version() as version;
+
 -- name: migrate.session
 -- prepared: no
 -- The settings under which our statements would mean something else. If `search_path` names a schema before pg_catalog, an

@@ -19,6 +19,7 @@ import { hiddenRows, notMigrated, readOnly, toOnceError } from '../connection/er
 import type { PgClient, PgPool } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
 import { type Place, serverAt } from '../connection/place.ts'
+import { lookAlikeError } from './look-alikes.ts'
 import { statements } from './migrate.sql.ts'
 import { sessionError } from './session.ts'
 
@@ -71,6 +72,7 @@ export async function firstLook(
     place,
     signal,
     async (client) =>
+      (await lookAlikeError(client, place)) ??
       (await sessionError((statement) => client.query(owned(statement)), place)) ??
       (await lookAtSchema(client, place, files)),
   )
