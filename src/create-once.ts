@@ -22,6 +22,7 @@ import { inTransaction } from './domain/operation/inner.ts'
 import { OUTCOME_BYTES_MAX } from './domain/operation/outcome.ts'
 import { Runs } from './domain/operation/runs.ts'
 import { runStatement } from './domain/operation/statement.ts'
+import { completed, requirePart } from './domain/operation/store-parts.ts'
 import { runTransaction } from './domain/operation/transaction.ts'
 import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES, refuseWithDebezium } from './domain/outbox/options.ts'
 import { createRelay } from './domain/relay/create-relay.ts'
@@ -35,7 +36,7 @@ import { inBackground, withoutWork } from './domain/transaction/running.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { Once } from './once.ts'
-import type { OnceOn, WithMembers } from './once-on.ts'
+import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable } from './shared/option-table.ts'
 import { describe } from './shared/options.ts'
@@ -126,6 +127,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
   const consumerHost = {
     store: store.inbox,
     engine,
+    traits: engine.traits,
     secrets: engine.secrets,
     reporter: engine.reporter,
     outbox: engine.outboxLimits,
@@ -148,12 +150,9 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     stop: (stopOptions) => stopRuns(engine, stopOptions),
     relay(relayOptions) {
       refuseWithDebezium(engine.outboxLimits, 'once.relay')
-      return unstarted.follow(
-        createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, async () =>
-          (await import('./domain/listener/routing.ts')).relayRouting(engine),
-        ),
-        followUp.outbox,
-      )
+      const routing = async () => (await import('./domain/listener/routing.ts')).relayRouting(engine)
+      const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing)
+      return unstarted.follow(relay, followUp.outbox)
     },
     listen: (...given) =>
       inBackground(async () => await unstarted.after((await listening.get()).listen(engine, wakes, ...given))),
@@ -174,21 +173,24 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
   }
   lendEngine(once, engine)
   reportOlderVersions(engine.reporter)
-  return once as OnceOn<Tx, Has>
+  return onceOn(once, engine.parts)
 }
 
 function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   if (typeof options !== 'object' || options === null) throw new TypeError('createOnce takes { store }')
   const settings = ONCE_OPTIONS.read<typeof options>('createOnce', options)
   const { store: given, secrets, encryption, outbox, outcomeBytesMax, jobPayloadBytesMax, onEvent, quiet } = settings
-  if (typeof given !== 'object' || given === null || !('operations' in given)) {
+  if (typeof given !== 'object' || given === null || !given.operations) {
     throw new TypeError('createOnce needs a store, for example postgres(pool)')
   }
   if (secrets !== undefined) validateFingerprintSecrets(secrets)
   if (onEvent !== undefined && typeof onEvent !== 'function') {
     throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
   }
+  const { store: whole, parts } = completed(given)
+  const traits = given.traits ?? {}
   const chosen = outboxLimits(outbox)
+  if (chosen.readBy === 'debezium') requirePart(parts, 'outbox.readBy', 'outbox')
   if (encryption !== undefined) refuseWithDebezium(chosen, 'encryption')
   // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
   const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
@@ -196,23 +198,25 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }
-  const store = ring === undefined ? given : encryptedStore(given, ring, secrets === undefined ? reporter : undefined)
+  const store = ring === undefined ? whole : encryptedStore(whole, ring, secrets === undefined ? reporter : undefined)
   const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
   const capture = chosen.readBy === 'debezium' ? new CaptureWatch(store.outbox, chosen.slot, reporter) : undefined
-  const limits = { ...chosen, capture }
+  const limits = { ...chosen, capture, requireOutbox: () => requirePart(parts, 'outbox.add', 'outbox') }
   const afterCommit = () => {
     followUp.outbox.added()
     if (limits.readBy === 'relay') store.outbox.bell.ring()
   }
   return {
     store,
+    parts,
+    traits,
     secrets,
     ring,
     outcomeBytesMax,
     jobPayloadBytesMax,
     weakKeys: settings.weakKeys,
     outboxLimits: limits,
-    flow: { store: store.operations, outbox: limits, afterCommit, origin },
+    flow: { store: store.operations, outbox: limits, afterCommit, origin, traits },
     inFlight: new InFlight(),
     runs: new Runs(),
     horizons: new Horizons(options.horizon, reporter),

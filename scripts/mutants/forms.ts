@@ -18,7 +18,7 @@ export const formMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/operation/weak-key-rule.ts', {
     'weak-key-in-use-is-refused': [
-      ' || (await isInUse(engine, id, tx))',
+      ' || (await isInUse(engine, attempt, tx))',
       '',
       'test/domain/operation/weak-keys.test.ts',
       'refuses it unless it is in use already',

@@ -27,6 +27,7 @@ import type { RoutedRequest } from './reports/trouble.ts'
 import { fieldKey } from './request/field-key.ts'
 import { fingerprintOfRequest, reportHashedSecret, tenantOf } from './request/intent.ts'
 import { type KeyError, type ParsedKey, parseKey } from './request/key.ts'
+import { partitionOf } from './request/partition.ts'
 import { type Shares, sharesOf } from './request/share.ts'
 import { weaknessOfSent } from './request/weak-key.ts'
 import { isConsequence, quotedStoreError } from './response/causes.ts'
@@ -37,6 +38,7 @@ import { headerOf, headOf } from './response/response.ts'
 import { countRefusal, countRequest } from './routes/counts.ts'
 import { routesOf } from './routes/registry.ts'
 import { checkTablesSoon } from './routes/start-check.ts'
+import { refuseBeyondStore } from './routes/store-needs.ts'
 
 export class Guard<Tx, Req> {
   readonly policy: Policy<Req>
@@ -52,6 +54,7 @@ export class Guard<Tx, Req> {
   constructor(where: string, once: Once<Tx>, options: RouteOptions<Req>) {
     const engine = engineOf<Tx>(where, once)
     const policy = readPolicy(where, options, engine.reporter, engine.ring)
+    refuseBeyondStore(engine, policy)
     this.policy = policy
     this.#engine = engine
     this.#shares = sharesOf(engine)
@@ -152,7 +155,7 @@ export class Guard<Tx, Req> {
 
     const fingerprint = fingerprintOfRequest(policy, exchange, body, this.#engine.secrets !== undefined)
     if (this.#engine.secrets === undefined) reportHashedSecret(policy, exchange, body)
-    const intent = { tenant, key, fingerprint }
+    const intent = { tenant, key, fingerprint, partition: partitionOf(policy, exchange.request, body) }
     this.#overdue.awaitsDatabase(exchange)
     const making = newRouteAttempt(this.#engine, policy, exchange, intent)
     const { attempt, references } = isPromise(making) ? await making : making

@@ -32,6 +32,7 @@ type Unset =
   | Hook
   | Off
   | 'keyFrom'
+  | 'partition'
   | 'form'
   | 'weakKeys'
   | 'operation'
@@ -44,6 +45,7 @@ export type RouteSettings<Req> = Settings<RouteOptions<Req>, Unset>
 
 export const ROUTE_OPTIONS: OptionTable<RouteOptions<unknown>, Unset> = /* @__PURE__ */ new OptionTable(() => ({
   scope: AS_GIVEN,
+  partition: SYNCHRONOUS_HOOK,
   mode: choice(['atomic', 'run'], 'atomic'),
   run: AS_GIVEN,
   finish: AS_GIVEN,

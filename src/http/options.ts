@@ -109,6 +109,11 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    */
   readonly finish?: FinishOptions<Req> | undefined
   /**
+   * Only for Cosmos DB and other partitioned stores, which need it: returns the partition that the handler writes to. Every
+   * retry must get the same, because the key in another partition is another operation.
+   */
+  readonly partition?: ((request: Req, body: FingerprintBody) => string) | undefined
+  /**
    * Name of the operation, for example `POST /orders/:id`. Default: method and path of the route, where the framework
    * reveals them; otherwise required. The names of parameters make no difference. 1 to 255 bytes.
    */

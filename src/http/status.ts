@@ -29,6 +29,7 @@ import { jsonResponse, lookAgain, plainProblem, problemOf } from './response/pro
 import { responseMetaOf, type StoredAnswer, type StoredAnswerRules, storedAnswer } from './response/replay.ts'
 import { groupedHeaders, type HeaderList, type WholeResponse } from './response/response.ts'
 import { type Routes, routesOf } from './routes/registry.ts'
+import { refuseStatusByReference } from './routes/store-needs.ts'
 
 /** Give the same values as to the routes whose operations are asked for. */
 export type StatusOptions<Req> = Pick<
@@ -55,6 +56,7 @@ export class StatusResource<Tx, Req> {
 
   constructor(where: string, once: Once<Tx>, options: StatusOptions<Req>) {
     this.#engine = engineOf(where, once)
+    refuseStatusByReference(this.#engine, where)
     this.#routes = routesOf(this.#engine)
     this.policy = readPolicy(where, options, this.#engine.reporter, this.#engine.ring)
   }

@@ -5,8 +5,33 @@
  * @module
  */
 
-export type { PartialStore } from '../../src/contracts/store/partial.ts'
+export type { Eraser } from '../../src/contracts/store/eraser.ts'
+export type { InboxMark, InboxOpenOptions, InboxRun } from '../../src/contracts/store/inbox.ts'
+export type { Inspector } from '../../src/contracts/store/inspector.ts'
+export type { MigrateOptions, MigrationReport } from '../../src/contracts/store/migration.ts'
+export type { MoveStore } from '../../src/contracts/store/move.ts'
+export type {
+  Attempt,
+  FoundRecord,
+  NewRecord,
+  OpenOptions,
+  OperationTransaction,
+} from '../../src/contracts/store/operation.ts'
+export type { OutboxRow, OutboxStore } from '../../src/contracts/store/outbox.ts'
+export type { InboxPart, JobPart, OperationPart, PartialStore } from '../../src/contracts/store/partial.ts'
+export type { ProgressStore } from '../../src/contracts/store/progress.ts'
+export type { ReferenceStore } from '../../src/contracts/store/reference.ts'
+export type { RepairStore } from '../../src/contracts/store/repair.ts'
+export type { RouteStore } from '../../src/contracts/store/route.ts'
 export type { Store } from '../../src/contracts/store/store.ts'
+export type { StoreTraits } from '../../src/contracts/store/traits.ts'
+export type {
+  CommitEnd,
+  GuardedTransaction,
+  InboxTransaction,
+  InboxVerdict,
+  OperationVerdict,
+} from '../../src/contracts/store/transaction.ts'
 export {
   type BrokerCase,
   type BrokerHarness,

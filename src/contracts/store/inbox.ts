@@ -25,8 +25,8 @@ export interface InboxMark {
   readonly source: string
   readonly messageId: string
   /**
-   * Only for a `partitioned` store: where the mark and the handler's writes lie. It is hashed into `id`. Waiting and
-   * quarantined messages keep it.
+   * Only for a `partitioned` store: where the mark and the handler's writes lie. Waiting and quarantined messages keep
+   * it. It is no part of `id`, because a message that is quarantined as undecodable gets it only after its redrive.
    */
   readonly partition?: string | undefined
   /** SHA-256 of the content. */

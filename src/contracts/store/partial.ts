@@ -37,7 +37,7 @@ export interface PartialStore<Tx> extends Omit<Store<Tx>, 'operations' | 'outbox
   readonly outbox?: OutboxStore | undefined
   /** For consumers and `once.inbox`. */
   readonly inbox?: InboxPart<Tx> | InboxStore<Tx> | undefined
-  /** For `once.run`, kinds and workers. */
+  /** For `once.run`, kinds and workers. Needs the `…In` methods of `operations`. */
   readonly jobs?: JobPart<Tx> | JobStore<Tx> | undefined
   /** For chunks; with `jobs` for schedules; with `outbox` and `inbox` for listeners. */
   readonly progress?: ProgressStore<Tx> | undefined

@@ -24,13 +24,14 @@ export interface StoreTraits {
   /** The question cannot travel with the work's first statement, so every flow awaits `ask` before the work. Default false. */
   readonly asksFirst?: boolean | undefined
   /**
-   * A write to a row that another transaction holds fails at once, where PostgreSQL waits. An operation then tries again
-   * until its `timeoutMs` has passed, and such conflicts do not count for `attemptsMax`. Default false.
+   * Two writers of one row do not wait for each other: one of them ends as a conflict. Operations, steps and messages then
+   * try again until their time limit has passed, and only later conflicts use up attempts. Default false.
    */
   readonly conflictsAtOnce?: boolean | undefined
   /**
    * Only one partition is atomic, so callers must name it; other stores refuse a `partition`. The library's own records and
-   * probes, and the conformance cases, come without one: the store then chooses it from the id. Default false.
+   * probes, and the conformance cases, come without one: the store then chooses it from the id. Its only
+   * further parts can be `outbox` and `inbox`. Default false.
    */
   readonly partitioned?: boolean | undefined
 }

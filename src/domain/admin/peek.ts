@@ -10,6 +10,11 @@ import type { Store } from '../../contracts/store/store.ts'
 export async function peek(
   store: Store<unknown>,
   id: string,
+  partition?: string,
 ): Promise<Pick<FoundRecord, 'scope' | 'state'> | undefined> {
-  return (await store.repairs?.provisional(id)) ?? (await store.operations.lookup(id))
+  // "Not found" would be wrong for a record that lies in its caller's partition.
+  if (store.traits?.partitioned === true && partition === undefined) {
+    throw new TypeError('a partitioned store finds an operation only by once.admin.show({ scope, key, partition })')
+  }
+  return (await store.repairs?.provisional(id)) ?? (await store.operations.lookup(id, partition))
 }

@@ -46,7 +46,7 @@ function operationsOf<Tx>(store: OperationStore<Tx>, ring: KeyRing): Carriers<Tx
         ring,
         (record) => record && encryptedRecord(record, ring),
       ),
-    lookup: async (id) => decryptedFound(await store.lookup(id), ring),
+    lookup: async (id, partition) => decryptedFound(await store.lookup(id, partition), ring),
     lookupIn: async (tx, id) => decryptedFound(await store.lookupIn(tx, id), ring),
     succeedIn: (tx, record, transactionId) => store.succeedIn(tx, encryptedRecord(record, ring), transactionId),
     addIn: (tx, rows) =>
@@ -91,9 +91,9 @@ function inboxOf<Tx>(store: InboxStore<Tx>, ring: KeyRing): Carriers<Tx, 'inbox'
       const keep = transaction.keepResults
       return overlaid(transaction, { keepResults: keep && ((results) => keep(encryptedResults(results, ring))) })
     },
-    async readResult(id) {
+    async readResult(id, partition) {
       if (store.readResult === undefined) throw new TypeError('replies needs a store with readResult')
-      const text = await store.readResult(id)
+      const text = await store.readResult(id, partition)
       return text === undefined ? undefined : decryptedResult(text, id, ring)
     },
     claimDelivery: (mark, delivery, claim) =>

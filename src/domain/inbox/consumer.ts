@@ -76,7 +76,9 @@ export class ConsumerShell<Tx> implements Consumer {
     const { consumer, prefetch, whenMismatch } = settings
     this.#acks = new Acks(prefetch, (count) => this.#emit({ event: 'lateAck', consumer, count }))
     this.#takeovers =
-      host.engine && new Takeovers(host.engine, settings, (error) => this.#trouble.takeoverFailed(error))
+      host.engine === undefined || host.engine.parts.missing.includes('progress')
+        ? undefined
+        : new Takeovers(host.engine, settings, (error) => this.#trouble.takeoverFailed(error))
     this.#dispatcher = new Dispatcher(this.#settings, host, {
       outlet: this.#acks,
       emit: (event) => this.#emit(event),

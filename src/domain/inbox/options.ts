@@ -8,6 +8,7 @@ import type { Depth, Source } from '../../contracts/broker/contract.ts'
 import type { InboxStore } from '../../contracts/store/inbox.ts'
 import type { Isolation } from '../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { StoreTraits } from '../../contracts/store/traits.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Backoff } from '../../shared/waiting.ts'
@@ -107,6 +108,11 @@ export interface ConsumerOptions<Tx> {
    * topic.
    */
   readonly typeOf?: ((message: ReceivedMessage) => string) | undefined
+  /**
+   * Only for Cosmos DB and other partitioned stores, which need it: returns the partition that the handler writes to. It must
+   * be the same for every delivery of a message, or the message is applied in each partition.
+   */
+  readonly partition?: ((message: ReceivedMessage) => string) | undefined
   /** Returns the content to compare when a message id is repeated. Default: type and body. */
   readonly contentOf?: ((message: ReceivedMessage) => string | Uint8Array) | undefined
   /** Returns when a message was made, for `whenExpired`. Default: the earliest time in its properties, headers or id. */
@@ -208,6 +214,7 @@ export interface ConsumerOptions<Tx> {
 export interface ConsumerHost<Tx> {
   readonly store: InboxStore<Tx>
   readonly outbox: OutboxLimits
+  readonly traits?: StoreTraits | undefined
   /** Without it, takeovers of a log's parts are not recorded. */
   readonly engine?: Engine<Tx> | undefined
   /** Without it, no call joins the transaction of a handler. */

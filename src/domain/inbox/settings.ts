@@ -12,6 +12,7 @@ import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../..
 import { choiceOption, describe, functionOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
+import { refuseWrongPartition } from '../operation/store-parts.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
 import type { AttemptSettings } from './apply/attempt.ts'
 import type { WorkSettings } from './apply/work.ts'
@@ -55,6 +56,7 @@ export type Unset =
   | 'alreadyDone'
   | 'identify'
   | 'typeOf'
+  | 'partition'
   | 'contentOf'
   | 'timeOf'
   | 'ignoreMembers'
@@ -73,6 +75,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
   replies: { default: false, check: checkFlag },
   identify: CALLBACK,
   typeOf: CALLBACK,
+  partition: CALLBACK,
   contentOf: CALLBACK,
   timeOf: CALLBACK,
   ignoreMembers: IGNORE_MEMBERS,
@@ -108,7 +111,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
 /** @throws {TypeError} naming the option. @throws {OnceError} HORIZON_TOO_SHORT. */
 export function checkedSettings<Tx>(
   options: ConsumerOptions<Tx>,
-  { horizons, nowMs }: Pick<ConsumerHost<Tx>, 'horizons' | 'nowMs'> = {},
+  { horizons, nowMs, traits = {} }: Pick<ConsumerHost<Tx>, 'horizons' | 'nowMs' | 'traits'> = {},
 ): ConsumerSettings<Tx> {
   if (typeof options !== 'object' || options === null) {
     throw new TypeError(`a consumer takes options, got ${describe(options)}`)
@@ -120,6 +123,10 @@ export function checkedSettings<Tx>(
   }
   if (typeof source?.subscribe !== 'function')
     throw new TypeError('source takes a broker source, such as rabbitmqQueue()')
+  refuseWrongPartition(traits, `Consumer "${name}"`, checked.partition)
+  if (handleBatch !== undefined && (traits.batches === false || traits.partitioned === true)) {
+    throw new TypeError('handleBatch needs a store that applies several messages in one transaction')
+  }
   const orderBy = checked.orderBy ?? (source.ordered === true ? true : undefined)
   if (options.stopKeyOnWaiting !== undefined && orderBy === undefined) {
     throw new TypeError('stopKeyOnWaiting needs orderBy')

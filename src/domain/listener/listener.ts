@@ -160,7 +160,14 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
   )
   const afterCommit = () => store.outbox.bell.ring()
   const { secrets, flow } = host.engine
-  const consumerHost = { store: store.inbox, outbox: outboxLimits, afterCommit, secrets, origin: flow.origin }
+  const consumerHost = {
+    store: store.inbox,
+    outbox: outboxLimits,
+    afterCommit,
+    secrets,
+    origin: flow.origin,
+    traits: flow.traits,
+  }
   const part = listenerPart(name, host.onError !== undefined)
   const reporters = reportersOf(reporter, options.onEvent)
   return new ConsumerShell({ ...settings, expectsBacklog: true, onOtherFailure }, consumerHost, part, reporters)

@@ -42,6 +42,8 @@ export function relayRouting<Tx>(engine: Engine<Tx>): Routing {
 
 /** A relay whose role only has rights on the tables of the outbox must keep working. */
 async function subscriptionsIfAllowed<Tx>(engine: Engine<Tx>): Promise<Subscriptions | undefined> {
+  // Such a store can have no listeners.
+  if (engine.parts.missing.includes('progress')) return undefined
   try {
     return (await readSubscriptions(engine)).stored
   } catch (error) {

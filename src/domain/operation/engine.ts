@@ -5,6 +5,7 @@
  */
 
 import type { Store } from '../../contracts/store/store.ts'
+import type { StoreTraits } from '../../contracts/store/traits.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -16,9 +17,13 @@ import type { FlowHost } from '../transaction/flow.ts'
 import type { InFlight } from './in-flight.ts'
 import type { RouteCounts } from './route-counts.ts'
 import type { Runs } from './runs.ts'
+import type { Parts } from './store-parts.ts'
 
 export interface Engine<Tx> {
+  /** With stand-ins for the parts that `parts` lists as missing. */
   readonly store: Store<Tx>
+  readonly parts: Parts
+  readonly traits: StoreTraits
   readonly secrets: FingerprintSecrets | undefined
   /** `encryption` of createOnce. With it, `store` encrypts and decrypts (../encrypted/store.ts). */
   readonly ring: KeyRing | undefined

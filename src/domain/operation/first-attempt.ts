@@ -10,6 +10,7 @@ import { checkedPaths } from '../../fingerprint/members/option.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import type { Engine } from './engine.ts'
 import { newAttempt, type Operation } from './operation.ts'
+import { refuseWrongPartition } from './store-parts.ts'
 
 const members = new FirstUse(() => import('../../fingerprint/members/payload.ts'))
 
@@ -19,13 +20,14 @@ const members = new FirstUse(() => import('../../fingerprint/members/payload.ts'
  * @param kind - Of a job. It is part of the fingerprint, so another kind under this key is a mismatch even after the job has ended.
  */
 export function firstAttempt(
-  { secrets, reporter }: Pick<Engine<unknown>, 'secrets' | 'reporter'>,
+  { secrets, reporter, traits }: Pick<Engine<unknown>, 'secrets' | 'reporter' | 'traits'>,
   operation: Operation,
   kind?: string,
 ): Attempt | Promise<Attempt> {
   const whole =
     kind === undefined ? operation : ({ ...operation, payload: { kind, payload: operation.payload } } as Operation)
   const attempt = newAttempt(whole, reporter)
+  refuseWrongPartition(traits, 'An operation', attempt.partition)
   const { payload, ignoreMembers } = operation
   const paths = ignoreMembers === undefined ? undefined : checkedPaths('ignoreMembers', ignoreMembers)
   if (payload === undefined || (secrets ?? paths) === undefined) return attempt

@@ -6,6 +6,7 @@
 
 import type { OperationIdentity } from '../../contracts/store/operation.ts'
 import { hash } from '../../shared/crypto.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
 
@@ -40,7 +41,13 @@ export function identify(scope: ScopeInput, key: string, partition?: string): Op
   checkKey(key)
   if (partition === undefined) return { id: uuidOf(parts, key), scope: JSON.stringify(parts) }
   // No scope has an empty part, so this id equals none without a partition.
-  return { id: uuidOf([...parts, '', partition], key), scope: JSON.stringify(parts), partition }
+  return { id: uuidOf([...parts, '', checkedPartition(partition)], key), scope: JSON.stringify(parts), partition }
+}
+
+/** The store checks its own limits. @throws {TypeError} */
+export function checkedPartition(partition: unknown): string {
+  if (typeof partition === 'string' && partition !== '' && partition.isWellFormed()) return partition
+  throw inOwnWords(new TypeError('partition must be a non-empty string without lone surrogates'))
 }
 
 /** A number above 2^53 stays a number, and is refused: it may have been rounded to the id of another user. */

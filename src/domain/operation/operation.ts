@@ -162,6 +162,7 @@ export function recordWith(
   return {
     id: attempt.id,
     scope: attempt.scope,
+    partition: attempt.partition,
     token: attempt.token,
     state,
     fingerprint: storedFingerprint(attempt.fingerprint, secrets),

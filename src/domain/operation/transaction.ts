@@ -16,6 +16,7 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
 import type { ExpirySettings } from '../retention/late-options.ts'
+import { Contention } from '../transaction/contention.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { connectionLost } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
@@ -35,6 +36,8 @@ const POLL = { minMs: 50, maxMs: 500 }
 const RETRY = { minMs: 5, maxMs: 250 }
 /** Tries that end because the store changed its mind (record gone, owner gone) before we call it busy. */
 const TURNS_MAX = 10
+/** Further looks for a record that the store has reported, but that its reads do not show yet. */
+const STALE_LOOKS_MAX = 4
 
 const atWork = /* @__PURE__ */ processWide('atWork', () => new WeakSet<object>())
 
@@ -102,6 +105,7 @@ class Transaction<Tx, W> {
   #otherPayloads = 0
   #waitUntil = 0
   #polls = 0
+  #contention: Contention | undefined
   /** A try of this call has lost the connection that it had. */
   #wasAtWork = false
   /** The last look-up met a leased operation in progress. */
@@ -145,7 +149,7 @@ class Transaction<Tx, W> {
   async #reporting(leave: ((record: OperationRecord | undefined) => void) | undefined): Promise<Found> {
     let found: Found | undefined
     try {
-      for (let turn = 0; turn - this.#polls < TURNS_MAX; turn++) {
+      for (let turn = 0; turn - this.#polls - (this.#contention?.waits ?? 0) < TURNS_MAX; turn++) {
         const attempt = this.#tokens.length === 0 ? this.#first : { ...this.#first, token: randomUUID() }
         this.#tokens.push(attempt.token)
         const settings = turn === 0 ? this.#settings : this.#nextTurn()
@@ -206,7 +210,18 @@ class Transaction<Tx, W> {
     const found = await this.#lookup()
     if (found !== undefined) return found
     if (verdict === 'otherPayload') return await this.#otherPayload()
-    return verdict === 'busy' || this.#leased ? await this.#waitForOther() : undefined
+    if (verdict === 'busy' || this.#leased) return await this.#waitForOther()
+    return this.#engine.traits.exclusive === false ? await this.#afterStaleLook() : undefined
+  }
+
+  /** No lock would stop another try here, so it would only run the work again and lose again. */
+  async #afterStaleLook(): Promise<Found | undefined> {
+    for (let looks = 1; looks <= STALE_LOOKS_MAX; looks++) {
+      await pause(backoffMs(looks, POLL), this.#settings.signal)
+      const found = await this.#lookup()
+      if (found !== undefined) return found
+    }
+    return await this.#waitForOther()
   }
 
   /** If another attempt has stored an outcome meanwhile, the caller gets that instead of the error. */
@@ -260,6 +275,10 @@ class Transaction<Tx, W> {
   }
 
   async #afterConflict(error: unknown): Promise<undefined> {
+    const { attemptsMax, timeoutMs, signal } = this.#settings
+    this.#contention ??= new Contention(this.#engine, timeoutMs)
+    // With one attempt the work must never run again, as the middleware of a route.
+    if (attemptsMax > 1 && (await this.#contention.waitOut(signal))) return undefined
     this.#tries += 1
     if (this.#tries >= this.#settings.attemptsMax) {
       const message = `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`
@@ -273,7 +292,7 @@ class Transaction<Tx, W> {
     this.#tries += 1
     this.#wasAtWork = true
     if (this.#tries >= this.#settings.attemptsMax) throw error
-    if (!this.#settings.gated) {
+    if (!this.#canVerify()) {
       await pause(backoffMs(this.#tries, RETRY))
       return undefined
     }
@@ -283,11 +302,15 @@ class Transaction<Tx, W> {
     return verdict === 'notCommitted' ? undefined : await this.#lookup()
   }
 
+  #canVerify(): boolean {
+    return this.#settings.gated && this.#engine.traits.provesNoCommit !== false
+  }
+
   /** The answer to COMMIT was lost. */
   async #unresolved(attempt: Attempt, record: OperationRecord): Promise<Found | undefined> {
     this.#tries += 1
     this.#wasAtWork = true
-    if (!this.#settings.gated) return await this.#unresolvedUngated()
+    if (!this.#canVerify()) return await this.#unresolvedUngated()
     switch (await this.#engine.store.operations.verifyCommit(attempt, VERIFY_MS)) {
       case 'committed':
         return { record, replayed: false }

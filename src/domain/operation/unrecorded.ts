@@ -25,10 +25,11 @@ export async function runUnrecorded<Tx>(
   engine: Engine<Tx>,
   work: (context: Required<WorkContext<Tx>>) => Promise<boolean>,
   { isolation, timeoutMs }: Pick<AttemptOptions, 'isolation' | 'timeoutMs'>,
+  partition?: string,
 ): Promise<void> {
   refuseNesting()
   // Without the gate nothing is locked or looked up; the identity only satisfies the contract.
-  const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null })
+  const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null, partition })
   const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs) }
   const guard: Guard<Tx, OperationVerdict, undefined> = {
     open: () => openOperation(engine.store.operations, attempt, options),

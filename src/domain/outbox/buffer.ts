@@ -65,7 +65,8 @@ export class OutboxBuffer {
 
   /** If one message is refused, none of the list is added. */
   #take(messages: readonly Message[]): string[] {
-    const { messagesMax, bytesMax } = this.#limits
+    const { messagesMax, bytesMax, requireOutbox } = this.#limits
+    requireOutbox?.()
     if (this.#rows.length + messages.length > messagesMax) {
       throw new TypeError(`outbox.add: more than ${messagesMax} messages in one transaction (outbox.messagesMax)`)
     }

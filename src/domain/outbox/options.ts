@@ -59,6 +59,8 @@ function slotName(name: string, value: unknown): string {
 export interface OutboxLimits extends Settings<OutboxOptions, 'slot'> {
   /** Only if Debezium reads the outbox. Every way to add a message has these limits, and so reaches it. */
   readonly capture?: { added(): void; check(): Promise<void> } | undefined
+  /** Throws if the store has no outbox. */
+  readonly requireOutbox?: (() => void) | undefined
 }
 
 export function outboxLimits(options: OutboxOptions = {}): OutboxLimits {

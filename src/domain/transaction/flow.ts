@@ -12,6 +12,7 @@
 
 import type { WorkFailure } from '../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { StoreTraits } from '../../contracts/store/traits.ts'
 import {
   type AnyVerdict,
   type CommitEnd,
@@ -89,6 +90,7 @@ export interface FlowOptions {
 export interface FlowHost {
   readonly store: { failureOf(error: unknown): WorkFailure }
   readonly outbox: OutboxLimits
+  readonly traits?: StoreTraits | undefined
   /** Without it, no call joins the work. */
   readonly origin?: Origin | undefined
   /** Called after a commit that added messages. */
@@ -150,7 +152,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   ask(): void {
     this.#guard.stop?.listen(this.#stop)
     if (this.#phase !== 'open') return
-    if (!this.#options.eager) return this.#work(undefined)
+    if (!this.#options.eager && this.#host.traits?.asksFirst !== true) return this.#work(undefined)
     this.#transaction.ask().then(
       (verdict) => {
         const refusal = refusalBy(verdict)

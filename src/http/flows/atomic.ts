@@ -82,8 +82,9 @@ export class AtomicFlow<Tx, Req> {
    * A form with other entries gets a new key only after the first entries have a record. If they are rolled back instead,
    * the old key is free, and a person who goes back would apply the new entries under both keys.
    */
-  async #refuseUndecidedForm({ id }: Attempt): Promise<void> {
-    if (this.#policy.form === undefined || (await this.#engine.store.operations.lookup(id)) !== undefined) return
+  async #refuseUndecidedForm({ id, partition }: Attempt): Promise<void> {
+    if (this.#policy.form === undefined || (await this.#engine.store.operations.lookup(id, partition)) !== undefined)
+      return
     throw new OnceError('OPERATION_IN_PROGRESS', 'Other entries with this key are still being processed')
   }
 
@@ -95,8 +96,8 @@ export class AtomicFlow<Tx, Req> {
     return this.#lookFirst > 0 || this.#engine.inFlight.get(id) !== undefined
   }
 
-  async #lookedUp({ id }: Attempt): Promise<FoundRecord | undefined> {
-    const record = await this.#engine.store.operations.lookup(id)
+  async #lookedUp({ id, partition }: Attempt): Promise<FoundRecord | undefined> {
+    const record = await this.#engine.store.operations.lookup(id, partition)
     this.#lookFirst = record === undefined ? this.#lookFirst - 1 : LOOK_FIRST
     return record
   }

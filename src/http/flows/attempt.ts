@@ -27,13 +27,13 @@ export function newRouteAttempt<Tx, Req>(
   engine: Engine<Tx>,
   policy: Policy<Req>,
   exchange: Exchange<Tx, Req>,
-  { tenant, key, fingerprint }: Intent,
+  { tenant, key, fingerprint, partition }: Intent,
 ): RouteAttempt | Promise<RouteAttempt> {
   refuseGuardInWork()
   const attemptUnder = (route: string | undefined): Attempt => {
     const scope = route === undefined ? tenant : [...tenant, route]
     try {
-      return newAttempt({ scope, key, fingerprint }, engine.reporter)
+      return newAttempt({ scope, key, fingerprint, partition }, engine.reporter)
     } catch (error) {
       throw asSetupError(policy.where, error)
     }
@@ -69,6 +69,6 @@ function guardedTwice(): OnceError {
 }
 
 async function firstRecorded<Tx>({ store }: Engine<Tx>, attempts: readonly Attempt[]): Promise<Attempt | undefined> {
-  const records = await Promise.all(attempts.map(({ id }) => store.operations.lookup(id)))
+  const records = await Promise.all(attempts.map(({ id, partition }) => store.operations.lookup(id, partition)))
   return attempts.find((_, at) => records[at] !== undefined)
 }

@@ -19,6 +19,7 @@ import type { Policy } from '../policy.ts'
 import type { Overdue } from '../reports/overdue.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { type Intent, routeOf, tenantIfAny } from '../request/intent.ts'
+import { partitionOf } from '../request/partition.ts'
 import { type Shares, sharesOf } from '../request/share.ts'
 import { fateOf } from '../response/outcome.ts'
 import { unresolvedWithoutKey } from '../response/problem.ts'
@@ -56,10 +57,11 @@ export class KeylessFlow<Tx, Req> {
     // The body has to arrive before the transaction opens, or a few slow callers would hold all connections.
     const body = await exchange.peekBody(policy.bodyBytesMax).catch(() => undefined)
     if (body === 'gone') return { kind: 'gone' }
+    const partition = partitionOf(policy, exchange.request, body === 'too-large' ? undefined : body)
     this.#overdue.awaitsDatabase(exchange)
     const share = this.#shares.enter(tenant ?? [''], policy.inProgressMax)
     try {
-      return await this.#runUnrecorded(exchange)
+      return await this.#runUnrecorded(exchange, partition)
     } catch (error) {
       if (!isOnceError(error, 'COMMIT_UNRESOLVED')) throw error
       const hint = 'A retry would run again, so check whether the request took effect.'
@@ -82,7 +84,7 @@ export class KeylessFlow<Tx, Req> {
     }
   }
 
-  async #runUnrecorded(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
+  async #runUnrecorded(exchange: Exchange<Tx, Req>, partition: string | undefined): Promise<GuardAnswer> {
     const work = async (context: Required<WorkContext<Tx>>) => {
       const handed = new AtomicContext(context, { engine: this.#engine, policy: this.#policy, exchange })
       // Nothing is stored, so the response may have any size and form.
@@ -94,7 +96,7 @@ export class KeylessFlow<Tx, Req> {
       reportUnprotectedWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, status)
       return true
     }
-    await runUnrecorded(this.#engine, work, this.#policy.transaction)
+    await runUnrecorded(this.#engine, work, this.#policy.transaction, partition)
     return UNRECORDED
   }
 }

@@ -12,6 +12,7 @@ import { storedFingerprint } from '../../fingerprint/stored.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { fingerprintOfRequest, type Intent, reportHashedSecret, routeOf } from './intent.ts'
+import { partitionOf } from './partition.ts'
 
 /** The rules of a route for requests that have such a key. */
 export function doubleSubmitPolicy<Req>(policy: Policy<Req>, windowMs: number): Policy<Req> {
@@ -56,7 +57,7 @@ export async function doubleSubmitIntent<Req>(
     // The stored form, so that the record's id reveals no more about the payload than its fingerprint does.
     const digest = Buffer.from(storedFingerprint(fingerprint, secrets).value).toString('hex')
     // Keys of callers are ASCII, so none of them is equal to this one.
-    return { tenant, key: `§${digest}`, fingerprint }
+    return { tenant, key: `§${digest}`, fingerprint, partition: partitionOf(policy, exchange.request, body) }
   } catch (error) {
     policy.trouble.failed(error, exchange)
     return undefined

@@ -30,6 +30,7 @@ export interface Intent {
   readonly tenant: readonly string[]
   readonly key: string
   readonly fingerprint: Fingerprint
+  readonly partition?: string | undefined
 }
 
 type Matched = Pick<Exchange<unknown, unknown>, 'method' | 'template'>

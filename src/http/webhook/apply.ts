@@ -10,7 +10,7 @@
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { KEY_BYTES_MAX, scopeParts } from '../../domain/operation/identity.ts'
+import { checkedPartition, KEY_BYTES_MAX, scopeParts } from '../../domain/operation/identity.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'
 import { Rejected } from '../../domain/operation/rejected.ts'
 import { META_VERSION, type ResponseMeta } from '../../domain/operation/response.ts'
@@ -99,7 +99,8 @@ export class Applier<Tx> {
   async apply({ event, scope, madeAt }: Scoped, handler: WebhookHandler<Tx, unknown>): Promise<Applied> {
     refuseGuardInWork()
     const key = keyOf(event.id)
-    const attempt = newAttempt({ scope, key, madeAt, fingerprint: this.#fingerprint }, this.#engine.reporter)
+    const partition = this.#setup.partition && checkedPartition(this.#setup.partition(event))
+    const attempt = newAttempt({ scope, key, madeAt, partition, fingerprint: this.#fingerprint }, this.#engine.reporter)
     let own: WholeResponse | undefined
     const work = async (context: Required<WorkContext<Tx>>) => {
       const handed = new AtomicContext(context, undefined, key, attempt.id)

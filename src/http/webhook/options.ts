@@ -53,6 +53,11 @@ export interface WebhookOptions<Payload = unknown> {
    */
   readonly scope?: ScopeInput | ((event: WebhookEvent<Payload>) => ScopeInput | Promise<ScopeInput>) | undefined
   /**
+   * Only for Cosmos DB and other partitioned stores, which need it: returns the partition that the handler writes to. It must
+   * be the same for every delivery of an event.
+   */
+  readonly partition?: ((event: WebhookEvent<Payload>) => string) | undefined
+  /**
    * How long a repeat is recognised, milliseconds; 1_000 to 10 years. Less than the provider's `repeatsForMs` is refused.
    * Default: 5 days more than that, and at least 35 days.
    */
@@ -72,7 +77,7 @@ export interface WebhookOptions<Payload = unknown> {
   readonly warnAfterMs?: number | undefined
   /**
    * After its handler has failed in this many deliveries, an event is parked as a job and acknowledged; 1 to 100.
-   * Default: 8 if the provider sends batches, otherwise never.
+   * Default: 8 if the provider sends batches and the store has jobs, otherwise never.
    */
   readonly failuresMax?: number | undefined
   /** Isolation level of the transaction. Default: the setting of the database. */
@@ -87,13 +92,14 @@ export interface WebhookOptions<Payload = unknown> {
   readonly onError?: ((error: unknown, event: WebhookEvent<Payload> | undefined) => void) | undefined
 }
 
-type Unset = 'scope' | 'retentionMs' | 'failuresMax' | 'isolation' | 'encryption' | 'writes' | 'onError'
+type Unset = 'scope' | 'partition' | 'retentionMs' | 'failuresMax' | 'isolation' | 'encryption' | 'writes' | 'onError'
 
 export type WebhookSettings = Settings<WebhookOptions, Unset>
 
 export const WEBHOOK_OPTIONS: OptionTable<WebhookOptions, Unset> = /* @__PURE__ */ new OptionTable(() => ({
   from: AS_GIVEN,
   scope: AS_GIVEN,
+  partition: CALLBACK,
   retentionMs: integer(1_000, RETENTION_MAX_MS, undefined),
   whenExpired: choice(['report', 'keep', 'ignore'], 'report'),
   bodyBytesMax: integer(1, 67_108_864, 26_214_400),

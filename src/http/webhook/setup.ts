@@ -6,6 +6,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { scopeParts } from '../../domain/operation/identity.ts'
+import { refuseWrongPartition, requirePart } from '../../domain/operation/store-parts.ts'
 import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
 import { duration } from '../../shared/duration.ts'
 import { OnceError } from '../../shared/errors.ts'
@@ -21,7 +22,8 @@ const RETENTION_MIN_MS = 35 * DAY_MS
 /** For a provider whose queue is late. */
 const MARGIN_MS = 5 * DAY_MS
 
-export interface Setup<Tx> extends Pick<WebhookSettings, 'from' | 'scope' | 'failuresMax' | 'encryption'> {
+export interface Setup<Tx>
+  extends Pick<WebhookSettings, 'from' | 'scope' | 'partition' | 'failuresMax' | 'encryption'> {
   /** For example `webhook stripe`. */
   readonly name: string
   /** The name with the line that made the route. */
@@ -41,7 +43,10 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
     throw new TypeError("webhook needs from: a provider of 'effectively-once/webhooks', such as stripe({ secrets })")
   }
   const settings = WEBHOOK_OPTIONS.read('webhook', options)
-  const { from, scope, failuresMax, whenExpired, ...shared } = settings
+  const { from, scope, partition, failuresMax, whenExpired, ...shared } = settings
+  refuseWrongPartition(engine.traits, 'webhook', partition)
+  if (failuresMax !== undefined) requirePart(engine.parts, 'webhook: failuresMax', 'jobs')
+  if (whenExpired === 'keep') requirePart(engine.parts, "webhook: whenExpired: 'keep'", 'jobs')
   const fixedScope = scope === undefined || typeof scope === 'function' ? [] : scopeParts(scope)
   const name = ['webhook', from.name, ...fixedScope].join(' ').slice(0, 80)
   const retentionMs = retentionOf(settings)
@@ -49,7 +54,8 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
   const setup = {
     from,
     scope,
-    failuresMax: failuresMax ?? (from.hasBatches ? 8 : undefined),
+    partition,
+    failuresMax: failuresMax ?? (from.hasBatches && !engine.parts.missing.includes('jobs') ? 8 : undefined),
     encryption: settings.encryption,
     name,
     label: place === undefined ? name : `${name} (at ${place})`,

@@ -65,7 +65,7 @@ export function optionsFor<Req>(
   tenantOf: (request: Req) => string | undefined,
 ): RouteOptions<Req> {
   const seen = (request: Req): ScenarioRequest => ({ tenant: tenantOf(request) })
-  const { finish, fingerprint, reconstruct, authorizeReplay, formatRefusal, form, onError, ...rest } =
+  const { finish, fingerprint, reconstruct, authorizeReplay, formatRefusal, form, onError, partition, ...rest } =
     options as ScenarioOptions
   return {
     ...rest,
@@ -73,6 +73,7 @@ export function optionsFor<Req>(
     scope: (request) => tenantOf(request) as string,
     ...(finish && { finish: { ...finish, payload: (request: Req, body) => finish.payload(seen(request), body) } }),
     ...(fingerprint && { fingerprint: (request: Req, body) => fingerprint(seen(request), body) }),
+    ...(partition && { partition: (request: Req, body) => partition(seen(request), body) }),
     ...(reconstruct && { reconstruct: (meta, request: Req) => reconstruct(meta, seen(request)) }),
     ...(authorizeReplay && { authorizeReplay: (request: Req, meta) => authorizeReplay(seen(request), meta) }),
     ...(formatRefusal && { formatRefusal: (refusal, request: Req) => formatRefusal(refusal, seen(request)) }),

@@ -50,6 +50,9 @@ export async function erase<Tx>(
   const { key, id } = reference
   const eraser = await engine.store.eraser?.()
   if (eraser === undefined) throw new TypeError('this store does not support once.admin.erase')
+  // The id of the key would match no record, and the report would call that complete.
+  if (key !== undefined && engine.traits.partitioned === true)
+    throw new TypeError('a partitioned store cannot erase by key')
   const { search } = eraser
   if (id !== undefined && search === undefined) throw new TypeError('this store cannot erase by id')
   const erasing = new Erasing(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)

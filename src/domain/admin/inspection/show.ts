@@ -19,13 +19,19 @@ import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { outcomePlace, payloadPlace, stepPlace } from '../../job/encrypted.ts'
 import { pathOf } from '../../job/step/failure-rows.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { identify, type ScopeInput } from '../../operation/identity.ts'
 import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
 import { RESOURCE_STEP, resourceInOutcome } from '../../operation/resource.ts'
+import { refuseWrongPartition } from '../../operation/store-parts.ts'
 import { peek } from '../peek.ts'
-import { idOf, isName, type OperationReference } from '../reference.ts'
+import { checkReference, idOf, isName, type OperationReference } from '../reference.ts'
 
 /** Names an operation, also by any key that a provider got for one of its effects. */
-export type ShowReference = OperationReference | { readonly providerKey: string }
+export type ShowReference =
+  | OperationReference
+  | { readonly providerKey: string }
+  /** In a partitioned store. */
+  | { readonly scope: ScopeInput; readonly key: string; readonly partition: string }
 
 export interface ShowOptions {
   /**
@@ -85,7 +91,7 @@ export async function show(
   const id = await find(store, reference)
   if (id === undefined) return undefined
   const job = await store.jobs.find(id)
-  const record = job ?? (await peek(store, id))
+  const record = job ?? (await peek(store, id, 'partition' in reference ? reference.partition : undefined))
   if (record === undefined) return undefined
   const steps = await store.jobs.steps(id, { mayBeStale: true })
   const resource = resourceOf(record, steps, id, ring)
@@ -105,8 +111,13 @@ export async function show(
   }
 }
 
-async function find({ jobs }: Store<unknown>, reference: ShowReference): Promise<string | undefined> {
-  if (typeof reference !== 'object' || reference === null || !('providerKey' in reference)) return idOf(reference)
+async function find({ jobs, traits = {} }: Store<unknown>, reference: ShowReference): Promise<string | undefined> {
+  checkReference(reference)
+  if ('partition' in reference && reference.partition !== undefined) {
+    refuseWrongPartition(traits, 'once.admin.show', reference.partition)
+    return identify(reference.scope, reference.key, reference.partition).id
+  }
+  if (!('providerKey' in reference)) return idOf(reference)
   if (jobs.effect === undefined) throw new TypeError('once.admin.show: this store cannot search by providerKey')
   const { providerKey } = reference
   return isName('once.admin.show providerKey', providerKey) ? (await jobs.effect({ providerKey }))?.id : undefined

@@ -13,6 +13,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { type ErrorCode, OnceError } from '../../../shared/errors.ts'
 import { handled } from '../../../shared/forgotten.ts'
 import { pause } from '../../../shared/waiting.ts'
+import { Contention } from '../../transaction/contention.ts'
 import type { WorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
 import type { BodySettings } from '../message/compression.ts'
@@ -102,6 +103,7 @@ export class Attempts<Tx> implements StopSource {
         await decodeBodies(envelopes, timeoutMs, this)
         if (this.#reason !== undefined) return { kind: 'stopped' }
       }
+      let contention: Contention | undefined
       for (let conflicts = 0; ; ) {
         const guard = new MessageGuard(this.#host, envelopes, work, this.#settings, this, eager)
         const result = await runGuarded(this.#host, guard, { eager, timeoutMs, workKind: 'consumer' })
@@ -114,6 +116,8 @@ export class Attempts<Tx> implements StopSource {
           return { kind: 'refused', verdicts: ['duplicate'] }
         }
         if (result.kind !== 'conflict') return result
+        contention ??= new Contention(this.#host, timeoutMs)
+        if (await contention.waitOut()) continue
         conflicts += 1
         if (conflicts > CONFLICTS_MAX) {
           const message = `The transaction was rolled back by conflicts ${conflicts} times`
@@ -142,6 +146,7 @@ export class Attempts<Tx> implements StopSource {
     const careful = envelopes.length > 1 && this.#carefulBatches > 0
     if (careful) this.#carefulBatches -= 1
     const { eager, stopKeyOnWaiting } = this.#settings
+    if (this.#host.traits?.asksFirst === true) return true
     return careful || eager || stopKeyOnWaiting || envelopes.some((envelope) => envelope.marksFirst)
   }
 
@@ -209,6 +214,9 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     const fresh =
       verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
     for (const { message } of fresh) if (message.notDecoded !== undefined) throw message.notDecoded.error
+    if (this.#host.traits?.partitioned === true && fresh[0]?.mark.partition === undefined) {
+      throw new Unprocessable('partition returns no text for this message')
+    }
     const { unmarked, constraints } = this.#settings
     if (unmarked === true) keepEventIds(context.outbox, fresh, constraints === undefined)
     const value = this.#work(context, (entity, version) => handled(this.#ifNewer(transaction, entity, version)), fresh)
@@ -255,6 +263,8 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
       case 'stopped':
         return { kind: end.kind }
       case 'exists':
+        // Only where the verdict is not exclusive. The next one shows whether the other mark has the same content.
+        return { kind: 'refused', verdicts: this.#envelopes.map(() => 'busy' as const) }
       case 'discarded':
         return { kind: 'unfit', error: new Error(`a message cannot end as ${end.kind}`) }
     }

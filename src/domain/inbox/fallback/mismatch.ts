@@ -23,7 +23,7 @@ export async function judgeMismatch(
 ): Promise<'duplicate' | Difference> {
   const { formers = [], members } = content ?? {}
   if (formers.length === 0 && members === undefined) return NO_DIGESTS
-  const first = await store.firstContent?.(mark.id)
+  const first = await store.firstContent?.(mark.id, mark.partition)
   if (first === undefined) {
     const verdicts = await Promise.all(formers.map((fingerprint) => store.lookup([{ ...mark, fingerprint }])))
     return verdicts.flat().includes('duplicate') ? 'duplicate' : NO_DIGESTS

@@ -15,6 +15,7 @@ import type {
 } from '../../../contracts/store/inbox.ts'
 import { hash } from '../../../shared/crypto.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
+import { checkedPartition } from '../../operation/identity.ts'
 import { readJson, UndecodableBody } from './body.ts'
 import { type StructuredEvent, structuredEvent } from './cloud-event.ts'
 import { type BodySettings, inflatedBody } from './compression.ts'
@@ -76,6 +77,7 @@ export interface EnvelopeSettings extends ContentSettings {
   readonly handlers?: object | undefined
   readonly identify: Identify | undefined
   readonly typeOf: ((message: ReceivedMessage) => string) | undefined
+  readonly partition?: ((message: ReceivedMessage) => string) | undefined
   readonly orderBy: true | ((message: ReceivedMessage) => string | null) | undefined
 }
 
@@ -108,6 +110,7 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
         consumer: settings.consumer,
         source: identity.source,
         messageId: identity.id,
+        partition: settings.partition && checkedPartition(settings.partition(message)),
         fingerprint: content.fingerprint,
         memberDigests: content.memberDigests,
       },
@@ -141,14 +144,15 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
 /** Uses the stored identity, even if `identify` has changed since. */
 export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSettings): Envelope {
   const delivery = retoStored(claimed.delivery)
-  const { mark, claim } = claimed
+  const { claim } = claimed
   const event = structuredOrNone(delivery, settings)
   const framed = framedOf(delivery, event, settings, true)
-  const identity = { id: mark.messageId, source: mark.source }
+  const identity = { id: claimed.mark.messageId, source: claimed.mark.source }
   const message = new DeliveredMessage(delivery, event, identity, settings, true, framed)
   message.type = handledType(claimed.delivery.type ?? typeOrNone(message, settings) ?? message.type, framed, settings)
   message.attempt = claim.attempts
   message.redelivered = true
+  const mark = withPartition(claimed.mark, message, settings)
   const content = contentOrNone(message, delivery, framed, settings, mark)
   return {
     mark: content?.memberDigests === undefined ? mark : { ...mark, memberDigests: content.memberDigests },
@@ -164,6 +168,16 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
     marksFirst: true,
     busy: 0,
     losses: 0,
+  }
+}
+
+/** A message that was quarantined as undecodable has no partition yet. Without one, its attempt fails before the handler. */
+function withPartition(mark: InboxMark, message: DeliveredMessage, { partition }: EnvelopeSettings): InboxMark {
+  if (partition === undefined || mark.partition !== undefined) return mark
+  try {
+    return { ...mark, partition: checkedPartition(partition(message)) }
+  } catch {
+    return mark
   }
 }
 

@@ -14,6 +14,7 @@ import { backoffMs, pause } from '../../../shared/waiting.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { Rejected } from '../../operation/rejected.ts'
+import { Contention } from '../../transaction/contention.ts'
 import type { WorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
 import type { OwnerEngine } from '../encrypted.ts'
@@ -59,6 +60,7 @@ export async function runStepTransaction<Tx, W>(
     report: (end) => end,
   }
   let unresolved = false
+  let contention: Contention | undefined
   for (let tries = 1; ; tries++) {
     held.check()
     const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'callback' })
@@ -72,7 +74,11 @@ export async function runStepTransaction<Tx, W>(
       return await committedBefore(jobs.steps(held.lease.id), name)
     }
     unresolved ||= end.kind === 'unresolved'
-    if (tries >= attemptsMax) {
+    if (end.kind === 'conflict' && attemptsMax > 1) {
+      contention ??= new Contention(engine.flow, timeoutMs)
+      if (await contention.waitOut(held.signal)) continue
+    }
+    if (tries - (contention?.waits ?? 0) >= attemptsMax) {
       if (unresolved) throw commitUnresolved(name)
       throw error instanceof Error ? error : conflicts(name, tries)
     }

@@ -35,7 +35,7 @@ export async function settleExpired<Tx>(
     if (!found.replayed) reportApplied(expired, kind)
     return found
   }
-  const record = await engine.store.operations.lookup(attempt.id)
+  const record = await engine.store.operations.lookup(attempt.id, attempt.partition)
   // Not through `settle`, because the record may expire before its gate.
   if (record !== undefined && isFinished(record)) return { record, replayed: true }
   if (record === undefined) {

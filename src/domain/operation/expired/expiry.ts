@@ -9,6 +9,7 @@ import { FirstUse } from '../../../shared/first-use.ts'
 import { isPastRetention } from '../../retention/age.ts'
 import type { ExpirySettings } from '../../retention/late-options.ts'
 import type { Engine } from '../engine.ts'
+import { requirePart } from '../store-parts.ts'
 import type * as ExpiredKey from './expired-key.ts'
 
 export const expiredKeys: FirstUse<typeof ExpiredKey> = new FirstUse(() => import('./expired-key.ts'))
@@ -31,6 +32,7 @@ export function unlessExpired<Tx>(
   settings: ExpirySettings,
   settle: () => Promise<ExpiredKey.Found>,
 ): Promise<ExpiredKey.Found> {
+  if (settings.whenExpired === 'keep') requirePart(engine.parts, "whenExpired: 'keep'", 'jobs')
   const expired = expiredOf(engine, attempt, settings)
   return expired === undefined ? settle() : expiredKeys.get().then((keys) => keys.settleExpired(expired, settle))
 }
