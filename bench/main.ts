@@ -17,6 +17,7 @@ import { poolSuite } from './pool.ts'
 import { relaySuite } from './relay.ts'
 import type { Report } from './report.ts'
 import { runSuite } from './run.ts'
+import { scaleSuite } from './scale.ts'
 import type { Suite, SuiteResult } from './suite.ts'
 
 const SUITES: Readonly<Record<string, Suite>> = {
@@ -28,6 +29,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   listeners: listenersSuite,
   http: httpSuite,
   run: runSuite,
+  scale: scaleSuite,
   import: importSuite,
 }
 
@@ -45,7 +47,7 @@ const program = new Command('bench')
   .addArgument(new Argument('<suites...>', 'what to measure').choices(Object.keys(SUITES)))
   .option('--json', 'one line of JSON, last', false)
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
-  .option('--messages <n>', 'fewer messages than the goals are about (relay, inbox, listeners)', atLeast(1_000))
+  .option('--messages <n>', 'fewer messages than the goals are about (relay, inbox, listeners, scale)', atLeast(1_000))
   .option('--only <name>', 'only the result of this name')
   .addOption(new Option('--broker <name>', 'of relay and inbox; default rabbitmq').choices(['rabbitmq', 'kafka']))
   .option('--strict', 'exit 1 when a goal is missed', false)
