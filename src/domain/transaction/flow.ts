@@ -367,7 +367,8 @@ const SERVER_LATER_MS = 500
 
 export function connectionLost(cause: unknown): OnceError {
   const message = 'The connection to the database was lost before the commit'
-  const words = wordsOf(cause)
+  // `wordsOf` would take the status of our own error for the answer of an HTTP server.
+  const words = cause instanceof OnceError ? cause.message.split(` ${cause.hint}`)[0] : wordsOf(cause)
   return new OnceError('STORE_UNAVAILABLE', words === undefined ? message : `${message}: ${words}`, { cause })
 }
 
