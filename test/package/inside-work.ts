@@ -52,7 +52,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
     isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
   './pglite': 'pglite',
-  './mongodb': 'mongodb',
+  './mongodb': 'joinMongoose mongodb',
   './ledger': 'createLedger transfer',
   './kafka': 'kafka kafkaTopic',
   './brokers': `Held Link asCloudEvents batchPublisher deliveryOf headerText headersOf pullSubscription reasonOf
@@ -82,6 +82,7 @@ export const SAME_AS: Readonly<Record<string, string>> = {
   './nestjs idempotencyForDecorated': './fetch idempotency',
   './fetch gatewayWebhook': './fetch webhook',
   './postgres outside': '. outside',
+  './mongodb outside': '. outside',
 }
 
 export const fresh = (): Job<null> => ({ scope: 'shop', key: randomUUID(), payload: null })

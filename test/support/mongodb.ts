@@ -22,9 +22,12 @@ export interface TestDatabase {
 }
 
 /** An empty database with a client of its own. The caller closes it. */
-export async function openDatabase(url: string | undefined, options: MongoClientOptions = {}): Promise<TestDatabase> {
+export async function openDatabase(
+  url: string | undefined,
+  options: MongoClientOptions = {},
+  name = `eo_${randomBytes(6).toString('hex')}`,
+): Promise<TestDatabase> {
   if (url === undefined) throw new Error('this test needs MongoDB and must be skipped without')
-  const name = `eo_${randomBytes(6).toString('hex')}`
   const [hosts, query] = url.split('/?')
   const own = `${hosts?.replace(/\/$/, '')}/${name}?appName=${name}${query === undefined ? '' : `&${query}`}`
   const client = await new MongoClient(own, options).connect()
@@ -42,6 +45,31 @@ export async function freshDatabase(url: string | undefined, options: MongoClien
   const opened = await openDatabase(url, options)
   onTestFinished(() => opened.close())
   await mongodb(opened.db).migrate()
+  return opened
+}
+
+const emptied: { readonly url: string | undefined; readonly name: string }[] = []
+
+/**
+ * Like `freshDatabase`, for a test that leaves our collections and indexes as they are. The next test of the file gets the same
+ * database, emptied, because a migration costs more than most tests. The last one goes with the server.
+ */
+export async function reusedDatabase(url: string | undefined, options: MongoClientOptions = {}): Promise<TestDatabase> {
+  const at = emptied.findIndex((one) => one.url === url)
+  const opened = await openDatabase(url, options, at < 0 ? undefined : emptied.splice(at, 1)[0]?.name)
+  const { db, client } = opened
+  onTestFinished(async () => {
+    try {
+      const all = await db.listCollections({}, { nameOnly: true }).toArray()
+      const names = all.map(({ name }) => name).filter((name) => name !== `${PREFIX}migration`)
+      const bounds = { maxTimeMS: 10_000, writeConcern: { w: 'majority' } } as const
+      await Promise.all(names.map((name) => db.collection(name).deleteMany({}, bounds)))
+      emptied.push({ url, name: db.databaseName })
+    } finally {
+      await client.close()
+    }
+  })
+  if (at < 0) await mongodb(db).migrate()
   return opened
 }
 

@@ -138,6 +138,8 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   failureOf(error: unknown): WorkFailure
   /** Whether the work of an attempt may have written through its `tx`. A store that cannot know leaves it out. */
   isUsed?(tx: Tx): boolean
+  /** For the warning `nothing-written`: how writes join the transaction. Default: the advice for PostgreSQL. */
+  readonly howToJoin?: string | undefined
   /** The pool that the work has used outside its `tx`: the store's own without a guard, or a second one of its database. */
   usedBeside?(tx: Tx): 'unguarded' | 'second' | undefined
   /** A handle on the transaction of a database library, for the methods below; undefined for any other object. */

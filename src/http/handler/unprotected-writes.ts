@@ -11,6 +11,10 @@ import type { Policy } from '../policy.ts'
 import type { AtomicContext } from './atomic-context.ts'
 import { reportBluebird } from './bluebird.ts'
 
+const HOW_TO_JOIN =
+  'make your pool with guardedPool(new pg.Pool(...)), pass it to postgres() and, with Prisma, TypeORM, Sequelize, ' +
+  'Knex or MikroORM, call joinPool(library, pool)'
+
 const OTHER_POOL = {
   unguarded:
     'used the plain pool of the store, whose writes commit by themselves and are repeated by a retry: ' +
@@ -47,8 +51,7 @@ export function reportUnprotectedWrites<Tx>(
   engine.reporter.report(
     'nothing-written',
     `${route} answered ${status} and wrote nothing in its transaction, so its writes elsewhere are not protected: ` +
-      'make your pool with guardedPool(new pg.Pool(...)), pass it to postgres() and, with Prisma, TypeORM, Sequelize, ' +
-      "Knex or MikroORM, call joinPool(library, pool); or give the route writes: 'none'",
+      `${operations.howToJoin ?? HOW_TO_JOIN}; or give the route writes: 'none'`,
     route,
   )
 }

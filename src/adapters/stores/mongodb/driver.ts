@@ -14,6 +14,12 @@ export interface MongoDb {
   collection(name: string): unknown
 }
 
+/** Mongoose's `Connection`. It has its `db` once it is connected. */
+export interface MongooseConnection<D extends MongoDb = MongoDb> {
+  readonly db: D | undefined
+  getClient(): unknown
+}
+
 /** The driver's `ClientSession`. */
 export interface MongoSession {
   readonly hasEnded: boolean

@@ -6,11 +6,13 @@
 
 import { integer, OptionTable } from '../../../shared/option-table.ts'
 import { processWide } from '../../../shared/process-wide.ts'
-import type { DriverDb, MongoDb, MongoTx } from './driver.ts'
+import type { DriverDb, MongoDb, MongooseConnection, MongoTx } from './driver.ts'
 import { type MongoStore, storeOn } from './store.ts'
 
-export type { MongoDb, MongoSession, MongoTx } from './driver.ts'
+export { outside } from '../../../domain/transaction/outside.ts'
+export type { MongoDb, MongooseConnection, MongoSession, MongoTx } from './driver.ts'
 export type { MongoStore } from './store.ts'
+export { joinMongoose } from './transaction/mongoose.ts'
 
 export interface MongoOptions {
   /** How long to wait for the answer to a call of this package, milliseconds. Default 10_000; 100 to 300_000. */
@@ -24,16 +26,23 @@ const OPTIONS = /* @__PURE__ */ new OptionTable<MongoOptions>(() => ({
 /**
  * Stores everything in a MongoDB replica set or sharded cluster, through your client.
  *
- * @throws {TypeError} `db` is not a database of the driver, or an option is unknown or out of range.
+ * @throws {TypeError} `db` is neither a database of the driver nor a connection of Mongoose, or an option is unknown or out of range.
  * @example
  * const store = mongodb(client.db('shop'))
  */
-export function mongodb<D extends MongoDb>(db: D, options: MongoOptions = {}): MongoStore<MongoTx<D>> {
-  if (typeof db?.collection !== 'function' || typeof db.client?.startSession !== 'function') {
-    throw new TypeError("mongodb() takes a database, such as client.db('shop')")
-  }
+export function mongodb<D extends MongoDb>(
+  db: D | MongooseConnection<D>,
+  options: MongoOptions = {},
+): MongoStore<MongoTx<D>> {
   const { answerTimeoutMs } = OPTIONS.read('mongodb', options)
-  return storeOn(() => db as unknown as DriverDb, identityOf(db), answerTimeoutMs) as MongoStore<MongoTx<D>>
+  const given = db as Partial<MongoDb & MongooseConnection> | undefined
+  const on = (driver: () => unknown, identity: object) =>
+    storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs) as MongoStore<MongoTx<D>>
+  if (typeof given?.getClient === 'function') return on(() => given.db, given)
+  if (typeof given?.collection !== 'function' || typeof given.client?.startSession !== 'function') {
+    throw new TypeError("mongodb() takes a database, such as client.db('shop'), or mongoose.connection")
+  }
+  return on(() => db, identityOf(db as D))
 }
 
 const identities = /* @__PURE__ */ processWide('mongodb identities', () => new WeakMap<object, Map<string, object>>())

@@ -59,7 +59,11 @@ export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ mer
 
 const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
 
-export function storeOn(db: () => DriverDb, identity: object, answerTimeoutMs: number): MongoStore<MongoTx> {
+export function storeOn(
+  db: () => DriverDb | undefined,
+  identity: object,
+  answerTimeoutMs: number,
+): MongoStore<MongoTx> {
   const database = new MongoDatabase(db, answerTimeoutMs, (own) => checkDeployment(own, COLLECTIONS))
   const outbox = new OutboxCalls(database)
   const host: TransactionHost = {

@@ -23,7 +23,6 @@ const BY_CODE: Readonly<Record<number, ErrorKind>> = {
   7: 'connection', // HostNotFound
   13: 'privilege', // Unauthorized
   18: 'privilege', // AuthenticationFailed
-  50: 'connection', // MaxTimeMSExpired
   64: 'connection', // WriteConcernFailed
   89: 'connection', // NetworkTimeout
   91: 'connection', // ShutdownInProgress

@@ -12,6 +12,7 @@ import { classify, hasLabel } from './classify.ts'
 import { placeOf, toOnceError, unavailable } from './errors.ts'
 import { Session } from './session.ts'
 
+const CONNECTED_POLL_MS = 20
 const RETRY = { minMs: 2, maxMs: 100 }
 
 /** Bytes are read as Buffer, and 64-bit integers as numbers. A member that is undefined is left out, in filters too. */
@@ -29,14 +30,20 @@ export const OWN_OPTIONS = {
 export class MongoDatabase {
   /** How long `run` and `transaction` wait. */
   readonly answerTimeoutMs: number
-  readonly #db: () => DriverDb
+  readonly #db: () => DriverDb | undefined
   readonly #check: (database: MongoDatabase) => Promise<void>
   readonly #collections: Map<string, Collection<unknown>> = new Map()
+  /** Mongoose makes a new client each time it connects. */
+  #collectionsOf: DriverDb | undefined
   #checking: Promise<void> | undefined
   #isChecked = false
 
   /** @param check - Refuses a wrong deployment. Runs before the first call, and again until it has passed. */
-  constructor(db: () => DriverDb, answerTimeoutMs: number, check: (database: MongoDatabase) => Promise<void>) {
+  constructor(
+    db: () => DriverDb | undefined,
+    answerTimeoutMs: number,
+    check: (database: MongoDatabase) => Promise<void>,
+  ) {
     this.#db = db
     this.answerTimeoutMs = answerTimeoutMs
     this.#check = check
@@ -44,7 +51,16 @@ export class MongoDatabase {
 
   /** The application's own object, with the application's settings. */
   get db(): DriverDb {
-    return this.#db()
+    const db = this.#db()
+    if (db === undefined) throw unavailable('Mongoose is not connected; call mongoose.connect()')
+    return db
+  }
+
+  /** Applications often call `mongoose.connect()` without waiting for it. */
+  async connected(): Promise<DriverDb> {
+    const deadlineMs = performance.now() + this.answerTimeoutMs
+    while (this.#db() === undefined && performance.now() < deadlineMs) await pause(CONNECTED_POLL_MS)
+    return this.db
   }
 
   /**
@@ -52,6 +68,8 @@ export class MongoDatabase {
    * snapshot, which a fail-over can undo until the commit. Call it at each use: Mongoose may connect later.
    */
   collection<T>({ name }: CollectionDeclaration<T>): Collection<T> {
+    if (this.#collectionsOf !== this.db) this.#collections.clear()
+    this.#collectionsOf = this.db
     let collection = this.#collections.get(name)
     if (collection === undefined) {
       const writeConcern = { w: 'majority', wtimeoutMS: this.answerTimeoutMs }
@@ -127,9 +145,7 @@ export class MongoDatabase {
 
   /** Database time, at the cost of a round trip. In a pipeline, use `NOW`. */
   async now(): Promise<Date> {
-    const hello = await this.answer('reading the time', () =>
-      this.db.command({ hello: 1 }, { readPreference: 'primary' }),
-    )
+    const hello = await this.run('reading the time', () => this.db.command({ hello: 1 }, { readPreference: 'primary' }))
     return hello['localTime'] as Date
   }
 

@@ -15,8 +15,13 @@ export function toOnceError(error: unknown, doing: string, database: string): un
   switch (classify(error)) {
     case 'connection':
       return unavailable(`No answer from ${placeOf(database)} while ${doing}: ${nameOf(error)}`, error)
-    case 'conflict':
     case 'aborted':
+      return unavailable(
+        `${placeOf(database)} had rolled the transaction back before ${doing}. It does that after a fail-over, after ` +
+          'transactionLifetimeLimitSeconds, and after any failed call, even if the callback catches the error',
+        error,
+      )
+    case 'conflict':
       return unavailable(`${placeOf(database)} could not continue ${doing} for the moment: ${nameOf(error)}`, error)
     case 'privilege':
       return new OnceError('SCHEMA_MISSING', `${placeOf(database)} refused the user while ${doing}: ${nameOf(error)}`, {

@@ -19,19 +19,14 @@ export class Session {
   readonly session: MongoSession
   readonly #own: MongoSession
   readonly #boundMs: number
-  #isOver = false
+  #state: 'open' | 'restarting' | 'over' = 'open'
 
   constructor(db: DriverDb, boundMs: number) {
     this.#boundMs = boundMs
     this.#own = db.client.startSession()
-    this.#own.startTransaction({
-      // Only this level gives all shards the same snapshot.
-      readConcern: { level: 'snapshot' },
-      writeConcern: { w: 'majority', wtimeoutMS: boundMs },
-      readPreference: 'primary',
-    })
+    this.#start()
     this.session = new Proxy(this.#own, {
-      get: (own, member) => (member === 'hasEnded' ? this.#isOver : (Reflect.get(own, member) as unknown)),
+      get: (own, member) => (member === 'hasEnded' ? this.#state !== 'open' : (Reflect.get(own, member) as unknown)),
     })
   }
 
@@ -40,7 +35,7 @@ export class Session {
    * applies a transaction twice. Rejects only if the transaction certainly did not commit.
    */
   async commit(): Promise<'committed' | 'unresolved'> {
-    this.#isOver = true
+    this.#state = 'over'
     const deadlineMs = performance.now() + this.#boundMs
     for (let sends = 1; ; sends += 1) {
       try {
@@ -59,14 +54,35 @@ export class Session {
     }
   }
 
+  /** Rolls back, and starts a fresh transaction after the pause. False if the end has come meanwhile. */
+  async restart(pauseMs: number): Promise<boolean> {
+    if (this.#state !== 'open') return false
+    this.#state = 'restarting'
+    const aborted = await bounded(this.#own.abortTransaction(), this.#boundMs)
+    await pause(pauseMs)
+    if (aborted.kind !== 'done' || this.#state !== 'restarting') return false
+    this.#start()
+    this.#state = 'open'
+    return true
+  }
+
   /**
    * Rolls back unless committed, and never rejects. False if the server did not answer in time, and rolls back later.
    *
    * @param first - The first call. Until it has its answer, the driver would send no rollback.
    */
   async end(first?: Promise<unknown>): Promise<boolean> {
-    this.#isOver = true
+    this.#state = 'over'
     const end = () => this.#own.endSession().catch(() => {})
     return (await bounded(first?.then(end, end) ?? end(), this.#boundMs)).kind === 'done'
+  }
+
+  #start(): void {
+    this.#own.startTransaction({
+      // Only this level gives all shards the same snapshot.
+      readConcern: { level: 'snapshot' },
+      writeConcern: { w: 'majority', wtimeoutMS: this.#boundMs },
+      readPreference: 'primary',
+    })
   }
 }

@@ -43,6 +43,8 @@ const VERIFY_AGAIN = { minMs: 10, maxMs: 250 }
 const callers = new WeakMap<object, { readonly id: string; readonly storedTokens: Set<string> }>()
 
 export class MongoOperations implements OperationPart<MongoTx> {
+  readonly howToJoin: string =
+    'write through tx.collection() or pass { session: tx.session }; with Mongoose, call joinMongoose(mongoose)'
   readonly #host: TransactionHost
   readonly #database: MongoDatabase
   readonly #leased: LeasedParts | undefined
@@ -87,7 +89,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   }
 
   isUsed(tx: MongoTx): boolean {
-    return handleBehind(tx)?.isUsed !== false
+    return handleBehind(tx)?.uses !== 0
   }
 
   async assertTransaction(tx: MongoTx): Promise<void> {
@@ -149,6 +151,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
     return {
       doing: DOING,
       busy: 'busy',
+      mayAskAgain: true,
       ask: (session) => this.#claim(session, attempt),
       record: async (session, record) =>
         record === undefined || (await this.#fill(session, record)) ? undefined : 'exists',
@@ -158,6 +161,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   #ungated({ id }: Attempt): OperationGuard {
     return {
       doing: DOING,
+      mayAskAgain: true,
       // Starts the transaction, so that the work may send its first calls side by side.
       ask: (session) =>
         this.#database

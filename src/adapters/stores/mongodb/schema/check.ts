@@ -62,7 +62,7 @@ export async function readDeployment(
   database: MongoDatabase,
   collections: readonly CollectionDeclaration[],
 ): Promise<Deployment> {
-  const { db } = database
+  const db = await database.connected()
   const place = placeOf(db.databaseName)
   const hello = await database.answer('connecting', () => db.command({ hello: 1 }, { readPreference: 'primary' }))
   const isSharded = hello['msg'] === 'isdbgrid'

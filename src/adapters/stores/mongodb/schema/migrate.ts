@@ -31,7 +31,7 @@ export async function migrate(
   refuseUnknownOptions('migrate', options, ['dryRun', 'signal'])
   const dryRun = booleanOption('dryRun', options.dryRun, false)
   const signal = signalOption('signal', options.signal)
-  const { databaseName } = database.db
+  const { databaseName } = await database.connected()
   const { version: before, isSharded, shardKeys } = await readDeployment(database, collections)
   const isCurrent = before !== null && before >= SCHEMA_VERSION
   const commands: Document[] = []

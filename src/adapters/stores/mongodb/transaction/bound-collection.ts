@@ -9,11 +9,11 @@ import type { MongoSession } from '../driver.ts'
 export interface Binding {
   readonly lent: MongoSession
   assertOpen(): void
-  call<T>(act: (session: MongoSession) => Promise<T>): Promise<T>
+  call<T>(act: (session: MongoSession) => Promise<T>, mayRepeat: boolean): Promise<T>
 }
 
 /** The position of the options, for methods that return a promise. */
-const CALLS: ReadonlyMap<PropertyKey, number> = new Map([
+export const CALLS: ReadonlyMap<PropertyKey, number> = new Map([
   ['insertOne', 1],
   ['insertMany', 1],
   ['bulkWrite', 1],
@@ -31,14 +31,14 @@ const CALLS: ReadonlyMap<PropertyKey, number> = new Map([
 ])
 
 /** The same for methods that return a cursor or a builder, which keeps the session. */
-const BUILDERS: ReadonlyMap<PropertyKey, number> = new Map([
+export const BUILDERS: ReadonlyMap<PropertyKey, number> = new Map([
   ['find', 1],
   ['aggregate', 1],
   ['initializeOrderedBulkOp', 0],
   ['initializeUnorderedBulkOp', 0],
 ])
 
-type Method = (...given: unknown[]) => unknown
+export type Method = (...given: unknown[]) => unknown
 
 export function boundCollection(collection: object, binding: Binding): object {
   return new Proxy(collection, {
@@ -49,7 +49,8 @@ export function boundCollection(collection: object, binding: Binding): object {
         Reflect.apply(value as Method, target, withSession(given, at, session))
       const callAt = CALLS.get(member)
       if (callAt !== undefined) {
-        return (...given: unknown[]) => binding.call((session) => send(given, callAt, session) as Promise<unknown>)
+        return (...given: unknown[]) =>
+          binding.call((session) => send(given, callAt, session) as Promise<unknown>, true)
       }
       const builderAt = BUILDERS.get(member)
       return (...given: unknown[]) => {
@@ -64,7 +65,7 @@ export function boundCollection(collection: object, binding: Binding): object {
   })
 }
 
-function withSession(given: readonly unknown[], at: number, session: MongoSession): unknown[] {
+export function withSession(given: readonly unknown[], at: number, session: MongoSession | undefined): unknown[] {
   const all = Array.from({ length: at + 1 }, (_, index) => given[index])
   all[at] = { ...(given[at] as object | undefined), session }
   return all

@@ -1,8 +1,7 @@
 /**
  * Lent session: the driver's session as the work gets it. It never writes outside the transaction.
  *
- * It reports that it has ended as soon as the work has. Transactions that the work starts on it join ours; MongoDB has no
- * savepoints, so their rollback ends the whole.
+ * Transactions that the work starts on it join ours. MongoDB has no savepoints, so their rollback ends the whole.
  *
  * @module
  */
@@ -11,9 +10,11 @@ import type { MongoSession } from '../driver.ts'
 
 export interface Lender {
   readonly isOpen: boolean
-  isUsed: boolean
+  readonly isCommitted: boolean
+  readonly uses: number
   isRolledBack: boolean
   assertOpen(): void
+  beforeSend(): void
   failed(error: unknown): void
   failedTransiently(isLoss: boolean): void
 }
@@ -25,23 +26,34 @@ interface Internals {
 }
 
 export function lentSession(session: MongoSession & Internals, lender: Lender): MongoSession {
-  const control: Readonly<Record<PropertyKey, unknown>> = {
+  /** For each transaction that the work has open on this view: `uses` at its start. */
+  const started: number[] = []
+  const start = () => {
+    lender.assertOpen()
+    started.push(lender.uses)
+  }
+  const rollBack = async () => {
+    if (lender.uses > (started.pop() ?? 0)) lender.isRolledBack = true
+  }
+  const end = async () => (started.length > 0 ? await rollBack() : undefined)
+  const own: Record<PropertyKey, unknown> = {
     __proto__: null,
-    startTransaction: () => lender.assertOpen(),
-    commitTransaction: async () => {},
-    endSession: async () => {},
-    [Symbol.asyncDispose]: async () => {},
-    async abortTransaction() {
-      lender.isRolledBack = true
-    },
+    startTransaction: start,
+    commitTransaction: async () => void started.pop(),
+    abortTransaction: rollBack,
+    endSession: end,
+    [Symbol.for('nodejs.asyncDispose')]: end,
     async withTransaction(work: (session: MongoSession) => Promise<unknown>) {
-      lender.assertOpen()
+      start()
+      const depth = started.length
       try {
         return await work(lent)
       } catch (error) {
         lender.failed(error)
-        lender.isRolledBack = true
+        if (started.length >= depth) await rollBack()
         throw error
+      } finally {
+        started.length = Math.min(started.length, depth - 1)
       }
     },
     // The drivers' specification has a pinned session unpinned after each TransientTransactionError. This is the only sign of
@@ -54,11 +66,16 @@ export function lentSession(session: MongoSession & Internals, lender: Lender): 
   }
   const lent: MongoSession = new Proxy(session, {
     get(target, member) {
-      if (member === 'hasEnded') return !lender.isOpen
+      // A document of Mongoose forgets a session that has ended, and then saves by itself. That is right only after a commit.
+      if (member === 'hasEnded') return lender.isCommitted
       if (member === 'isPinned') return lender.isOpen
-      if (member === 'serverSession') lender.isUsed = true
-      return control[member] ?? (Reflect.get(target, member) as unknown)
+      // The driver reads this when it builds a command, and sends that without waiting for anything.
+      if (member === 'serverSession') lender.beforeSend()
+      return own[member] ?? (Reflect.get(target, member) as unknown)
     },
+    // Mongoose keeps the documents of one transaction under a symbol of its session.
+    set: (target, member, value) => Reflect.set(typeof member === 'symbol' ? own : target, member, value),
+    deleteProperty: (target, member) => Reflect.deleteProperty(typeof member === 'symbol' ? own : target, member),
   })
   return lent
 }

@@ -16,12 +16,15 @@ import {
 } from '../../../../contracts/store/transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { usedLate } from '../../../../shared/used-late.ts'
+import { backoffMs, bounded } from '../../../../shared/waiting.ts'
 import { classify, failureOf, nameOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { placeOf, toOnceError, unavailable } from '../connection/errors.ts'
 import { Session } from '../connection/session.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import { Handle } from './handle.ts'
+
+const RESTART = { minMs: 4, maxMs: 200 }
 
 /** The question and the record of one kind. Its methods pass `{ session }` to each call, and throw the driver's errors. */
 export interface MongoGuard<Verdict, Record> {
@@ -36,6 +39,8 @@ export interface MongoGuard<Verdict, Record> {
   ask(session: MongoSession): Promise<Verdict>
   /** The refusal if `ask` conflicts with another transaction. Without it, the transaction ends as a conflict. */
   readonly busy?: Verdict | undefined
+  /** Whether the work can go on under any verdict that allows it, if the transaction is started again. */
+  readonly mayAskAgain?: boolean | undefined
   /** Writes the record, or returns the reason why not; the transaction is then rolled back. */
   record(session: MongoSession, record: Record): Promise<'exists' | 'fenced' | undefined>
   /** Called after the rollback if `record` conflicted, to name a lost race. Default: `conflict`. */
@@ -63,13 +68,17 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   #asking: Promise<Verdict> | undefined
   #verdict: Promise<Verdict> | undefined
   #ending: Promise<boolean> | undefined
+  #restarts = 0
 
   constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>) {
     const { database } = host
     this.#host = host
     this.#guard = guard
     this.#own = new Session(database.db, database.answerTimeoutMs)
-    this.#handle = new Handle(database.db, this.#own.session, () => this.ask())
+    this.#handle = new Handle(database.db, this.#own.session, {
+      ask: () => this.ask(),
+      restart: () => this.#restart().catch(() => false),
+    })
     this.tx = this.#handle.tx
   }
 
@@ -101,20 +110,16 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   }
 
   async commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    await this.ask()
+    const idle = this.#handle.closeWhenIdle()
+    if (idle !== undefined && (await bounded(idle, this.#host.database.answerTimeoutMs)).kind === 'timeout') {
+      throw unavailable('A call that the callback had not awaited got no answer from MongoDB in time')
+    }
+    // A restart has asked again.
     const refusal = endByVerdict(await this.ask())
     if (refusal !== undefined) return refusal
     if (this.#ending !== undefined) throw usedLate('tx was used')
-    this.#handle.close()
-    let result: CommitEnd | undefined
-    try {
-      result = await this.#commit(record, outbox)
-    } catch (error) {
-      if (failureOf(error) !== 'retry') throw this.#whyNotCommitted(error)
-      result = 'conflict'
-    } finally {
-      await this.#end(result === 'committed')
-    }
-    return result === 'conflict' ? ((await this.#guard.endOfConflict?.()) ?? result) : result
+    return await this.#commitAndEnd(record, outbox)
   }
 
   /** The work cannot commit through its session, and after its own rollback there is nothing left to keep. */
@@ -123,10 +128,13 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   }
 
   async rollback(): Promise<'rolledBack' | 'lost'> {
+    const idle = this.#ending === undefined ? this.#handle.closeWhenIdle() : undefined
+    if (idle !== undefined) await bounded(idle, this.#host.database.answerTimeoutMs)
     return (await this.#end(false)) && !this.hasMetLoss ? 'rolledBack' : 'lost'
   }
 
   abort(): void {
+    this.#handle.isCutOff = true
     void this.#end(false)
   }
 
@@ -152,8 +160,32 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
     }
   }
 
+  async #restart(): Promise<boolean> {
+    if (this.#guard.mayAskAgain !== true) return false
+    this.#restarts += 1
+    if (!(await this.#own.restart(backoffMs(this.#restarts, RESTART)))) return false
+    this.#verdict = this.#ask()
+    return endByVerdict(await this.#verdict) === undefined
+  }
+
+  async #commitAndEnd(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
+    let result: CommitEnd | undefined
+    try {
+      result = await this.#commit(record, outbox)
+    } catch (error) {
+      if (failureOf(error) !== 'retry') throw this.#whyNotCommitted(error)
+      result = 'conflict'
+    } finally {
+      await this.#end(result === 'committed')
+    }
+    return result === 'conflict' ? ((await this.#guard.endOfConflict?.()) ?? result) : result
+  }
+
   async #commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
     if (this.#handle.isRolledBack) return 'endedByWork'
+    if (this.conflict !== undefined) return 'conflict'
+    // The server may not have seen the call whose connection was lost, and would commit the rest without it.
+    if (this.hasMetLoss) throw this.#handle.failure
     const { database } = this.#host
     const refusal = await database.answer(this.#guard.doing.commit, async () => {
       const reason = await this.#guard.record(this.#own.session, record)
@@ -177,6 +209,7 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   #end(isCommitted: boolean): Promise<boolean> {
     this.#handle.close()
     this.#ending ??= this.#own.end(this.#asking).then(async (hasAnswered) => {
+      this.#handle.end(isCommitted)
       await this.#guard.ended?.(isCommitted)
       return hasAnswered
     })

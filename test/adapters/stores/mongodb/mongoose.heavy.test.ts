@@ -1,0 +1,221 @@
+import { randomUUID } from 'node:crypto'
+import { once as eventOf } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import express, { type RequestHandler } from 'express'
+import { Mongoose } from 'mongoose'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { idempotency, onceOf, webhook } from '../../../../src/adapters/frameworks/express/index.ts'
+import { joinMongoose, mongodb, outside } from '../../../../src/adapters/stores/mongodb/index.ts'
+import { github } from '../../../../src/adapters/webhooks/index.ts'
+import { createOnce } from '../../../../src/index.ts'
+import { Latch } from '../../../support/http/latch.ts'
+import { githubPost, SECRET } from '../../../support/http/signers.ts'
+import { reusedDatabase, sharedMongo } from '../../../support/mongodb.ts'
+import { ORDER } from '../../../support/scenes/mongodb-shop.ts'
+
+const FAILURE = new Error('the work fails')
+
+/** An application that makes its store and its routes before Mongoose connects. */
+async function application() {
+  const { url, db } = await reusedDatabase(sharedMongo)
+  const mongoose = new Mongoose()
+  const warnings: Record<string, string> = {}
+  const once = createOnce({
+    store: mongodb(joinMongoose(mongoose), { answerTimeoutMs: 60_000 }),
+    onEvent: (event) => {
+      if (event.event === 'warning') warnings[event.code] = event.message
+    },
+  })
+  const checking = once.check()
+  const { ObjectId } = mongoose.Schema.Types
+  const Stock = mongoose.model('Stock', new mongoose.Schema({ sku: { type: String, unique: true }, sold: Number }))
+  const Order = mongoose.model('Order', new mongoose.Schema({ note: String, stock: { type: ObjectId, ref: 'Stock' } }))
+  await mongoose.connect(url)
+  onTestFinished(() => mongoose.disconnect())
+  await Promise.all([checking, Stock.init(), Order.init()])
+  const tea = await Stock.create({ sku: 'tea', sold: 0 })
+  const app = express()
+  const server = app.listen(0, '127.0.0.1')
+  await eventOf(server, 'listening')
+  onTestFinished(() => void server.close().closeAllConnections())
+  const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  function route(handler: RequestHandler) {
+    const path = `/${randomUUID()}`
+    app.post(path, idempotency(once, { scope: () => 'shop', required: false, timeoutMs: 60_000 }), handler)
+    return async (key: string | null = randomUUID()) => {
+      const response = await fetch(address + path, { method: 'POST', headers: key ? { 'idempotency-key': key } : {} })
+      return { status: response.status, body: await response.text() }
+    }
+  }
+  const notes = async () => (await db.collection('orders').find().sort('note').toArray()).map((one) => one['note'])
+  return { url, db, mongoose, once, warnings, Stock, Order, tea, app, address, route, notes }
+}
+
+describe.skipIf(sharedMongo === undefined)('Mongoose', () => {
+  test('models join the transaction without a session, except in outside and on another client', async () => {
+    const { url, mongoose, once, Order, Stock, tea, notes } = await application()
+    const second = await mongoose.createConnection(url).asPromise()
+    const work = async () => {
+      const [order] = await Order.create([{ note: 'a', stock: tea._id }, { note: 'b' }])
+      await new Order({ note: 'c' }).save()
+      await Order.insertMany([{ note: 'd' }])
+      await Order.bulkWrite([{ insertOne: { document: { note: 'e' } } }])
+      await Order.collection.insertOne({ note: 'f' })
+      await Order.collection.initializeOrderedBulkOp().insert({ note: 'g' }).execute()
+      await Stock.findByIdAndUpdate(tea._id, { $inc: { sold: 1 } })
+      expect(await Order.findById(order?._id).populate('stock')).toMatchObject({ stock: { sold: 1 } })
+      const seen = [await Order.find(), await Order.aggregate().match({}), await Order.distinct('note')]
+      expect(seen.map(({ length }) => length)).toEqual([7, 7, 7])
+      expect(await Order.find().cursor().next()).toMatchObject({ note: 'a' })
+      await outside(() => Order.create({ note: 'outside' }))
+      await second.collection('orders').insertOne({ note: 'second' })
+      throw FAILURE
+    }
+    await expect(once.transaction(ORDER, work)).rejects.toBe(FAILURE)
+    expect(await notes()).toEqual(['outside', 'second'])
+    expect(await Stock.findOne()).toMatchObject({ sold: 0 })
+  })
+
+  test("the application's own transactions join, and their rollback ends the whole", async () => {
+    const { mongoose, once, Order, notes } = await application()
+    const write = async () => {
+      const session = await mongoose.startSession()
+      session.startTransaction()
+      await Order.create([{ note: 'a' }], { session })
+      await session.commitTransaction()
+      await session.endSession()
+      await mongoose.connection.transaction(async (outer) => {
+        await mongoose.connection.transaction(() => Order.create({ note: 'b' }))
+        await new Order({ note: 'c' }).save({ session: outer })
+      })
+    }
+    await expect(once.transaction(ORDER, () => write().then(() => Promise.reject(FAILURE)))).rejects.toBe(FAILURE)
+    const undone = () =>
+      mongoose.connection.transaction(() => write().then(() => Promise.reject(FAILURE))).catch(String)
+    await expect(once.transaction(ORDER, undone)).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+    expect(await notes()).toEqual([])
+    await once.transaction(ORDER, write)
+    expect(await notes()).toEqual(['a', 'b', 'c'])
+  })
+
+  test('a document that keeps tx.session saves by itself after a commit, and not after a rollback', async () => {
+    const { once, Stock } = await application()
+    const kept: InstanceType<typeof Stock>[] = []
+    const load = async ({ tx }: Parameters<Parameters<typeof once.transaction>[1]>[0]) => {
+      kept.push(await Stock.findOne().session(tx.session).orFail())
+    }
+    await once.transaction(ORDER, (context) => load(context).then(() => Promise.reject(FAILURE))).catch(() => {})
+    await once.transaction(ORDER, load)
+    await expect(kept[0]?.set('sold', 1).save()).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+    await kept[1]?.set('sold', 2).save()
+    expect(await Stock.findOne()).toMatchObject({ sold: 2 })
+  })
+
+  test('once.in takes the session of connection.transaction', async () => {
+    const { mongoose, once, Order, notes } = await application()
+    const call = () =>
+      mongoose.connection.transaction(async (session) => {
+        const answer = await once.in(session).claim(ORDER)
+        if (answer.kind !== 'claimed') return answer.kind
+        await Order.create([{ note: 'a' }], { session })
+        return (await once.in(session).succeed(answer.claim, 'placed')).value
+      })
+    expect([await call(), await call(), await notes()]).toEqual(['placed', 'replay', ['a']])
+  })
+})
+
+describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
+  test('concurrent orders wait for a hot document that they write first, with or without a key', async () => {
+    const { Order, Stock, route, notes, warnings } = await application()
+    const post = route(async (_, res) => {
+      await Stock.updateOne({ sku: 'tea' }, { $inc: { sold: 1 } })
+      res.status(201).json(await Order.create({ note: 'a' }))
+    })
+    const keys = [null, null, ...Array.from({ length: 6 }, () => randomUUID())]
+    const answers = await Promise.all(keys.map((key) => post(key)))
+    expect(answers.map(({ status }) => status)).toEqual(keys.map(() => 201))
+    expect(await post(keys[5])).toEqual(answers[5])
+    expect([(await notes()).length, (await Stock.findOne())?.sold]).toEqual([8, 8])
+    expect(warnings).not.toHaveProperty('nothing-written')
+  })
+
+  test("a handler's 400 for a conflict becomes 503, and its 409 for a duplicate key is final", async () => {
+    const { Order, Stock, route, notes } = await application()
+    let isContended = true
+    const post = route(async (_, res) => {
+      try {
+        await Order.create({ note: 'a' })
+        if (isContended) await outside(() => Stock.updateOne({}, { $inc: { sold: 1 } }))
+        await Stock.updateOne({}, { $inc: { sold: 1 } })
+        res.status(201).end()
+      } catch {
+        res.status(400).end()
+      }
+    })
+    expect(await post(ORDER.key)).toMatchObject({ status: 503 })
+    isContended = false
+    expect(await post(ORDER.key)).toMatchObject({ status: 201 })
+    const add = route((_, res) => Stock.create({ sku: 'tea' }).catch(() => res.status(409).send(randomUUID())))
+    const refused = await add(ORDER.key)
+    expect([refused.status, await add(ORDER.key), await notes()]).toEqual([409, refused, ['a']])
+  })
+
+  test.each([
+    [201, ['before', 'late'], 'write-after-commit'],
+    [400, ['late'], 'write-after-error'],
+    [500, [], undefined],
+  ])('a write after the response %i leaves %j', async (status, left, warning) => {
+    const { Order, route, notes, warnings } = await application()
+    const latch = new Latch()
+    let late: Promise<unknown> | undefined
+    const post = route(async (_, res) => {
+      await Order.create({ note: 'before' })
+      late = latch.wait().then(() => Order.create({ note: 'late' }).catch(String))
+      res.status(status).end()
+    })
+    expect(await post()).toMatchObject({ status })
+    latch.open()
+    await late
+    expect(await notes()).toEqual(left)
+    if (warning !== undefined) expect(warnings).toHaveProperty(warning)
+  })
+
+  test('calls straight after the response succeed, however many ticks later they start', async () => {
+    const { Order, route, notes } = await application()
+    const after: Promise<unknown>[] = []
+    const post = route((_, res) => {
+      res.status(201).end()
+      const later = async (ticks: number) => {
+        for (let tick = 0; tick < ticks; tick += 1) await Promise.resolve()
+        await Promise.all([Order.find(), Order.create({ note: 'a' })])
+      }
+      after.push(later(after.length))
+    })
+    for (let count = 0; count < 20; count += 1) await post()
+    await Promise.all(after)
+    expect(await notes()).toHaveLength(20)
+  })
+
+  test('a handler that writes without the session gets the warning nothing-written, with the cure', async () => {
+    const { db, once, route, warnings } = await application()
+    const write = (joins: boolean) =>
+      route(async (req, res) => {
+        const options = joins ? { session: onceOf(once, req).tx.session } : {}
+        await (joins ? onceOf(once, req).tx : db).collection('orders').insertOne({}, options)
+        res.status(201).end()
+      })()
+    await write(true)
+    expect(warnings).toEqual({})
+    await write(false)
+    expect(warnings['nothing-written']).toContain('joinMongoose(mongoose)')
+  })
+
+  test('a webhook that is delivered twice writes once', async () => {
+    const { app, address, once, Order, notes } = await application()
+    const handlers = { 'issues.opened': async () => void (await Order.create({ note: 'issue' })) }
+    app.post('/hook', webhook(once, { from: github({ secrets: SECRET }) }, handlers))
+    const { headers, body } = githubPost(randomUUID(), 'issues', '{"action":"opened"}')
+    const deliver = async () => (await fetch(`${address}/hook`, { method: 'POST', headers, body })).ok
+    expect([await deliver(), await deliver(), await notes()]).toEqual([true, true, ['issue']])
+  })
+})
