@@ -42,10 +42,11 @@ export class HeldMessages {
 
   /** Creates messages in their order, and stops at the first whose id exists. Returns how many it created. */
   async create<K extends Held>(kind: K, messages: readonly Whole<K>[]): Promise<number> {
-    const { bodyBytesMax } = this.#documents
-    if (messages.every(({ body }) => body.length <= bodyBytesMax)) return await this.#documents.create(kind, messages)
-    for (const [index, message] of messages.entries()) if (!(await this.#createInPieces(kind, message))) return index
-    return messages.length
+    const large = messages.findIndex(({ body }) => body.length > this.#documents.bodyBytesMax)
+    if (large === -1) return messages.length === 0 ? 0 : await this.#documents.create(kind, messages)
+    const before = await this.create(kind, messages.slice(0, large))
+    if (before < large || !(await this.#createInPieces(kind, messages[large] as Whole<K>))) return before
+    return large + 1 + (await this.create(kind, messages.slice(large + 1)))
   }
 
   /** Undefined if the message is gone. */
@@ -75,7 +76,7 @@ export class HeldMessages {
     const documents = this.#documents
     const size = documents.bodyBytesMax
     const count = Math.ceil(message.body.length / size) - 1
-    const pieces = count > 0 ? { id: randomUUID(), count } : null
+    const pieces = { id: randomUUID(), count }
     const part = (index: number) => message.body.subarray(index * size, (index + 1) * size)
     for (const [index, id] of pieceIds({ pieces }).entries()) {
       await documents.create('piece', [{ format: HOLDING_FORMAT, id, transport: '', body: part(index + 1) }])
@@ -83,7 +84,7 @@ export class HeldMessages {
     const first: Whole<K> = Object.assign({}, message, { pieces, body: part(0) })
     if ((await documents.create(kind, [first])) === 1) return true
     // A driver that repeats a write after a lost answer meets its own document.
-    if (pieces !== null && (await documents.get(kind, message.id))?.pieces?.id === pieces.id) return true
+    if ((await documents.get(kind, message.id))?.pieces?.id === pieces.id) return true
     for (const id of pieceIds({ pieces })) await documents.remove('piece', id)
     return false
   }
