@@ -117,8 +117,12 @@ export const jobDueCases: readonly StoreCase[] = [
             assert.equal(await jobs.enqueueIn(tx, job, 0), 'stored')
             assert.equal(await opened.transaction((other) => jobs.enqueueIn(other, again(job), 0)), 'busy')
             const attempt = { ...again(job), fingerprint: fingerprint({ amount: 1 }) }
-            const { verdict } = await opened.transaction((other) => opened.store.operations.claimIn(other, attempt))
-            assert.notEqual(verdict, 'claimed')
+            // A refused claim throws to its caller, so its transaction need not be able to commit.
+            const refused = opened.transaction(async (other) => {
+              assert.notEqual((await opened.store.operations.claimIn(other, attempt)).verdict, 'claimed')
+              throw new Error('rolled back by the case')
+            })
+            await assert.rejects(refused, /rolled back by the case/)
             assert.equal(await jobs.enqueue(again(job), 0), 'busy')
             assert.deepEqual(await jobs.claim(again(job), LEASE_MS), { kind: 'busy' })
             if (!commits) throw new Error('rolled back by the case')

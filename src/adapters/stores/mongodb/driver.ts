@@ -62,6 +62,12 @@ export interface Updated {
   readonly upsertedCount: number
 }
 
+export interface BulkWritten extends Updated {
+  readonly deletedCount: number
+  /** By the position of the write. */
+  readonly upsertedIds: Readonly<Record<number, unknown>>
+}
+
 /** A list is a pipeline, in which `$$NOW` works and every value needs `literal` (./connection/expressions.ts). */
 export type Update = Document | readonly Document[]
 
@@ -80,6 +86,6 @@ export interface Collection<T> {
   findOneAndDelete<R = T>(filter: Document, options?: CallOptions): Promise<R | null>
   deleteOne(filter: Document, options?: CallOptions): Promise<{ readonly deletedCount: number }>
   deleteMany(filter: Document, options?: CallOptions): Promise<{ readonly deletedCount: number }>
-  bulkWrite(writes: readonly Document[], options?: CallOptions): Promise<Updated & { readonly deletedCount: number }>
+  bulkWrite(writes: readonly Document[], options?: CallOptions): Promise<BulkWritten>
   listIndexes(options?: CallOptions): Cursor<{ readonly name: string }>
 }

@@ -24,6 +24,9 @@ import { MongoDatabase } from './connection/database.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
+import { JOB_COLLECTIONS } from './job/documents.ts'
+import { leasedParts } from './job/leased-parts.ts'
+import { type MongoJobs, mongoJobs } from './job/store.ts'
 import { OPERATIONS } from './operation/documents.ts'
 import { MongoOperations } from './operation/store.ts'
 import { OutboxCalls } from './outbox/calls.ts'
@@ -44,12 +47,14 @@ export interface MongoStore<Tx> extends PartialStore<Tx> {
   readonly inbox: InboxStore<Tx>
   readonly progress: ProgressStore<Tx>
   readonly outbox: OutboxStore
+  readonly jobs: MongoJobs<Tx>
 }
 
 export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ merged([
   // The operations come first, because other parts add indexes to their collection.
   OPERATIONS,
   AUDIT,
+  ...JOB_COLLECTIONS,
   ...ADMIN_COLLECTIONS,
   ...INBOX_COLLECTIONS,
   PROGRESS,
@@ -74,7 +79,8 @@ export function storeOn(
     name: 'mongodb',
     identity,
     traits: TRAITS,
-    operations: new MongoOperations(host, undefined),
+    operations: new MongoOperations(host, leasedParts(database)),
+    jobs: mongoJobs(host),
     references: mongoReferences(database),
     routes: mongoRoutes(database),
     inbox: new MongoInbox(host),

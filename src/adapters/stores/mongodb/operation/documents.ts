@@ -1,9 +1,6 @@
 /**
  * The documents of operations: one for each key, finished or leased, so that `_id` decides between every kind of attempt.
  *
- * A write to a document conflicts with every transaction that has written it, or writes it from an older snapshot. So a
- * lease that is renewed while a step runs lives in a document of its own, and this one has only the fence.
- *
  * @module
  */
 
@@ -72,9 +69,7 @@ export const HOLDS_KEY: Document = {
 
 /** The documents of leased operations in other collections. Each method throws the driver's errors. */
 export interface LeasedParts {
-  /** Null if no process works on it. */
-  leaseLeftMs(document: UnfinishedDocument, session: MongoSession | undefined): Promise<number | null>
-  /** The records are removed or replaced in this transaction; their steps, history and leases go with them. */
+  /** The records are removed or replaced in this transaction; their steps go with them. */
   remove(ids: readonly string[], session: MongoSession): Promise<void>
   /** The responses are erased in this transaction; the requests of their effects go with them. */
   forgetRequests(ids: readonly string[], session: MongoSession): Promise<void>

@@ -9,21 +9,13 @@ import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { MongoSession } from '../driver.ts'
-import {
-  type FinishedDocument,
-  HOLDS_KEY,
-  type LeasedParts,
-  OPERATION_FORMAT,
-  OPERATIONS,
-  type UnfinishedDocument,
-} from './documents.ts'
+import { type FinishedDocument, HOLDS_KEY, OPERATION_FORMAT, OPERATIONS, type UnfinishedDocument } from './documents.ts'
 
-type Found = (FinishedDocument | UnfinishedDocument) & { readonly now: Date }
+type Found = (FinishedDocument | UnfinishedDocument<{ readonly leaseUntil: Date | null }>) & { readonly now: Date }
 
 /** Throws the driver's errors. Without a session it reads what a majority has. */
 export async function lookup(
   database: MongoDatabase,
-  leased: LeasedParts | undefined,
   id: string,
   session?: MongoSession,
 ): Promise<FoundRecord | undefined> {
@@ -34,13 +26,14 @@ export async function lookup(
   refuseNewerFormat('The record', found, OPERATION_FORMAT)
   const { scope, token, fingerprint } = found
   if (!('expiresAt' in found)) {
-    const leaseLeftMs = (await leased?.leaseLeftMs(found, session)) ?? null
+    const leftMs = Number(found.job?.leaseUntil ?? 0) - found.now.getTime()
+    const leaseLeftMs = leftMs > 0 ? leftMs : null
     return { id, scope, token, fingerprint, state: found.state, leaseLeftMs }
   }
   if (found.provisional === true && session === undefined) {
     const final = await records.updateOne({ _id: id, token }, { $unset: { provisional: '', 'job.payload': '' } })
     // An operator has undone the outcome meanwhile.
-    if (final.matchedCount === 0) return await lookup(database, leased, id)
+    if (final.matchedCount === 0) return await lookup(database, id)
   }
   const { state, notApplied, outcomeVersion, outcome, now } = found
   const hasResponse = found.responseExpiresAt !== undefined && found.responseExpiresAt > now

@@ -65,7 +65,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   }
 
   lookup(id: string): Promise<FoundRecord | undefined> {
-    return this.#database.run('reading the record', () => lookup(this.#database, this.#leased, id))
+    return this.#database.run('reading the record', () => lookup(this.#database, id))
   }
 
   /** Only a write would show another transaction, and that would make a real attempt fail as busy. */
@@ -117,7 +117,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   async lookupIn(tx: MongoTx, id: string): Promise<FoundRecord | undefined> {
     const { storedTokens } = callerOf(await sessionOf(tx))
     const seen = await inCallersTransaction(this.#database, tx, 'reading the record', (session) =>
-      lookup(this.#database, this.#leased, id, session),
+      lookup(this.#database, id, session),
     ).catch((error: unknown) => {
       if (failureOf(error) === 'other') throw error
     })

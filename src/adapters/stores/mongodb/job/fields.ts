@@ -1,0 +1,121 @@
+/**
+ * Fields: the changes of an operation's document, as expressions for `$set` in a pipeline.
+ *
+ * @module
+ */
+
+import type { JobEvent, Lease, NewJob } from '../../../../contracts/store/job.ts'
+import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import { randomUUID } from '../../../../shared/crypto.ts'
+import { OnceError } from '../../../../shared/errors.ts'
+import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
+import type { Document } from '../driver.ts'
+import { finishedFields, OPERATION_FORMAT } from '../operation/documents.ts'
+import { EVENTS_MAX, type JobDocument, type JobFields } from './documents.ts'
+
+/** Of a document's 16 MiB, this leaves room for a history that grows later. */
+export const JOB_BYTES_MAX: number = 15 * 1024 * 1024
+const DETAIL_CHARS_MAX = 500
+
+/** A filter: the lease is live, by the database's clock. */
+export function ownedBy({ token, fence }: Lease): Document {
+  return { token, state: 'processing', 'job.fence': Number(fence), $expr: { $gt: ['$job.leaseUntil', NOW] } }
+}
+
+/** A filter: no write has come since `job` was read. */
+export function unchanged({ token, state, job }: JobDocument): Document {
+  return { token, state, 'job.revision': job.revision, 'job.leaseUntil': job.leaseUntil }
+}
+
+export function jobFields(values: Partial<JobFields>): Document {
+  return Object.fromEntries(Object.entries(literals(values)).map(([name, value]) => [`job.${name}`, value]))
+}
+
+/**
+ * A whole document, for `$replaceWith`.
+ *
+ * @param leaseMs - Set if this is also the first claim.
+ */
+export function newJobFields(
+  job: NewJob,
+  dueInMs: number,
+  { leaseMs, behind = null }: { readonly leaseMs?: number | undefined; readonly behind?: string | null } = {},
+): Document {
+  const { token, scope, kind, version, payload } = job
+  refuseLargeJob('The payload of the job', payload, job.fingerprint.memberDigests, scope)
+  const claims = leaseMs === undefined ? 0 : 1
+  const counts = { fence: claims, claims, failures: 0, eventCount: 0 }
+  const empty = { reason: null, steppedAt: null, committing: [], isResolved: false, events: [] }
+  return {
+    ...literals({ format: OPERATION_FORMAT, token, scope, state: 'processing', fingerprint: fingerprintOf(job) }),
+    job: {
+      ...literals({ kind, version, payload, behind, life: randomUUID(), revision: token, ...counts, ...empty }),
+      createdAt: NOW,
+      leaseUntil: leaseMs === undefined ? null : fromNow(leaseMs),
+      dueAt: kind === null ? null : fromNow(dueInMs),
+    },
+  }
+}
+
+/** A job that was never claimed gets the content of a newer one. */
+export function replacedBy(job: NewJob, delayMs: number | null): Document {
+  const { token, version, payload } = job
+  refuseLargeJob('The payload of the job', payload, job.fingerprint.memberDigests, job.scope)
+  return {
+    ...literals({ token, fingerprint: fingerprintOf(job) }),
+    ...jobFields({ version, payload }),
+    ...(delayMs !== null && dueIn(delayMs)),
+    ...happened('replaced'),
+  }
+}
+
+/** A closure is never due, because no worker can run it. */
+export function dueIn(ms: number | null): Document {
+  return { 'job.dueAt': ms === null ? null : { $cond: [{ $eq: ['$job.kind', null] }, null, fromNow(ms)] } }
+}
+
+export function leasedFor(leaseMs: number): Document {
+  return { 'job.leaseUntil': fromNow(leaseMs), ...dueIn(leaseMs) }
+}
+
+export function dueNow(): Document {
+  return { state: 'processing', 'job.leaseUntil': null, ...dueIn(0) }
+}
+
+export function parked(reason: string): Document {
+  return { state: 'parked', ...jobFields({ reason, leaseUntil: null, dueAt: null }), ...happened('parked', reason) }
+}
+
+/** Scope and fingerprint stay those of the first claim. */
+export function finishedWith(record: NewRecord): Document {
+  refuseLargeJob('The outcome', record.outcome, record.response)
+  const { scope: _scope, fingerprint: _fingerprint, ...outcome } = finishedFields(record)
+  return { ...outcome, ...jobFields({ payload: null, reason: null, leaseUntil: null, dueAt: null, committing: [] }) }
+}
+
+/** Appends to the history. A pipeline's stage reads the old fence, so a takeover passes the new one. */
+export function happened(event: JobEvent['event'], detail: string | null = null, fence?: number): Document {
+  const entry = { at: NOW, fence: fence ?? '$job.fence', event, detail: literal(detail && shortened(detail)) }
+  return {
+    'job.events': { $slice: [{ $concatArrays: ['$job.events', [entry]] }, -EVENTS_MAX] },
+    'job.eventCount': { $add: ['$job.eventCount', 1] },
+  }
+}
+
+export function shortened(text: string): string {
+  return text.slice(0, DETAIL_CHARS_MAX)
+}
+
+/** @throws {OnceError} OUTCOME_TOO_LARGE. */
+export function refuseLargeJob(what: string, ...content: readonly (string | Uint8Array | null | undefined)[]): void {
+  const bytes = content.reduce((sum, part) => sum + Buffer.byteLength(part ?? ''), 0)
+  if (bytes <= JOB_BYTES_MAX) return
+  const message = `${what} has ${bytes} bytes, but a document of MongoDB holds 16 MB, of which a job can use 15 MB`
+  throw new OnceError('OUTCOME_TOO_LARGE', message, {
+    hint: 'Keep large content elsewhere, and store a reference to it.',
+  })
+}
+
+function fingerprintOf({ fingerprint: { value, mode, keyId, memberDigests } }: NewJob): Document {
+  return { value, mode, keyId, memberDigests }
+}

@@ -1,0 +1,22 @@
+/**
+ * Leased parts: removes the documents that belong to an operation when its record goes.
+ *
+ * @module
+ */
+
+import type { MongoDatabase } from '../connection/database.ts'
+import type { LeasedParts } from '../operation/documents.ts'
+import { LATEST, STEPS } from './documents.ts'
+
+export function leasedParts(database: MongoDatabase): LeasedParts {
+  return {
+    async remove(ids, session) {
+      await database.collection(STEPS).deleteMany({ operation: { $in: ids } }, { session })
+      await database.collection(LATEST).deleteMany({ job: { $in: ids } }, { session })
+    },
+    async forgetRequests(ids, session) {
+      const filter = { operation: { $in: ids }, effect: { $exists: true } }
+      await database.collection(STEPS).updateMany(filter, { $set: { 'effect.request': 'null' } }, { session })
+    },
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Leases: taking them over and ending them. Each is one write to the operation's document, outside a transaction.
+ *
+ * @module
+ */
+
+import type { FencedAnswer, Lease, Release, TakeOver, TakeOverAnswer } from '../../../../contracts/store/job.ts'
+import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import { literal } from '../connection/expressions.ts'
+import type { Document } from '../driver.ts'
+import { dueIn, finishedWith, happened, jobFields, leasedFor, ownedBy, parked, shortened, unchanged } from './fields.ts'
+import { type JobRecords, LOCK_WAIT_MS, OWNER_WAIT_MS, type Written } from './records.ts'
+import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
+
+const FENCED: Readonly<Record<Written, FencedAnswer>> = {
+  written: 'stored',
+  refused: 'fenced',
+  locked: 'unresolved',
+  unresolved: 'unresolved',
+}
+
+export class MongoLeases {
+  readonly #records: JobRecords
+
+  constructor(records: JobRecords) {
+    this.#records = records
+  }
+
+  async takeOver({ id, former, token, leaseMs, claimsMax }: TakeOver): Promise<TakeOverAnswer> {
+    const records = this.#records
+    const found = await records.database.run('taking over an operation', () => records.read(id))
+    if (!isUnfinished(found) || found.token !== former || isHeld(found)) return { kind: 'busy' }
+    if (found.state === 'parked') return { kind: 'parked' }
+    const answer = await this.take(found, token, leaseMs, claimsMax)
+    if (answer === 'claimed') return { kind: answer, fence: BigInt(found.job.fence + 1), claims: found.job.claims + 1 }
+    return { kind: answer === 'parked' || answer === 'unresolved' ? answer : 'busy' }
+  }
+
+  /** Takes an operation without a live lease if it is still as it was read, or parks it if too many of its owners have died. */
+  async take(
+    found: ReadJob,
+    token: string,
+    leaseMs: number,
+    claimsMax: number,
+  ): Promise<'claimed' | 'parked' | 'committing' | Exclude<Written, 'written'>> {
+    if (await this.#records.isCommitting(found)) return 'committing'
+    const [fence, claims] = [found.job.fence + 1, found.job.claims + 1]
+    const parks = claims > claimsMax
+    const fields = parks
+      ? parked('claims')
+      : {
+          state: 'processing',
+          token: literal(token),
+          ...jobFields({ fence, claims, committing: [], isResolved: false }),
+          ...leasedFor(leaseMs),
+          // The first claim is not a takeover.
+          ...(fence > 1 && happened('takenOver', null, fence)),
+        }
+    const doing = 'taking over an operation'
+    const written = await this.#records.update(doing, found._id, unchanged(found), fields, LOCK_WAIT_MS)
+    if (written !== 'written') return written
+    return parks ? 'parked' : 'claimed'
+  }
+
+  async complete(lease: Lease, record: NewRecord): Promise<FencedAnswer> {
+    return await this.#asOwner('completing an operation', lease, finishedWith(record))
+  }
+
+  /** If an effect was resolved during this lease, the owner may have read it before, so `unknown` becomes due at once. */
+  release(lease: Lease, { state, dueInMs, failed, reason }: Release): Promise<FencedAnswer> {
+    const isProven = state === 'unknown' && '$job.isResolved'
+    return this.#asOwner('giving an operation back', lease, {
+      state: { $cond: [isProven, 'processing', state] },
+      'job.dueAt': {
+        $cond: [isProven, dueIn(0)['job.dueAt'], dueIn(state === 'parked' ? null : dueInMs)['job.dueAt']],
+      },
+      'job.claims': { $max: [0, { $subtract: ['$job.claims', 1] }] },
+      'job.failures': { $add: ['$job.failures', failed ? 1 : 0] },
+      ...jobFields({ reason: shortened(reason), leaseUntil: null, isResolved: false }),
+      ...happened(state === 'processing' ? (failed ? 'failed' : 'released') : state, reason),
+    })
+  }
+
+  async #asOwner(doing: string, lease: Lease, fields: Document): Promise<FencedAnswer> {
+    return FENCED[await this.#records.update(doing, lease.id, ownedBy(lease), fields, OWNER_WAIT_MS)]
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * Acts of operators on whole operations, and their lists. Each act commits together with its audit entry.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../../contracts/store/act.ts'
+import { isInDoubt } from '../../../../contracts/store/effect-resolution.ts'
+import type { HandOver } from '../../../../contracts/store/hand-over.ts'
+import {
+  type JobEvent,
+  type JobStore,
+  type JobSummary,
+  keyInPayload,
+  type ResolveAnswer,
+} from '../../../../contracts/store/job.ts'
+import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import {
+  futileRedrive,
+  isOpenCall,
+  type OperationResolving,
+  type RedriveAnswer,
+} from '../../../../contracts/store/repair.ts'
+import { type StepRow, unknownEffectsOf } from '../../../../contracts/store/step-row.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import { NOW } from '../connection/expressions.ts'
+import type { Document, MongoSession } from '../driver.ts'
+import type { LeasedParts } from '../operation/documents.ts'
+import { audit } from '../schema/audit.ts'
+import { STEPS } from './documents.ts'
+import { dueNow, finishedWith, happened, jobFields, refuseLargeJob } from './fields.ts'
+import { remember } from './former.ts'
+import type { JobRecords } from './records.ts'
+import { holdsKey, isHeld, isUnfinished, jobRecordOf, type ReadJob, stepRowOf } from './rows.ts'
+import { inAct } from './transactions.ts'
+
+type ListFilter = Parameters<JobStore<unknown>['list']>[0]
+
+const LIST_PAGE = 100
+const FRESH_BUDGET = { claims: 0, failures: 0 }
+
+/** A closure without an owner that has steps. No worker will take it. */
+const LEFT = {
+  'job.dueAt': null,
+  'job.steppedAt': { $ne: null },
+  $expr: { $lte: ['$job.leaseUntil', NOW] },
+}
+
+export class MongoJobOperator {
+  readonly #records: JobRecords
+  readonly #database: MongoDatabase
+  readonly #leased: LeasedParts
+
+  constructor(records: JobRecords, leased: LeasedParts) {
+    this.#records = records
+    this.#database = records.database
+    this.#leased = leased
+  }
+
+  /** As `RepairStore.resolveOperation`. */
+  resolveOperation(record: NewRecord, options: OperationResolving): Promise<ResolveAnswer> {
+    return inAct(this.#database, 'resolving an operation', async (session) => {
+      const found = await this.#records.read(record.id, session)
+      if (!isUnfinished(found)) return holdsKey(found) ? 'decided' : 'notFound'
+      if (isHeld(found) || (await this.#records.isCommitting(found))) return 'busy'
+      if (!options.despiteCalls && (await this.#stepsOf([found], session)).some(isOpenCall)) return 'openCall'
+      const state = record.notApplied === true ? 'notApplied' : record.state
+      const fields = {
+        ...finishedWith(record),
+        ...happened('resolved', state),
+        ...(!options.final && { provisional: true }),
+      }
+      await this.#change(session, 'operation.resolve', found, fields, options, { state })
+      if (options.final) await this.#leased.forgetRequests([record.id], session)
+      else await remember(this.#database, session, 'operation.resolve', found)
+      return 'resolved'
+    })
+  }
+
+  /** @param isRepair - As `RepairStore.redrive`: refuses a futile act, and can be undone. */
+  redrive(id: string, act: Act, isRepair: boolean): Promise<RedriveAnswer> {
+    return inAct(this.#database, 'redriving an operation', async (session) => {
+      const found = await this.#records.read(id, session)
+      if (!isUnfinished(found)) return 'notFound'
+      if (isHeld(found)) return 'busy'
+      const futility = isRepair ? futileRedrive(jobRecordOf(found)) : undefined
+      if (futility !== undefined) return futility
+      const fields = { ...dueNow(), ...jobFields(FRESH_BUDGET), ...happened('redriven', act.reason) }
+      const { claims, failures } = found.job
+      await this.#change(session, 'operation.redrive', found, fields, act, { claims, failures })
+      if (isRepair) await remember(this.#database, session, 'operation.redrive', found)
+      return 'redriven'
+    })
+  }
+
+  handOver({ id, token, kind, payload }: HandOver, act: Act): Promise<'queued' | 'busy'> {
+    return inAct(this.#database, 'giving an operation to a job', async (session) => {
+      refuseLargeJob('The payload of the job', payload)
+      const found = await this.#records.read(id, session)
+      if (!isUnfinished(found) || found.token !== token || isHeld(found)) return 'busy'
+      const content = jobFields({ kind, payload, reason: null, ...FRESH_BUDGET })
+      const fields = { ...dueNow(), 'job.dueAt': NOW, ...content, ...happened('redriven', kind) }
+      await this.#change(session, 'operation.finish', found, fields, act, { kind, formerKind: found.job.kind })
+      await remember(this.#database, session, 'operation.finish', found)
+      return 'queued'
+    })
+  }
+
+  async list({ states, limit, after }: ListFilter): Promise<readonly JobSummary[]> {
+    const doing = 'listing operations'
+    const withLeft = states.includes('unknown') && !states.includes('processing')
+    const wanted = withLeft
+      ? { state: { $in: [...states, 'processing'] }, $or: [{ state: { $ne: 'processing' } }, LEFT] }
+      : { state: { $in: states } }
+    const summaries: JobSummary[] = []
+    // The one that `after` names may have been finished since.
+    let last = after === undefined ? undefined : await this.#database.run(doing, () => this.#records.read(after))
+    for (let isLastPage = states.length === 0; !isLastPage && summaries.length < limit; ) {
+      const size = Math.min(LIST_PAGE, withLeft ? LIST_PAGE : limit - summaries.length)
+      const stages = [{ $sort: { 'job.createdAt': 1, _id: 1 } }, { $limit: size }]
+      const filter = { ...wanted, ...(last?.job !== undefined && createdAfter(last.job.createdAt, last._id)) }
+      const found = await this.#database.run(doing, () => this.#records.readAll(filter, stages, { hint: 'unfinished' }))
+      const page = found.filter(isUnfinished)
+      const steps = await this.#database.run(doing, () => this.#stepsOf(page))
+      for (const job of page) {
+        const own = steps.filter(({ operation }) => operation === job._id)
+        if (states.includes(job.state) || own.some(isHalfDone)) summaries.push(summaryOf(job, own))
+      }
+      last = page.at(-1)
+      isLastPage = page.length < size
+    }
+    return summaries.slice(0, limit)
+  }
+
+  async history(id: string): Promise<readonly JobEvent[]> {
+    const found = await this.#database.run('reading the history of an operation', () => this.#records.read(id))
+    return (found?.job?.events ?? []).map(({ at, fence, event, detail }) => {
+      return { atMs: at.getTime(), fence: BigInt(fence), event, detail }
+    })
+  }
+
+  /** Without memos, requests and results. */
+  async #stepsOf(jobs: readonly ReadJob[], session?: MongoSession): Promise<(StepRow & { operation: string })[]> {
+    const filter = { operation: { $in: jobs.map(({ _id }) => _id) }, type: { $ne: 'memo' } }
+    const options = { session, projection: { result: 0, 'effect.request': 0 } }
+    const found = await this.#database.collection(STEPS).find(filter, options).toArray()
+    return found
+      .map((step) => ({ ...stepRowOf(step), operation: step.operation }))
+      .sort((one, other) => one.position - other.position)
+  }
+
+  /** The audit is never erased, so `detail` has no data of users. */
+  async #change(
+    session: MongoSession,
+    act: string,
+    { _id: subject, state }: ReadJob,
+    fields: Document,
+    { actor, reason }: Act,
+    detail: object,
+  ): Promise<void> {
+    await this.#records.updateIn(session, subject, fields)
+    const entry = { act, subject, actor, reason, detail: JSON.stringify({ ...detail, operation: state }) }
+    await audit(this.#database, session, [entry])
+  }
+}
+
+function createdAfter(at: Date, id: string): Document {
+  return { 'job.createdAt': { $gte: at }, $nor: [{ 'job.createdAt': at, _id: { $lte: id } }] }
+}
+
+function isHalfDone({ state, effect }: StepRow): boolean {
+  return state === 'done' || isInDoubt(state, effect?.looks)
+}
+
+function summaryOf(found: ReadJob, steps: readonly StepRow[]): JobSummary {
+  const { payload, fingerprint: _fingerprint, token: _token, ...visible } = jobRecordOf(found)
+  const unknownEffects = unknownEffectsOf(steps, isHeld(found), found.now.getTime())
+  return { ...visible, key: keyInPayload(payload), unknownEffects }
+}

@@ -1,0 +1,114 @@
+/**
+ * Starting, replacing, parking and ending jobs in a transaction, which may be the caller's.
+ *
+ * A write that meets another transaction rolls the caller's back, with the error by which MongoDB asks for a repeat.
+ *
+ * @module
+ */
+
+import type { NewJob } from '../../../../contracts/store/job.ts'
+import { LOOKS_PROVEN } from '../../../../contracts/store/job.ts'
+import {
+  type EndAnswer,
+  type LatestAnswer,
+  newRunId,
+  type ReplaceAnswer,
+} from '../../../../contracts/store/job-replace.ts'
+import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import { PARK_DELAY_MS } from '../../../../contracts/store/park.ts'
+import { backoffMs, pause } from '../../../../shared/waiting.ts'
+import { refuseNewerFormat } from '../connection/errors.ts'
+import { fromNow } from '../connection/expressions.ts'
+import type { MongoSession } from '../driver.ts'
+import type { LeasedParts } from '../operation/documents.ts'
+import { takeKey } from '../operation/take-key.ts'
+import { LATEST, LATEST_FORMAT, STEPS } from './documents.ts'
+import { finishedWith, happened, newJobFields, parked, replacedBy } from './fields.ts'
+import type { JobRecords } from './records.ts'
+import { holdsKey, isUnfinished, type ReadJob, type ReadOperation } from './rows.ts'
+
+/** An operation whose step is still committing after about two seconds is kept. */
+const COMMIT_LOOKS_MAX = 20
+const COMMIT_LOOK = { minMs: 10, maxMs: 250 }
+
+/** `isInDoubt`, as a filter. */
+const IN_DOUBT = { $or: [{ state: 'unknown' }, { state: 'intended', 'effect.looks': { $lt: LOOKS_PROVEN } }] }
+
+/** Each method throws the driver's errors. */
+export class MongoQueue {
+  readonly #records: JobRecords
+  readonly #leased: LeasedParts
+
+  constructor(records: JobRecords, leased: LeasedParts) {
+    this.#records = records
+    this.#leased = leased
+  }
+
+  async enqueue(session: MongoSession, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
+    if (holdsKey(await this.#records.read(job.id, session))) return 'exists'
+    // Asked outside, so that the caller's transaction survives `busy`.
+    if (await this.#records.isLocked(job.id)) return 'busy'
+    return (await this.#insert(session, job, delayMs)) === 'taken' ? 'stored' : 'exists'
+  }
+
+  async replace(session: MongoSession, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
+    const found = await this.#records.read(job.id, session)
+    if (!holdsKey(found)) return 'missing'
+    if (!isUnclaimed(found) || found.job.kind !== job.kind) return 'started'
+    await this.#records.updateIn(session, job.id, replacedBy(job, delayMs))
+    return 'replaced'
+  }
+
+  /** Two calls for one key write the same job, or both write its `LatestDocument`, so one of them conflicts. */
+  async latest(session: MongoSession, job: NewJob, delayMs: number): Promise<LatestAnswer> {
+    const records = this.#records
+    const latest = records.database.collection(LATEST)
+    const named = await latest.findOne({ _id: job.id }, { session })
+    if (named !== null) refuseNewerFormat('The newest job of a key', named, LATEST_FORMAT)
+    const first = await records.read(job.id, session)
+    const run = named === null || named.job === job.id ? undefined : await records.read(named.job, session)
+    const newest = [run, first].find(holdsKey)
+    if (newest !== undefined && newest.job?.kind !== job.kind) return 'other'
+    if (isUnclaimed(newest)) {
+      await records.updateIn(session, newest._id, replacedBy(job, delayMs))
+      return 'replaced'
+    }
+    const id = holdsKey(first) ? newRunId(job.id) : job.id
+    const mayRun = newest !== undefined && (isUnfinished(newest) || newest.provisional === true)
+    await this.#insert(session, { ...job, id }, delayMs, mayRun ? newest._id : null)
+    await latest.updateOne({ _id: job.id }, { $set: { format: LATEST_FORMAT, job: id } }, { session, upsert: true })
+    return 'started'
+  }
+
+  async end(session: MongoSession, record: NewRecord, by: string): Promise<EndAnswer> {
+    const records = this.#records
+    const found = await records.read(record.id, session)
+    if (!isUnfinished(found)) return holdsKey(found) ? 'decided' : 'missing'
+    if (found.state === 'parked') return 'kept'
+    const steps = records.database.collection(STEPS)
+    const open = await steps.findOne({ operation: record.id, ...IN_DOUBT }, { session, projection: { _id: 1 } })
+    if (open !== null) return 'kept'
+    for (let looks = 1; await records.isCommitting(found); looks += 1) {
+      if (looks === COMMIT_LOOKS_MAX) return 'kept'
+      await pause(backoffMs(looks, COMMIT_LOOK))
+    }
+    await records.updateIn(session, record.id, { ...finishedWith(record), ...happened('replaced', by) })
+    return 'ended'
+  }
+
+  /** No job of an application is due in 50 years: it was stored with `PARK_DELAY_MS`. */
+  park(session: MongoSession, id: string, reason: string): Promise<boolean> {
+    const isMeant = { $or: [{ $eq: ['$job.kind', null] }, { $gt: ['$job.dueAt', fromNow(PARK_DELAY_MS / 2)] }] }
+    const filter = { state: 'processing', 'job.fence': 0, 'job.reason': null, $expr: isMeant }
+    return this.#records.updateIn(session, id, parked(reason), filter)
+  }
+
+  #insert(session: MongoSession, job: NewJob, delayMs: number, behind: string | null = null) {
+    const fields = newJobFields(job, delayMs, { behind })
+    return takeKey(this.#records.database, this.#leased, session, job.id, fields)
+  }
+}
+
+function isUnclaimed(found: ReadOperation | undefined): found is ReadJob & { readonly state: 'processing' } {
+  return found?.state === 'processing' && found.job.fence === 0
+}

@@ -1,0 +1,196 @@
+/**
+ * Proofs about effects, judged by contracts/store/effect-resolution.ts. A proof that is stored also writes the operation's
+ * document, so it conflicts with each change by the owner.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../../contracts/store/act.ts'
+import {
+  type EffectFacts,
+  isCallOf,
+  type ProvenCall,
+  type Resolution,
+  resolutionOf,
+} from '../../../../contracts/store/effect-resolution.ts'
+import {
+  type EffectCall,
+  type EffectProof,
+  type EffectReference,
+  type FoundEffect,
+  LOOKS_PROVEN,
+  NO_RESULT,
+  type ResolveAnswer,
+  type StepRecord,
+} from '../../../../contracts/store/job.ts'
+import { type EffectRow, provenStepRow, type StepRow } from '../../../../contracts/store/step-row.ts'
+import { UNDO, type UndoDocument } from '../admin/documents.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoSession } from '../driver.ts'
+import { audit } from '../schema/audit.ts'
+import { type FormerJob, type JobFields, STEPS, type StepDocument } from './documents.ts'
+import { dueNow, happened, jobFields } from './fields.ts'
+import { remember, withoutRequest } from './former.ts'
+import type { JobRecords } from './records.ts'
+import { isHeld, isUnfinished, type ReadOperation, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
+import { inAct } from './transactions.ts'
+import type { MongoUnaccounted } from './unaccounted.ts'
+
+type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
+
+/** An effect and its operation in one snapshot. */
+interface Located {
+  readonly session: MongoSession
+  readonly found: ReadOperation
+  readonly job: JobFields
+  readonly document: StepDocument
+  readonly step: StepRow
+  readonly effect: EffectRow
+  readonly facts: EffectFacts
+}
+
+const DOING = 'resolving an effect'
+
+export class MongoResolution {
+  readonly #records: JobRecords
+  readonly #database: MongoDatabase
+  readonly #unaccounted: MongoUnaccounted
+
+  constructor(records: JobRecords, unaccounted: MongoUnaccounted) {
+    this.#records = records
+    this.#database = records.database
+    this.#unaccounted = unaccounted
+  }
+
+  /** Behind mongos, a provider's key is looked up on every shard. */
+  async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
+    const named = 'id' in reference ? reference : (reference.of ?? reference)
+    const filter =
+      'id' in named
+        ? { ...stepKey(named.id, named.name), effect: { $exists: true } }
+        : { $or: [{ 'effect.providerKey': named.providerKey }, { 'effect.formerKeys': named.providerKey }] }
+    const projection = { _id: 0, id: '$operation', name: 1, requestHash: '$effect.requestHash' }
+    const [first, second] = await this.#database.run('finding an effect', () =>
+      this.#database.collection(STEPS).find<FoundEffect>(filter, { projection, limit: 2 }).toArray(),
+    )
+    return first && { ...first, ...(second !== undefined && { isShared: true }) }
+  }
+
+  async resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+    const named = await this.effect(reference)
+    if (named === undefined) return 'notFound'
+    if (named.isShared === true) return 'ambiguous'
+    return await inAct(this.#database, DOING, async (session) => {
+      const located = await this.#locate(session, named)
+      // The key may have expired and been used again since the look-up.
+      if (located?.effect.requestHash !== named.requestHash) return 'notFound'
+      const call = { providerKey: 'id' in reference ? located.effect.providerKey : reference.providerKey }
+      if (!('id' in reference) && proof.state === 'done') await this.#keepProof(located, proof, call, act)
+      return await this.#resolve(located, proof, call, act)
+    })
+  }
+
+  resolveCall(call: EffectCall, result: CallResult, act: Act): Promise<ResolveAnswer> {
+    return inAct(this.#database, DOING, async (session) => {
+      const located = await this.#locate(session, call)
+      if (located === undefined || !isCallOf(located.facts, call)) return 'notFound'
+      await this.#keepProof(located, result, call, act)
+      return await this.#resolve(located, { ...result, state: 'done' }, call, act)
+    })
+  }
+
+  async #locate(session: MongoSession, { id, name }: Pick<FoundEffect, 'id' | 'name'>): Promise<Located | undefined> {
+    const found = await this.#records.read(id, session)
+    const document = await this.#database.collection(STEPS).findOne(stepKey(id, name), { session })
+    if (found?.job === undefined || document === null) return undefined
+    const { job, token, now } = found
+    const step = stepRowOf(document)
+    const { effect } = step
+    if (effect === undefined) return undefined
+    const operation = isUnfinished(found) ? (isHeld(found) ? 'held' : 'free') : found.state
+    const operationAgeMs = now.getTime() - job.createdAt.getTime()
+    const life = { operation, operationAgeMs, operationToken: token, operationFence: BigInt(job.fence) } as const
+    return { session, found, job, document, step, effect, facts: { ...step, ...effect, ...life } }
+  }
+
+  async #resolve(located: Located, proof: EffectProof, call: ProvenCall, act: Act): Promise<ResolveAnswer> {
+    const { session, found, job, document, step, effect, facts } = located
+    const { verdict, listed } = resolutionOf(facts, proof.state, call)
+    if (verdict === 'busy') return verdict
+    const answer = listed === undefined ? 'decided' : await this.#list(located, listed, act)
+    if (verdict === 'store' && isUnfinished(found)) {
+      await this.#store(located, provenStepRow(step, effect, facts, proof, call))
+      const free = found.state === 'parked' ? {} : dueNow()
+      const change = isHeld(found) ? jobFields({ isResolved: true }) : free
+      await this.#records.updateIn(session, found._id, {
+        ...change,
+        ...happened('resolved', `${step.name}: ${proof.state}`),
+      })
+      // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
+      if (effect.looks < LOOKS_PROVEN) {
+        await remember(this.#database, session, 'effect.resolve', found, { step: document, actor: act.actor })
+      }
+    } else {
+      const entry = { life: job.life, effect: step.name, providerKey: call.providerKey }
+      if (verdict !== 'unlist' || !(await this.#unaccounted.deny(session, entry, found.now))) return answer
+    }
+    const before = { proof: proof.state, effect: step.state, attempts: effect.attempts, operation: found.state }
+    await this.#audit(located, 'effect.resolve', act, before)
+    return 'resolved'
+  }
+
+  async #list(located: Located, listed: Required<Resolution>['listed'], act: Act): Promise<'unaccounted' | 'decided'> {
+    const { session, found, job, step } = located
+    const entry = { operation: found._id, scope: found.scope, life: job.life, effect: step.name, ...listed }
+    const { isNew, isOpen } = await this.#unaccounted.note(session, entry, found.now)
+    if (isNew) {
+      await this.#records.updateIn(session, found._id, happened('unaccounted', step.name))
+      await this.#audit(located, 'effect.unaccounted', act, listed)
+    }
+    return isOpen ? 'unaccounted' : 'decided'
+  }
+
+  /** Writes a proof that gets `decided` because of an act into the states that undo would restore. */
+  async #keepProof(located: Located, { result, resultVersion }: CallResult, call: ProvenCall, act: Act): Promise<void> {
+    const { session, found, job, document, step, effect, facts } = located
+    const isProvisional = !isUnfinished(found) && found.provisional === true
+    if (resolutionOf(facts, 'done', call).verdict !== 'decided' || !(isUnfinished(found) || isProvisional)) return
+    const undo = this.#database.collection(UNDO)
+    const acts = await undo
+      .find<UndoDocument<FormerJob>>({ subject: { $in: [found._id, document._id] }, operation: found._id }, { session })
+      .toArray()
+    const isOpen = step.state !== 'done' || step.resultVersion === NO_RESULT
+    const isOverruled = isOpen
+      ? isProvisional
+      : acts.some(({ former }) => former.job.fence === job.fence && (former.actor ?? act.actor) !== act.actor)
+    if (!isOverruled) return
+    const proven: StepRow = {
+      ...step,
+      state: 'done',
+      result,
+      resultVersion,
+      effect: { ...effect, unknownSinceMs: null },
+    }
+    // Undoing the outcome of a whole operation leaves its steps as they are.
+    if (isOpen) await this.#store(located, proven)
+    for (const { _id, subject, former } of acts) {
+      const dueAt = former.job.kind === null ? null : found.now
+      const due = { 'former.state': 'processing', 'former.job.leaseUntil': null, 'former.job.dueAt': dueAt }
+      const amended = { 'former.actor': null, 'former.step': withoutRequest(stepDocumentOf(found._id, proven)) }
+      const $set = { ...(former.state !== 'parked' && due), ...(subject === document._id && amended) }
+      if (Object.keys($set).length > 0) await undo.updateOne({ _id }, { $set }, { session })
+    }
+    await this.#audit(located, 'effect.confirm', act, {})
+  }
+
+  async #store({ session, found }: Located, step: StepRow): Promise<void> {
+    const steps = this.#database.collection(STEPS)
+    await steps.replaceOne(stepKey(found._id, step.name), stepDocumentOf(found._id, step), { session })
+  }
+
+  #audit({ session, document }: Located, act: string, { actor, reason }: Act, detail: object): Promise<void> {
+    return audit(this.#database, session, [
+      { act, subject: document._id, actor, reason, detail: JSON.stringify(detail) },
+    ])
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * Steps, and how each is ordered with a takeover. (I5, SC48)
+ *
+ * A step without user code is a short transaction that also writes the operation's document, so the two conflict.
+ *
+ * The transaction of `op.transaction` must not write that document: every renewal since its snapshot, and every step beside
+ * it, would roll it back. It inserts its step, and then, outside the transaction, adds the step's id to `committing` if the
+ * lease is live. A takeover that comes earlier makes this write fail. A later one finds the id, and waits until that insert is
+ * committed or rolled back (`isCommitting` in ./records.ts).
+ *
+ * @module
+ */
+
+import type {
+  EffectAnswer,
+  EffectChange,
+  FencedAnswer,
+  Lease,
+  NewStep,
+  StepRecord,
+  StepTransaction,
+} from '../../../../contracts/store/job.ts'
+import { changedStepRow, newStepRow, stepRecordOf } from '../../../../contracts/store/step-row.ts'
+import type { StepVerdict } from '../../../../contracts/store/transaction.ts'
+import { randomUUID } from '../../../../shared/crypto.ts'
+import { literal, NOW } from '../connection/expressions.ts'
+import type { Document, MongoSession, MongoTx } from '../driver.ts'
+import { type MongoGuard, MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
+import { JOBS, STEPS, type StepDocument } from './documents.ts'
+import { ownedBy } from './fields.ts'
+import { type JobRecords, OWNER_WAIT_MS } from './records.ts'
+import { type Read, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
+import { orUnresolved } from './transactions.ts'
+
+const DOING = { ask: 'opening a step', commit: 'storing a step' }
+const TIME = { _id: 0, now: NOW }
+
+export class MongoSteps {
+  readonly #host: TransactionHost
+  readonly #records: JobRecords
+  /** The last short transaction of each operation. They would only roll each other back, so they take turns. */
+  readonly #turns: Map<string, Promise<unknown>> = new Map()
+  /** Steps that have committed, which the owner's next step takes out of `committing`. */
+  readonly #committed: WeakMap<Lease, string[]> = new WeakMap()
+
+  constructor(host: TransactionHost, records: JobRecords) {
+    this.#host = host
+    this.#records = records
+  }
+
+  async steps(id: string): Promise<readonly StepRecord[]> {
+    const { database } = this.#host
+    const pipeline = [{ $match: { operation: id } }, { $sort: { position: 1 } }, { $set: { now: NOW } }]
+    const found = await database.run('reading the steps of an operation', () =>
+      database.collection(STEPS).aggregate<Read<StepDocument>>(pipeline).toArray(),
+    )
+    return found.map((step) => stepRecordOf(stepRowOf(step), step.now.getTime()))
+  }
+
+  async openGuarded(lease: Lease): Promise<StepTransaction<MongoTx>> {
+    await this.#host.database.checked()
+    return new MongoTransaction(this.#host, this.#guard(lease))
+  }
+
+  writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {
+    return this.#asOwner(DOING.commit, lease, { 'job.steppedAt': NOW }, async (session, nowMs) =>
+      (await this.#insert(session, lease, step, nowMs)) ? 'stored' : 'exists',
+    )
+  }
+
+  changeEffect(lease: Lease, name: string, change: EffectChange): Promise<EffectAnswer> {
+    return this.#asOwner('changing an effect', lease, {}, async (session, nowMs) => {
+      const steps = this.#host.database.collection(STEPS)
+      const key = stepKey(lease.id, name)
+      const found = await steps.findOne(key, { session })
+      const step = found === null ? undefined : stepRowOf(found)
+      if (step?.effect === undefined) throw new Error(`operation ${lease.id} has no effect of this name`)
+      const changed = changedStepRow(step, step.effect, change, nowMs)
+      if (typeof changed === 'string') return changed
+      await steps.replaceOne(key, stepDocumentOf(lease.id, { ...changed, fence: lease.fence }), { session })
+      return 'stored'
+    })
+  }
+
+  #guard(lease: Lease): MongoGuard<StepVerdict, NewStep> {
+    const { database } = this.#host
+    const timeIfOwned = (session?: MongoSession) =>
+      database
+        .collection(JOBS)
+        .findOne<Read<unknown>>({ _id: lease.id, ...ownedBy(lease) }, { session, projection: TIME })
+    let nowMs = 0
+    let stepId: string | undefined
+    return {
+      doing: DOING,
+      async ask(session) {
+        const owned = await timeIfOwned(session)
+        nowMs = owned?.now.getTime() ?? 0
+        return owned === null ? 'fenced' : 'held'
+      },
+      record: async (session, step) => {
+        const isNew = await this.#insert(session, lease, step, nowMs)
+        stepId = stepKey(lease.id, step.name)._id
+        if (!(await this.#passFence(lease, stepId))) return 'fenced'
+        return isNew ? undefined : 'exists'
+      },
+      endOfConflict: async () =>
+        (await database.run(DOING.commit, () => timeIfOwned())) === null ? 'fenced' : undefined,
+      ended: (isCommitted) => {
+        if (isCommitted && stepId !== undefined)
+          this.#committed.set(lease, [...(this.#committed.get(lease) ?? []), stepId])
+      },
+    }
+  }
+
+  async #passFence(lease: Lease, stepId: string): Promise<boolean> {
+    const committed = this.#committed.get(lease) ?? []
+    this.#committed.delete(lease)
+    const open = { $setDifference: ['$job.committing', literal(committed)] }
+    const fields = { 'job.committing': { $setUnion: [open, literal([stepId])] }, 'job.steppedAt': NOW }
+    const written = await this.#records.update(DOING.commit, lease.id, ownedBy(lease), fields, OWNER_WAIT_MS)
+    if (written === 'written' || written === 'refused') return written === 'written'
+    // The step is rolled back and may run again, as after a conflict inside its transaction.
+    throw Object.assign(new Error('The lease could not be checked'), { name: 'MongoServerError', code: 112 })
+  }
+
+  /** False if a step of this name is there. An insert would roll the transaction back then. */
+  async #insert(session: MongoSession, { id, fence }: Lease, step: NewStep, nowMs: number): Promise<boolean> {
+    const { _id, operation, ...fields } = stepDocumentOf(id, newStepRow(step, fence, nowMs))
+    const steps = this.#host.database.collection(STEPS)
+    const updated = await steps.updateOne({ _id, operation }, { $setOnInsert: fields }, { session, upsert: true })
+    return updated.upsertedCount === 1
+  }
+
+  /** Runs `act` in a transaction that keeps a takeover out, if the lease is live. */
+  #asOwner<T>(
+    doing: string,
+    lease: Lease,
+    fields: Document,
+    act: (session: MongoSession, nowMs: number) => Promise<T>,
+  ): Promise<T | 'fenced' | 'unresolved'> {
+    const { database } = this.#host
+    const fenced = async (session: MongoSession) => {
+      const update = [{ $set: { ...fields, 'job.revision': randomUUID() } }]
+      const owned = await database
+        .collection(JOBS)
+        .findOneAndUpdate<Read<unknown>>({ _id: lease.id, ...ownedBy(lease) }, update, { session, projection: TIME })
+      return owned === null ? 'fenced' : await act(session, owned.now.getTime())
+    }
+    return this.#inTurn(lease.id, () => orUnresolved(database.transaction(doing, fenced)))
+  }
+
+  async #inTurn<T>(id: string, act: () => Promise<T>): Promise<T> {
+    const turn = this.#turns.get(id)?.then(act, act) ?? act()
+    this.#turns.set(id, turn)
+    try {
+      return await turn
+    } finally {
+      if (this.#turns.get(id) === turn) this.#turns.delete(id)
+    }
+  }
+}

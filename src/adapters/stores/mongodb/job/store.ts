@@ -1,0 +1,97 @@
+/**
+ * Leased operations on MongoDB. ./steps.ts explains the fence, and ./records.ts how a write avoids open transactions.
+ *
+ * @module
+ */
+
+import type { JobPart } from '../../../../contracts/store/partial.ts'
+import type { RepairStore } from '../../../../contracts/store/repair.ts'
+import type { MongoSession, MongoTx } from '../driver.ts'
+import { inCallersTransaction } from '../transaction/callers.ts'
+import type { TransactionHost } from '../transaction/transaction.ts'
+import { MongoDueJobs } from './due.ts'
+import { MongoInserts } from './inserts.ts'
+import { leasedParts } from './leased-parts.ts'
+import { MongoLeases } from './leases.ts'
+import { MongoJobOperator } from './operator.ts'
+import { MongoQueue } from './queue.ts'
+import { JobRecords } from './records.ts'
+import { renew } from './renewals.ts'
+import { MongoResolution } from './resolution.ts'
+import { isUnfinished, jobRecordOf } from './rows.ts'
+import { MongoSteps } from './steps.ts'
+import { unlessBusy } from './transactions.ts'
+import { MongoUnaccounted } from './unaccounted.ts'
+
+export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'ownOpen'>>
+
+export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
+  const { database } = host
+  const records = new JobRecords(database)
+  const leased = leasedParts(database)
+  const leases = new MongoLeases(records)
+  const inserts = new MongoInserts(database, leased)
+  const due = new MongoDueJobs(records, leases)
+  const steps = new MongoSteps(host, records)
+  const queue = new MongoQueue(records, leased)
+  const unaccounted = new MongoUnaccounted(database)
+  const resolution = new MongoResolution(records, unaccounted)
+  const operator = new MongoJobOperator(records, leased)
+  const inTx = <T>(tx: MongoTx, doing: string, act: (session: MongoSession) => Promise<T>) =>
+    inCallersTransaction(database, tx, doing, act)
+  return {
+    async claim(job, leaseMs) {
+      const answer = await inserts.insert(job, leaseMs, leaseMs)
+      return answer === 'stored' ? { kind: 'claimed', fence: 1n } : { kind: answer }
+    },
+    enqueue: (job, delayMs) => inserts.insert(job, delayMs),
+    async find(id) {
+      const found = await database.run('finding an operation', () => records.read(id))
+      return isUnfinished(found) ? jobRecordOf(found) : undefined
+    },
+    takeOver: (job) => leases.takeOver(job),
+    renew: (renewals) => renew(database, renewals),
+    complete: (lease, record) => leases.complete(lease, record),
+    release: (lease, release) => leases.release(lease, release),
+    claimDue: (kinds, limit) => due.claimDue(kinds, limit),
+    overdue: () => due.overdue(),
+
+    steps: (id) => steps.steps(id),
+    openGuarded: (lease) => steps.openGuarded(lease),
+    writeStep: (lease, step) => steps.writeStep(lease, step),
+    changeEffect: (lease, name, change) => steps.changeEffect(lease, name, change),
+
+    enqueueIn: (tx, job, delayMs) => inTx(tx, 'starting a job', (session) => queue.enqueue(session, job, delayMs)),
+    replace: (job, delayMs) =>
+      unlessBusy(database, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
+    replaceIn: (tx, job, delayMs) => inTx(tx, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
+    latest: (job, delayMs) => unlessBusy(database, 'starting a job', (session) => queue.latest(session, job, delayMs)),
+    latestIn: (tx, job, delayMs) => inTx(tx, 'starting a job', (session) => queue.latest(session, job, delayMs)),
+    end: (record, by) => database.transaction('ending a job', (session) => queue.end(session, record, by)),
+    endIn: (tx, record, by) => inTx(tx, 'ending a job', (session) => queue.end(session, record, by)),
+    park(id, reason, tx) {
+      const [doing, park] = ['parking an operation', (session: MongoSession) => queue.park(session, id, reason)]
+      return tx === undefined ? database.transaction(doing, park) : inTx(tx, doing, park)
+    },
+
+    effect: (reference) => resolution.effect(reference),
+    resolveEffect: (reference, proof, act) => resolution.resolveEffect(reference, proof, act),
+    resolveCall: (call, result, act) => resolution.resolveCall(call, result, act),
+    unaccounted: (limit) => unaccounted.unaccounted(limit),
+    accountFor: (providerKey, act) => unaccounted.accountFor(providerKey, act),
+    resolveOperation: (record, act) => operator.resolveOperation(record, { ...act, despiteCalls: true, final: true }),
+    redrive: (id, act) => operator.redrive(id, act, false) as Promise<'redriven' | 'notFound' | 'busy'>,
+    handOver: (job, act) => operator.handOver(job, act),
+    list: (filter) => operator.list(filter),
+    history: (id) => operator.history(id),
+  }
+}
+
+/** The acts of `RepairStore` that change an operation. They keep a `FormerJob` for undo. */
+export function jobRepairs({ database }: TransactionHost): Pick<RepairStore, 'resolveOperation' | 'redrive'> {
+  const operator = new MongoJobOperator(new JobRecords(database), leasedParts(database))
+  return {
+    resolveOperation: (record, options) => operator.resolveOperation(record, options),
+    redrive: (id, act) => operator.redrive(id, act, true),
+  }
+}

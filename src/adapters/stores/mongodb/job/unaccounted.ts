@@ -1,0 +1,95 @@
+/**
+ * The list of unaccounted calls.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../../contracts/store/act.ts'
+import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+import { UNDO, undoDocument } from '../admin/documents.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import { refuseNewerFormat } from '../connection/errors.ts'
+import { NOW } from '../connection/expressions.ts'
+import type { MongoSession } from '../driver.ts'
+import { audit } from '../schema/audit.ts'
+import { type FormerCalls, UNACCOUNTED, UNACCOUNTED_FORMAT, type UnaccountedDocument } from './documents.ts'
+import type { Read } from './rows.ts'
+import { inAct } from './transactions.ts'
+
+type Call = Pick<UnaccountedDocument, 'effect' | 'providerKey'> & { readonly life: string }
+
+export class MongoUnaccounted {
+  readonly #database: MongoDatabase
+
+  constructor(database: MongoDatabase) {
+    this.#database = database
+  }
+
+  async unaccounted(limit: number): Promise<readonly UnaccountedEffect[]> {
+    const found = await this.#database.run('listing effects', () => this.#open({}, limit))
+    return found.map(({ operation: id, scope, effect, providerKey, applied, foundAt, now }) => {
+      return { id, scope, effect, providerKey, applied, ageMs: now.getTime() - foundAt.getTime() }
+    })
+  }
+
+  accountFor(providerKey: string, { actor, reason }: Act): Promise<'accounted' | 'notFound' | 'busy'> {
+    return inAct(this.#database, 'accounting for an effect', async (session) => {
+      const open = await this.#open({ providerKey }, undefined, session)
+      const [first] = open
+      if (first === undefined) return 'notFound'
+      const calls = open.map(({ _id }) => _id)
+      await this.#close(session, providerKey, calls, first.now)
+      const subject = `${first.operation}/${first.effect}`
+      const detail = JSON.stringify({ providerKey, applied: first.applied })
+      await audit(this.#database, session, [{ act: 'effect.account', subject, actor, reason, detail }])
+      return 'accounted'
+    })
+  }
+
+  /** Lists a call. `isNew`: it was not listed yet, or it was only possible and is now certain. */
+  async note(
+    session: MongoSession,
+    call: Call & Pick<UnaccountedDocument, 'operation' | 'scope' | 'applied'>,
+    now: Date,
+  ): Promise<{ readonly isNew: boolean; readonly isOpen: boolean }> {
+    const list = this.#database.collection(UNACCOUNTED)
+    const _id = idOf(call)
+    const known = await list.findOne({ _id }, { session })
+    if (known !== null && (known.applied || !call.applied)) return { isNew: false, isOpen: known.accountedAt === null }
+    const { life: _life, ...fields } = call
+    const document = { _id, format: UNACCOUNTED_FORMAT, ...fields, foundAt: known?.foundAt ?? now, accountedAt: null }
+    await list.replaceOne({ _id }, document, { session, upsert: true })
+    return { isNew: true, isOpen: true }
+  }
+
+  /** Takes a possible call off the list, because it is proven not to have been applied. False if none was listed. */
+  async deny(session: MongoSession, call: Call, now: Date): Promise<boolean> {
+    const [known] = await this.#open({ _id: idOf(call), applied: false }, 1, session)
+    if (known !== undefined) await this.#close(session, call.providerKey, [known._id], now)
+    return known !== undefined
+  }
+
+  async #open(filter: object, limit?: number, session?: MongoSession): Promise<Read<UnaccountedDocument>[]> {
+    const pipeline = [
+      { $match: { ...filter, accountedAt: null } },
+      { $sort: { foundAt: 1 } },
+      ...(limit === undefined ? [] : [{ $limit: limit }]),
+      { $set: { now: NOW } },
+    ]
+    const list = this.#database.collection(UNACCOUNTED)
+    const found = await list.aggregate<Read<UnaccountedDocument>>(pipeline, { session }).toArray()
+    for (const one of found) refuseNewerFormat('An unaccounted call', one, UNACCOUNTED_FORMAT)
+    return found
+  }
+
+  async #close(session: MongoSession, providerKey: string, calls: readonly string[], now: Date): Promise<void> {
+    const list = this.#database.collection(UNACCOUNTED)
+    await list.updateMany({ _id: { $in: calls } }, { $set: { accountedAt: now } }, { session })
+    const former = undoDocument<FormerCalls>('effect.account', providerKey, { calls }, now)
+    await this.#database.collection(UNDO).insertOne(former, { session })
+  }
+}
+
+function idOf({ life, effect, providerKey }: Call): string {
+  return JSON.stringify([life, effect, providerKey])
+}
