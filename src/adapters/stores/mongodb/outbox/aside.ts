@@ -120,7 +120,7 @@ export class AsideMessages {
         const soonest = await this.#soonest(lane, count, options)
         const nextInMs = soonest.find(({ inMs }) => inMs > 0)?.inMs ?? null
         const candidates = soonest.filter(({ seq, inMs }) => inMs <= 0 && !held.has(seq))
-        const heads = new Set((await this.#headsOf(lane, candidates, {}, options)).map(({ seq }) => seq))
+        const heads = new Set((await this.#headsOf(lane, candidates, options)).map(({ seq }) => seq))
         const ready = candidates.filter(({ seq, orderingKey }) => orderingKey === null || heads.has(seq))
         if (ready.length < limit && nextInMs === null && soonest.length === count && count < CANDIDATES_MAX) continue
         const found = await fetchMessages(
@@ -209,6 +209,7 @@ export class AsideMessages {
     return found.map(({ seq, bytes, orderingKey, inMs }) => ({ seq: seqOf(seq), bytes, orderingKey, inMs }))
   }
 
+  /** With a filter on another field than the key, the server would walk all messages of a key. */
   async #heads(lane: number, filter: Document, options: CallOptions): Promise<Head[]> {
     const pipeline = [
       { $match: { lane, stopsKey: true, ...filter } },
@@ -230,14 +231,14 @@ export class AsideMessages {
     }))
   }
 
-  async #headsOf(lane: number, messages: readonly Keyed[], filter: Document, options: CallOptions): Promise<Head[]> {
+  async #headsOf(lane: number, messages: readonly Keyed[], options: CallOptions): Promise<Head[]> {
     const keys = keysOf(messages)
-    return keys.length === 0 ? [] : await this.#heads(lane, { ...filter, orderingKey: { $in: keys } }, options)
+    return keys.length === 0 ? [] : await this.#heads(lane, { orderingKey: { $in: keys } }, options)
   }
 
-  /** The first parked message of each of their keys is due at once. */
+  /** The first message of each of their keys is due at once, unless it is in quarantine. */
   async #goOn(lane: HeldLane, gone: readonly Keyed[], options: CallOptions): Promise<StoppedKey[]> {
-    const heads = await this.#headsOf(lane._id, gone, { state: 'parked' }, options)
+    const heads = await this.#headsOf(lane._id, gone, options)
     await this.#makeDue(lane, heads, options)
     return heads.map(stoppedKeyOf)
   }

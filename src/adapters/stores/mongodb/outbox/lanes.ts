@@ -142,6 +142,8 @@ export class MongoLanes {
   ask(owner: string, waitMs: number): Promise<void> {
     return this.#calls.write('asking for an outbox lane', async (options) => {
       const live = (await this.registered()).filter((lane) => lane.leaseLeftMs > 0)
+      // The counts are wrong until the lane that it has asked for is handed over.
+      if (live.some((lane) => lane.wantedBy === owner && lane.wantedLeftMs > 0)) return
       const counts = new Map<string | null, number>()
       for (const lane of live) counts.set(lane.owner, (counts.get(lane.owner) ?? 0) + 1)
       const countOf = (one: string | null) => counts.get(one) ?? 0
