@@ -111,7 +111,7 @@ test('a message is applied and compared in its partition', async () => {
 
 test('a message without a partition is quarantined, and runs after a redrive only if it has one then', async () => {
   const { once, seen } = partitioned()
-  let partition: unknown
+  let partition: unknown = null
   const applied: string[] = []
   const inbox = once.inbox({
     name: 'billing',
