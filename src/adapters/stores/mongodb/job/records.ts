@@ -120,7 +120,7 @@ export class JobRecords {
 
 /** Swallows the error of a call that has used up its `maxTimeMS`. */
 export function unlessExpired(error: unknown): undefined {
-  if (!isOnceError(error) || codeOf(error.cause) !== TIME_EXPIRED) throw error
+  if (codeOf(isOnceError(error) ? error.cause : error) !== TIME_EXPIRED) throw error
 }
 
 /** If the driver's own repeat finds no server, it throws the error of the first send. */
