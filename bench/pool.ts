@@ -9,6 +9,7 @@ import type pg from 'pg'
 import { bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { paired, type Run } from './paired.ts'
+import { postgresJsSides } from './postgres-js.ts'
 import { type Result, ratioResult } from './report.ts'
 import { core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
@@ -17,6 +18,7 @@ const SLICES = { callers: 16, sliceMs: 320, warmUp: 5_000 }
 
 export async function poolSuite({ say, pairs = 15, only }: SuiteOptions): Promise<SuiteResult> {
   const database = await startDatabase()
+  const onPostgresJs = postgresJsSides(database.url)
   try {
     const plain = database.pool()
     const pool = stores.guardedPool(database.pool())
@@ -30,6 +32,7 @@ export async function poolSuite({ say, pairs = 15, only }: SuiteOptions): Promis
       'pool-inside-300': [inWork(() => inserts(pool, 300)), inWork((tx) => inserts(tx, 300))],
       'pool-outside-query': [() => pool.query('select 1'), () => plain.query('select 1')],
       'pool-outside-transaction': [() => bareTransaction(pool), () => bareTransaction(plain)],
+      ...onPostgresJs.sides,
     }
     const results: Result[] = []
     for (const [name, [candidate, baseline]] of Object.entries(sides)) {
@@ -42,6 +45,7 @@ export async function poolSuite({ say, pairs = 15, only }: SuiteOptions): Promis
     }
     return { ...aboutDatabase(database), results }
   } finally {
+    await onPostgresJs.end()
     await database.stop()
   }
 }

@@ -11,6 +11,7 @@ import { existsSync } from 'node:fs'
 import type * as Kafkas from '../src/adapters/brokers/kafka/index.ts'
 import type * as Brokers from '../src/adapters/brokers/rabbitmq/index.ts'
 import type * as Stores from '../src/adapters/stores/postgres/index.ts'
+import type * as OnPostgresJs from '../src/adapters/stores/postgres-js/index.ts'
 import type * as Core from '../src/index.ts'
 
 /** The folder of the built package. */
@@ -24,6 +25,8 @@ const load = async (file: string): Promise<unknown> => await import(new URL(file
 export const core: typeof Core = (await load('index.js')) as typeof Core
 /** `effectively-once/postgres` */
 export const stores: typeof Stores = (await load('stores/postgres/index.js')) as typeof Stores
+/** `effectively-once/postgres-js` */
+export const onPostgresJs: typeof OnPostgresJs = (await load('stores/postgres-js/index.js')) as typeof OnPostgresJs
 /** `effectively-once/rabbitmq` */
 export const brokers: typeof Brokers = (await load('brokers/rabbitmq/index.js')) as typeof Brokers
 /** `effectively-once/kafka` */

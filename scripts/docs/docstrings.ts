@@ -115,6 +115,11 @@ declare const order: { customer: string; amount: number }, limit: number, key: s
   'src/domain/outbox/buffer.ts': `
 import type { Outbox } from 'effectively-once'
 declare const outbox: Outbox, order: { id: string }`,
+  'src/adapters/stores/postgres-js/index.ts': `
+import postgres from 'postgres'
+import { createOnce } from 'effectively-once'
+import { guardedSql, postgresJs } from 'effectively-once/postgres-js'
+declare const url: string`,
   'src/adapters/stores/pglite/index.ts': `
 import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'

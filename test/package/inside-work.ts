@@ -51,6 +51,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   '.': `EffectRefused OnceError canonicalJson classifyAnswer classifyFailure createOnce createRelaySteps fingerprint found
     isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
+  './postgres-js': 'guardedSql poolOf postgresJs',
   './pglite': 'pglite',
   './mongodb': 'joinMongoose mongodb',
   './ledger': 'createLedger transfer',

@@ -1,6 +1,8 @@
-/** The seeded tests that mix features. They have a third size, for `npm run test:release`. */
+/** The seeded tests that mix features, and variants of a suite. They have a third size, for `npm run test:release`. */
 export const MIXING: readonly string[] = [
   'adapters/stores/postgres/guarded/same-as-plain',
+  'adapters/stores/postgres-js/same-as-plain',
+  'tools/conformance/postgres-js',
   'domain/admin/nothing-is-left',
   'domain/any-order',
 ].map((name) => `test/${name}.test.ts`)

@@ -1,5 +1,5 @@
 /**
- * Database: the one that DATABASE_URL names, through the `pg` that the user's project has. `pglite:./data` names the embedded
+ * Database: the one that DATABASE_URL names, through the `pg` or postgres.js that the user's project has. `pglite:./data` names the embedded
  * database of a folder.
  *
  * @module
@@ -12,6 +12,7 @@ import { pathToFileURL } from 'node:url'
 import { SILENT_SERVER } from '../../src/adapters/stores/postgres/connection/diagnosis.ts'
 import type { PgPool } from '../../src/adapters/stores/postgres/connection/handle.ts'
 import { looksLikeUrl, serverAt, URL_FORM } from '../../src/adapters/stores/postgres/connection/place.ts'
+import type { PostgresJsSql } from '../../src/adapters/stores/postgres-js/index.ts'
 import { WARN_AFTER_MS, Watch } from '../../src/domain/transaction/watch.ts'
 import { type CliIo, UsageError } from './io.ts'
 
@@ -27,6 +28,8 @@ interface ServerPool extends EndingPool {
 interface PgModule {
   readonly Pool: new (options: Readonly<Record<string, unknown>>) => ServerPool
 }
+
+type PostgresJsModule = (url: string, options: object) => PostgresJsSql & { end(options: object): Promise<void> }
 
 const CONNECT_MS = 10_000
 const EMBEDDED = 'pglite:'
@@ -56,7 +59,8 @@ async function served(connectionString: string, io: CliIo): Promise<EndingPool> 
       `DATABASE_URL is not a URL. Write it as ${URL_FORM} or ${EMBEDDED}FOLDER, with no quotes in the value`,
     )
   }
-  const pg = await pgOf(io.cwd)
+  const pg = await driverOf<PgModule>('pg', io.cwd)
+  if (pg === undefined) return await onPostgresJs(connectionString, io.cwd)
   const pool = new pg.Pool({
     connectionString,
     max: 1,
@@ -79,13 +83,23 @@ async function embedded(folder: string): Promise<EndingPool> {
   return pglite(folder, { quiet: true })
 }
 
-async function pgOf(cwd: string): Promise<PgModule> {
+async function onPostgresJs(url: string, cwd: string): Promise<EndingPool> {
+  const postgres = await driverOf<PostgresJsModule>('postgres', cwd)
+  if (postgres === undefined)
+    throw new UsageError(`Neither pg nor postgres is installed in ${cwd}. Run: npm install pg`)
+  const { poolOf } = await import('../../src/adapters/stores/postgres-js/index.ts')
+  const connection = { application_name: 'effectively-once' }
+  // The driver would print notices to the command's output.
+  const sql = postgres(url, { max: 1, connect_timeout: CONNECT_MS / 1_000, connection, onnotice: () => {} })
+  return Object.assign(poolOf(sql), { end: () => sql.end({ timeout: 0 }) })
+}
+
+async function driverOf<Module>(name: string, cwd: string): Promise<Module | undefined> {
   let path: string
   try {
-    path = createRequire(join(cwd, 'package.json')).resolve('pg')
+    path = createRequire(join(cwd, 'package.json')).resolve(name)
   } catch {
-    throw new UsageError(`The package pg is not installed in ${cwd}. Run: npm install pg`)
+    return undefined
   }
-  const module = (await import(pathToFileURL(path).href)) as { readonly default: PgModule }
-  return module.default
+  return ((await import(pathToFileURL(path).href)) as { readonly default: Module }).default
 }

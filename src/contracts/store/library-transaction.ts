@@ -4,7 +4,7 @@
  * @module
  */
 
-/** An open transaction of Prisma, TypeORM, Sequelize, Knex, Kysely, Drizzle or MikroORM, for the PostgreSQL store; or a session of MongoDB. */
+/** An open transaction of Prisma, TypeORM, Sequelize, Knex, Kysely, Drizzle, MikroORM or postgres.js, for the PostgreSQL store; or a session of MongoDB. */
 export type LibraryTransaction =
   // Prisma
   | { readonly $queryRawUnsafe: unknown }
@@ -19,6 +19,8 @@ export type LibraryTransaction =
   | { readonly isTransaction: boolean; readonly executeQuery: unknown }
   // Drizzle
   | { readonly setTransaction: unknown }
+  // postgres.js
+  | { readonly savepoint: unknown; readonly unsafe: unknown }
   // MikroORM
   | { readonly getTransactionContext: unknown }
   // MongoDB's driver, Mongoose

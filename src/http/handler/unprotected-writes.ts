@@ -13,12 +13,13 @@ import { reportBluebird } from './bluebird.ts'
 
 const HOW_TO_JOIN =
   'make your pool with guardedPool(new pg.Pool(...)), pass it to postgres() and, with Prisma, TypeORM, Sequelize, ' +
-  'Knex or MikroORM, call joinPool(library, pool)'
+  'Knex or MikroORM, call joinPool(library, pool); with postgres.js, use guardedSql(sql); pg-promise and Neon over ' +
+  'HTTP cannot join a transaction'
 
 const OTHER_POOL = {
   unguarded:
     'used the plain pool of the store, whose writes commit by themselves and are repeated by a retry: ' +
-    'write const pool = guardedPool(new pg.Pool(...)) and use only that pool',
+    'write const pool = guardedPool(new pg.Pool(...)), or sql = guardedSql(postgres(...)), and use only that',
   second:
     'used a second pool of the same database, whose writes are not part of its transaction: ' +
     'make one guardedPool(new pg.Pool(...)) and pass it to postgres() and to your services',

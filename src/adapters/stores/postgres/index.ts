@@ -12,7 +12,7 @@ import { Connections } from './connection/connections.ts'
 import type { ClientOf, PgClient, PgPool } from './connection/handle.ts'
 import type { PostgresSettings } from './connection/settings.ts'
 import { wireOf } from './connection/wire/strategies.ts'
-import { storePool } from './guarded/guarded-pool.ts'
+import { forOtherDriver, storePool } from './guarded/guarded-pool.ts'
 import { PostgresInbox } from './inbox/store.ts'
 import { PostgresProgress } from './job/progress.ts'
 import { PostgresJobs } from './job/store.ts'
@@ -52,7 +52,7 @@ const WAITERS_MAX = 10_000
 export function postgres<P extends PgPool>(pool: P, options: PostgresOptions = {}): Store<ClientOf<P>> {
   // A pg.Client has connect too, and is one connection for everybody.
   if (typeof pool?.connect !== 'function' || 'escapeIdentifier' in pool) {
-    throw new TypeError('postgres() takes a pg.Pool')
+    throw new TypeError(`postgres() takes a pg.Pool${forOtherDriver(pool)}`)
   }
   return storeOn(storePool(pool), options)
 }

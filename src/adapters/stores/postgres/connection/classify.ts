@@ -4,6 +4,8 @@
  * @module
  */
 
+import { memberOf } from './members.ts'
+
 /**
  * - `connection`: no answer, or the server ended the session. Statements in flight are undecided.
  * - `retry`: the transaction was rolled back and a fresh one may succeed (40001, 40P01).
@@ -66,9 +68,13 @@ export function sqlState(error: unknown): string | undefined {
 
 /** Which constraint in our schema a violation names: the application may have one of the same name. */
 export function violatedConstraint(error: unknown, schema: string): string | undefined {
-  if (typeof error !== 'object' || error === null || !('constraint' in error)) return undefined
-  if (!('schema' in error) || error.schema !== schema) return undefined
-  return typeof error.constraint === 'string' ? error.constraint : undefined
+  return namedIn(error, 'schema') === schema ? namedIn(error, 'constraint') : undefined
+}
+
+/** A name in the server's error. postgres.js calls these members `constraint_name` and `schema_name`. */
+export function namedIn(error: unknown, kind: 'constraint' | 'schema'): string | undefined {
+  const name = memberOf(error, kind) ?? memberOf(error, `${kind}_name`)
+  return typeof name === 'string' ? name : undefined
 }
 
 /** An error without an SQLSTATE (socket, driver time-out) or with severity FATAL or PANIC is `connection`. */

@@ -43,7 +43,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/\(28000\)/, 'Check that this user exists, has LOGIN, and is allowed in pg_hba.conf.'],
   [/\((ECONNREFUSED|ENOENT)\)/, 'Start PostgreSQL, or correct the host and the port.'],
   [/\((ENOTFOUND|EAI_AGAIN)\)/, 'Correct the host name, or check the DNS of this machine.'],
-  [/\((EHOSTUNREACH|ENETUNREACH|ETIMEDOUT)\)|connection timeout$|^timeout expired/, SILENT_SERVER],
+  [/\((EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|CONNECT_TIMEOUT)\)|connection timeout$|^timeout expired/, SILENT_SERVER],
   [/^The server does not support SSL/, 'Turn on TLS at the server, or set `sslmode=disable` if it is on this machine.'],
   [/\(ERR_TLS_CERT_ALTNAME_INVALID\)/, "Connect with a host name that the server's certificate contains."],
   [/\(CERT_(HAS_EXPIRED|NOT_YET_VALID)\)/, "Renew the server's certificate, or correct the clock of this machine."],
@@ -55,7 +55,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^Cannot use a pool after/, 'Call `pool.end()` last, after all calls and each `stop()` have finished.'],
   [/^no answer within|^Query read timeout/, SLOW_SERVER],
   [
-    /^Connection terminated|\((ECONNRESET|EPIPE)\)/,
+    /^Connection terminated|\((ECONNRESET|EPIPE|CONNECTION_CLOSED)\)/,
     'Check that PostgreSQL is running at this port, and whether it or a proxy was restarted.',
   ],
 ]
@@ -70,6 +70,9 @@ const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'the host cannot be reached',
   ENETUNREACH: 'the network cannot be reached',
   ETIMEDOUT: 'no answer',
+  // Of postgres.js.
+  CONNECTION_CLOSED: 'the connection was closed',
+  CONNECT_TIMEOUT: 'no answer',
 }
 
 /** Fixed sentences of node-postgres and of this store, which have no code. */

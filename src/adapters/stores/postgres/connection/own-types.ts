@@ -15,7 +15,11 @@ export function owned(statement: PgStatement): PgStatement {
   return read
 }
 
-const OWN_TYPES = { getTypeParser: (oid: number) => PARSERS.get(oid) ?? asText }
+export function ownParser(oid: number): (text: string) => unknown {
+  return PARSERS.get(oid) ?? asText
+}
+
+const OWN_TYPES = { getTypeParser: ownParser }
 
 /** By the server's number of the type; every other one stays text. */
 const PARSERS: ReadonlyMap<number, (text: string) => unknown> = new Map<number, (text: string) => unknown>([

@@ -42,9 +42,9 @@ export function refuseListening(text: string): void {
 
 const LEVELS = ['read uncommitted', 'read committed', 'repeatable read', 'serializable']
 const LEVEL = /\bisolation\s+level\s+(serializable|repeatable\s+read)\b/i
-const SETS_LEVEL = /^\s*set\s+(?:local\s+)?transaction\s+isolation\b/i
+const SETS_LEVEL = /^\s*set\s+(?:local\s+)?transaction\s+(?:isolation|[a-z\s,]*\b(?:isolation|deferrable))\b/i
 
-/** Whether a statement sets the isolation of a transaction. PostgreSQL refuses it in a savepoint. */
+/** Whether a statement sets the isolation of a transaction, or DEFERRABLE. PostgreSQL refuses both in a savepoint. */
 export function setsIsolation(text: string): boolean {
   return SETS_LEVEL.test(text)
 }

@@ -34,9 +34,14 @@ const INSIDE = Symbol.for(`${RELEASE} guarded pool`)
  */
 export function guardedPool<P extends PgPool>(pool: P): P {
   if (typeof pool?.connect !== 'function' || 'escapeIdentifier' in pool) {
-    throw new TypeError('guardedPool() takes a pg.Pool')
+    throw new TypeError(`guardedPool() takes a pg.Pool${forOtherDriver(pool)}`)
   }
   return INSIDE in pool ? pool : poolFor(pool, plainPool(pool))
+}
+
+/** The `sql` of postgres.js is a function. */
+export function forOtherDriver(pool: unknown): string {
+  return typeof pool === 'function' ? '. For postgres.js, use effectively-once/postgres-js' : ''
 }
 
 /** `pool` with a `connect` and a `query` that work in the current transaction. */

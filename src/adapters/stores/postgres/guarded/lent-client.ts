@@ -23,6 +23,7 @@ import type { SharedTransaction } from './shared-transaction.ts'
 import type { NestedTransaction } from './turns.ts'
 
 const ABORTED_STATE = '25P02'
+const READ_ONLY = 'set transaction read only'
 
 type LentClient = PgClient & Lent
 /** The method of the pool that the client serves. `query` takes a session for each statement, and needs no release. */
@@ -125,6 +126,7 @@ class Lent extends EventEmitter {
     if (act !== undefined) return await this.#control(act)
     if (setsIsolation(text)) {
       await this.#turn(() => checkIsolation(this.#shared, text))
+      if (this.#open !== undefined && /\bread\s+only\b/i.test(text)) return await this.#query([READ_ONLY])
       return emptyResult('SET')
     }
     return await this.#turn(() => this.#send(withLocksKept(args)))

@@ -4,9 +4,8 @@
  * @module
  */
 
-import { sqlState } from '../connection/classify.ts'
+import { namedIn, sqlState } from '../connection/classify.ts'
 import type { PgResult, PgStatement } from '../connection/handle.ts'
-import { memberOf } from '../connection/members.ts'
 import { causesOf } from '../transaction/library-causes.ts'
 import { type Statements, statements } from './constraints.sql.ts'
 
@@ -30,10 +29,9 @@ export class NamedConstraints {
 
   async violates(error: unknown, names: readonly string[]): Promise<boolean> {
     const violation = [...causesOf(error)].find((cause) => sqlState(cause) === '23505')
-    const constraint = memberOf(violation, 'constraint')
-    if (typeof constraint !== 'string') return false
-    const schema = memberOf(violation, 'schema')
-    const namespace = typeof schema === 'string' ? schema : null
+    const constraint = namedIn(violation, 'constraint')
+    if (constraint === undefined) return false
+    const namespace = namedIn(violation, 'schema') ?? null
     if (names.includes(constraint) || (namespace !== null && names.includes(`${namespace}.${constraint}`))) return true
     const { rows } = await this.#ask(this.#sql.isNamedConstraint({ constraint, namespace, names }), DOING)
     return rows[0]?.['named'] === true

@@ -11,6 +11,7 @@ const BEGINS = {
   Knex: 'knex.transaction',
   Kysely: 'db.transaction().execute',
   MikroORM: 'em.transactional',
+  'postgres.js': 'sql.begin',
   Prisma: 'prisma.$transaction',
   Sequelize: 'sequelize.transaction',
   TypeORM: 'dataSource.transaction',

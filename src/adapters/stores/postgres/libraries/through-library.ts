@@ -71,7 +71,7 @@ export function throughKysely(
   }
 }
 
-function asText(statement: PgStatement): { text: string; values: (string | null)[]; hasRows: boolean } {
+export function asText(statement: PgStatement): { text: string; values: (string | null)[]; hasRows: boolean } {
   // A statement whose rows we read has parsers (../connection/own-types.ts).
   const hasRows = 'types' in statement
   // sql-built: a statement of ours; its values stay parameters.
@@ -89,7 +89,7 @@ function parameterText(value: unknown): string | null {
   return `{${elements.join()}}`
 }
 
-function resultOf(answer: Rows | number): PgResult {
+export function resultOf(answer: Rows | number): PgResult {
   if (typeof answer === 'number') return { command: '', rowCount: answer, rows: [] }
   const rows = answer.map(({ json }) => JSON.parse(json) as Record<string, unknown>)
   return { command: 'SELECT', rowCount: rows.length, rows }

@@ -55,7 +55,7 @@ function onClient(held: Held): Queries {
       if (!held.isOpen()) throw notOpen(held.library)
       if (hasMethod(client, 'escapeIdentifier')) return await (client as PgClient).query(statement)
       throw new OnceError('NOT_A_TRANSACTION', `This transaction of ${held.library} does not use the driver pg`, {
-        hint: 'Connect the library through node-postgres.',
+        hint: 'Connect the library through node-postgres. For postgres.js, use the store of effectively-once/postgres-js.',
       })
     },
   }

@@ -9,9 +9,8 @@
  */
 
 import { refuseUnknownOptions } from '../../../../shared/options.ts'
-import { sqlState } from '../connection/classify.ts'
+import { namedIn, sqlState } from '../connection/classify.ts'
 import type { PgResult, PgStatement } from '../connection/handle.ts'
-import { memberOf } from '../connection/members.ts'
 import { causesOf } from '../transaction/library-causes.ts'
 
 const UNIQUE_VIOLATION = '23505'
@@ -19,8 +18,8 @@ const UNIQUE_VIOLATION = '23505'
 /** Returns the name of the unique constraint that a database error reports; undefined for any other error. */
 export function uniqueViolation(error: unknown): { readonly constraint: string } | undefined {
   const violation = [...causesOf(error)].find((cause) => sqlState(cause) === UNIQUE_VIOLATION)
-  const constraint = memberOf(violation, 'constraint')
-  return typeof constraint === 'string' ? { constraint } : undefined
+  const constraint = namedIn(violation, 'constraint')
+  return constraint === undefined ? undefined : { constraint }
 }
 
 /** Options of `madeOrExisting`. */

@@ -190,7 +190,9 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   }
 
   handleOf(tx: unknown): C | undefined {
-    return libraryClient(tx, this.#settings.schema.replaceAll('"', '')) as C | undefined
+    // A pool on another driver knows that driver's transactions.
+    const own = (this.#connections.pool as { clientOf?(tx: unknown): C | undefined }).clientOf?.(tx)
+    return own ?? (libraryClient(tx, this.#settings.schema.replaceAll('"', '')) as C | undefined)
   }
 
   async joined<T>(tx: C, write: (tx: C) => Promise<T>): Promise<T | undefined> {

@@ -36,9 +36,12 @@ export function isConnectionLoss(error: unknown): boolean {
   return state === undefined ? isDriverConnectionError(error) : state !== TIME_LIMIT && classify(error) === 'connection'
 }
 
+/** Codes of a socket, and those of postgres.js. */
+const LOSS_CODES = /^(ECONN|EPIPE|ETIMEDOUT|EHOST|ENET|CONNECTION_(CLOSED|DESTROYED))/
+
 /** node-postgres reports a lost connection as a plain Error or a socket error. */
 function isDriverConnectionError(error: unknown): boolean {
   if (!(error instanceof Error)) return false
-  if ('code' in error && typeof error.code === 'string') return /^(ECONN|EPIPE|ETIMEDOUT|EHOST|ENET)/.test(error.code)
+  if ('code' in error && typeof error.code === 'string') return LOSS_CODES.test(error.code)
   return /^(Connection terminated|Client has encountered a connection error|Client was closed)/.test(error.message)
 }

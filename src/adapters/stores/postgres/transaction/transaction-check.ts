@@ -20,7 +20,7 @@ export async function requireTransaction(
   tx: Pick<PgClient, 'query'>,
   place: Place & { readonly schema: string },
 ): Promise<void> {
-  if (typeof tx !== 'object' || tx === null || typeof tx.query !== 'function') {
+  if (typeof tx?.query !== 'function') {
     throw new OnceError('NOT_A_TRANSACTION', 'The given value is not the client of a transaction')
   }
   if ('totalCount' in tx) {

@@ -63,12 +63,11 @@ const DISK_FULL = '53100'
 const ENDED = Promise.resolve()
 
 /** Also known to another copy of this release in the same process. */
-const TRANSACTION = Symbol.for(`${RELEASE} transaction behind tx`)
+const TRANSACTION: unique symbol = Symbol.for(`${RELEASE} transaction behind tx`)
 
 /** Undefined when `tx` is a handle of another store. */
 export function transactionBehind(tx: unknown): HandledTransaction | undefined {
-  if (typeof tx !== 'object' || tx === null) return undefined
-  return Reflect.get(tx, TRANSACTION) as HandledTransaction | undefined
+  return (tx as { readonly [TRANSACTION]?: HandledTransaction } | null | undefined)?.[TRANSACTION]
 }
 
 /** Decides when a statement of the work is sent. */
@@ -116,7 +115,9 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
     this.#run = Reflect.get(client, 'query')
     this.#sender = sender
     this.pool = pool
-    this.tx = new Proxy(client, this)
+    const tx = new Proxy<C>(client, this)
+    // On postgres.js the application expects a `sql`, which is a function.
+    this.tx = (client as { asTx?(tx: C): C }).asTx?.(tx) ?? tx
   }
 
   /** The deadlock or serialization failure that ended the transaction, even if the work caught it. */

@@ -11,8 +11,9 @@ import { migratedDatabase } from '../../../../support/database.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { fc } from '../../../../support/seeded-fast-check.ts'
 import { sized } from '../../../../support/sized.ts'
-import { CALLS, Program, type Step } from './program.ts'
-import { NAMES, ROWS, SETTINGS, STATEMENTS, TABLES } from './statements.ts'
+import { cases, takeRows } from './cases.ts'
+import { Program } from './program.ts'
+import { SETTINGS, TABLES } from './statements.ts'
 
 const database = await migratedDatabase()
 const newPool = () => new pg.Pool({ connectionString: database.url })
@@ -25,33 +26,6 @@ afterAll(async () => {
   await Promise.all([observer.end(), plain.end(), guarded.end()])
   await database.drop()
 })
-
-const weighted = <T>(weights: readonly (readonly [T, number])[]) =>
-  fc.constantFrom(...weights.flatMap(([value, weight]) => Array.from({ length: weight }, () => value)))
-const what = weighted([
-  ...Object.entries(STATEMENTS).map(([name, { weight = 1 }]) => [name, weight] as const),
-  ...Object.entries(CALLS),
-])
-/** With one actor transactions grow long, and with several they meet. */
-const steps = (maxLength: number, ...actors: readonly Step[0][]) =>
-  fc.array(fc.tuple(fc.constantFrom(...actors), what), { maxLength, size: 'max' })
-const cases = fc.record({
-  during: fc.oneof(steps(30, 'a'), steps(40, 'a', 'a', 'a', 'b', 'pool'), steps(40, 'a', 'b', 'c', 'pool')),
-  throws: weighted([
-    [false, 4],
-    [true, 1],
-  ]),
-  after: steps(6, 'a', 'a', 'b'),
-  cleans: fc.boolean(),
-})
-
-/** Empties the tables. */
-async function takeRows(): Promise<{ readonly rows: object; readonly firings: number }> {
-  const texts = [ROWS, "select nextval('firings')::int - 2 as n", "select setval('firings', 1)"]
-  const deletes = NAMES.map((name) => `delete from ${name}`)
-  const [rows, firings] = (await observer.query([...texts, ...deletes].join(';'))) as unknown as pg.QueryResult[]
-  return { rows: rows?.rows[0], firings: firings?.rows[0].n }
-}
 
 /** What the next requests would find on the connections of the pool. Connections with any of it are destroyed. */
 async function takeState(pool: pg.Pool): Promise<readonly string[]> {
@@ -73,7 +47,7 @@ async function takeState(pool: pg.Pool): Promise<readonly string[]> {
 const failed = new Error('the work failed')
 
 test('a program gives the same answers, rows and sessions inside guarded work, or is refused as the guide says', async () => {
-  const { rows: empty } = await takeRows()
+  const { rows: empty } = await takeRows(observer)
   const ends = new Set<string>()
   const property = fc.asyncProperty(cases, async ({ during, throws, after, cleans }) => {
     const model = new Program(plain)
@@ -81,7 +55,7 @@ test('a program gives the same answers, rows and sessions inside guarded work, o
     const goesOn = !throws && !model.mayBeRefused
     if (goesOn) await model.run(after)
     await model.releaseAll(cleans)
-    const expected = { state: await takeState(plain), ...(await takeRows()) }
+    const expected = { state: await takeState(plain), ...(await takeRows(observer)) }
 
     const program = new Program(guarded)
     const work = async () => {
@@ -96,7 +70,7 @@ test('a program gives the same answers, rows and sessions inside guarded work, o
       )
     if (goesOn) await program.run(after)
     await program.releaseAll(cleans)
-    const found = { state: await takeState(guarded), ...(await takeRows()) }
+    const found = { state: await takeState(guarded), ...(await takeRows(observer)) }
 
     ends.add(end)
     expect(program.answers).toEqual(model.answers)

@@ -18,6 +18,8 @@ type Listen = (event: string, listener: (message: { status?: unknown; text?: unk
 
 /** The members of node-postgres' client that this file uses. Another driver may lack any of them. */
 interface DriverClient extends PgClient {
+  /** A client on another driver brings its own. */
+  readonly ownWire?: Wire
   readonly on?: Listen
   readonly getTransactionStatus?: () => unknown
   readonly pipeline?: unknown
@@ -32,7 +34,7 @@ const wires = new WeakMap<object, Wire>()
 
 /** The wire of a client. The first call chooses the strategy and starts to listen to the client. */
 export function wireOf(client: DriverClient): Wire {
-  let wire = wires.get(client)
+  let wire = wires.get(client) ?? client.ownWire
   if (wire === undefined) {
     const port = batchPort(client)
     if (port === null) wire = new TextWire(client)

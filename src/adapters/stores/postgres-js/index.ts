@@ -1,0 +1,66 @@
+/**
+ * The door `effectively-once/postgres-js`: the PostgreSQL store on the driver postgres.js, versions 3 and 4.
+ *
+ * Reading order: ./guard.ts (decides where a query goes), ./scope.ts (`sql.begin`), ./run.ts (a query becomes statements),
+ * ./client.ts (sends them), ./version-3.ts and ./version-4.ts (the driver's internals).
+ *
+ * @module
+ */
+
+import type { Store } from '../../../contracts/store/store.ts'
+import { processWide } from '../../../shared/process-wide.ts'
+import type { PgClient, PgPool } from '../postgres/connection/handle.ts'
+import { type PostgresOptions, postgres } from '../postgres/index.ts'
+import type { Sql } from './driver.ts'
+import { Guard } from './guard.ts'
+import { versionOf } from './recognise.ts'
+
+/** The result of `postgres()` of postgres.js. */
+export interface PostgresJsSql {
+  readonly begin: unknown
+  readonly reserve: unknown
+}
+
+/** The type of `tx` in every callback: the `sql` of your driver's transactions. The ledger and `madeOrExisting` use its `query`. */
+export type PostgresJsTx<S> = (S extends { begin(mode: string, callback: (sql: infer Tx) => never): unknown }
+  ? Tx
+  : never) &
+  Pick<PgClient, 'query'>
+
+/**
+ * Wraps your `sql`; use the result in its place, also for Drizzle. While a guarded handler, the work of `once.transaction`, a
+ * consumer's handler or a transaction of a job runs, its queries work in that transaction, and `sql.begin` becomes a savepoint.
+ * At all other times it is the plain `sql`.
+ *
+ * @throws {TypeError} `sql` is not of postgres.js 3.4 or 4, or has an option that cannot work.
+ * @example
+ * const sql = guardedSql(postgres(url))
+ * const once = createOnce({ store: postgresJs(sql) })
+ */
+export function guardedSql<S extends PostgresJsSql>(sql: S): S {
+  return guardOf(sql, 'guardedSql').root as never
+}
+
+/**
+ * Stores everything in PostgreSQL, through your `sql` of postgres.js.
+ *
+ * @param options - Those of `postgres()` in `effectively-once/postgres`.
+ * @throws {TypeError} As `guardedSql`, or an option is unknown or out of range.
+ */
+export function postgresJs<S extends PostgresJsSql>(sql: S, options: PostgresOptions = {}): Store<PostgresJsTx<S>> {
+  return postgres(guardOf(sql, 'postgresJs').pool, options) as never
+}
+
+/** Your `sql` for the functions of this package that take a pool, such as `createLedger`. It is guarded. */
+export function poolOf(sql: PostgresJsSql): PgPool & Pick<PgClient, 'query'> {
+  return guardOf(sql, 'poolOf').pool
+}
+
+/** By the plain and by the guarded `sql`. */
+const guards = /* @__PURE__ */ processWide('guards of postgres.js', () => new WeakMap<object, Guard>())
+
+function guardOf(given: object, call: string): Guard {
+  const guard = guards.get(given) ?? new Guard(given as Sql, versionOf(given, call))
+  guards.set(guard.sql, guard).set(guard.root, guard)
+  return guard
+}

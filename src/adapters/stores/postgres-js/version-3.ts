@@ -1,0 +1,229 @@
+/**
+ * Version 3 of postgres.js. It reuses the object of a closed connection, so a `sql` from `reserve()` would send its next statement
+ * to another caller's session, where it commits. `reserve()` also loses callers and connections when a connection closes.
+ * So a connection is taken as `sql.begin` takes it: by a query with `onexecute`.
+ *
+ * @module
+ */
+
+import { sqlState } from '../postgres/connection/classify.ts'
+import { memberOf } from '../postgres/connection/members.ts'
+import { driverError, type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver.ts'
+
+interface Connection {
+  /** Falsy if the next query must wait until `reserved` is called. */
+  execute(query: Query): unknown
+  terminate(): void
+  /** Called when all queries are answered. Without it, the connection then returns to the pool. */
+  reserved: ((() => void) & { readonly release: true }) | null
+  onclose: ((error: Error) => void) | null
+  readonly queue: object
+}
+
+/** The driver writes at once when it has this many bytes. */
+const FLUSH_BYTES = 1_024
+
+const ignored = () => {}
+/** Otherwise the driver would spend a round trip on asking for the types of the values. */
+const OWN: PropertyDescriptorMap = { describeFirst: { get: () => false, set: ignored } }
+/** The driver sends an outdated prepared statement again after those that follow it, so possibly after ROLLBACK. */
+const NEVER_AGAIN: PropertyDescriptorMap = {
+  retried: {
+    get: ignored,
+    set(this: Query, error: Error) {
+      this.cancelled = true
+      this.reject(error)
+    },
+  },
+}
+
+/** Connections that closed while we held them, each with the pool's queue of closed connections. */
+const closedOnes = new WeakMap<Sql, Map<Connection, object>>()
+
+export const version3: Version = {
+  major: 3,
+  take,
+  build(query, sql) {
+    const values: unknown[] = []
+    const types: (number | undefined)[] = []
+    const text = stringify(query, values, types, sql)
+    const typed = () => values.map((value, at) => (types[at] === undefined ? value : sql.typed(value, types[at])))
+    const twin = (on: Sql, sent: string) =>
+      Object.defineProperty(on.unsafe(sent, query.tagged ? typed() : query.args), 'origin', {
+        get: () => memberOf(query, 'origin'),
+      })
+    return { query, text, values: query.tagged ? values : query.args, twin }
+  },
+  own(on, text, values, isPrepared) {
+    const typed = values.map((value) => on.typed(value, UNKNOWN))
+    // BEGIN and COMMIT must not fail because a pooler has lost their names.
+    const query = on.unsafe(text, typed, { prepare: isPrepared, simple: values.length === 0 })
+    return Object.defineProperties(query, OWN)
+  },
+  /** The driver would wait for the answer to a query that was in flight when its connection closed. */
+  end(sql, args) {
+    const closed = [...(closedOnes.get(sql) ?? [])].filter(([connection, queue]) => connection.queue === queue)
+    const ending = sql.end(...args)
+    for (const [connection] of closed) setImmediate(() => connection.terminate())
+    return ending
+  },
+}
+
+/** As the driver does it when it sends a query. Values that no helper has typed get no type here. */
+function stringify(query: Query, values: unknown[], types: (number | undefined)[], sql: Sql): string {
+  const isQuery = (part: unknown): part is Query => part instanceof query.constructor
+  const piece = (before: string, part: unknown): string => {
+    if (isQuery(part)) return stringify(part, values, types, sql)
+    if (Array.isArray(part) && isQuery(part[0])) return part.map((one) => ` ${piece('', one)}`).join('')
+    const helper = part as { build(...args: unknown[]): unknown; readonly value: string }
+    // Helpers, identifiers and typed values throw if they are awaited. No other value has `then`.
+    if (typeof memberOf(part, 'then') === 'function' && !('array' in helper)) {
+      if ('first' in helper) return String(helper.build(before, values, types, sql.options))
+      if (Object.hasOwn(helper, 'value')) return helper.value
+    }
+    values.push(part)
+    return `$${types.push(undefined)}`
+  }
+  return query.strings.reduce((text, next, at) => text + piece(text, query.args[at - 1]) + next)
+}
+
+function take(sql: Sql): Promise<Link> {
+  return new Promise((resolve, reject) => {
+    let link: Link3 | undefined
+    let isGiven = false
+    const probe = emptyQuery(sql, '', (error) => {
+      if (link !== undefined && error === null) return resolve(link)
+      if (link !== undefined && !isGiven) link.cut()
+      // The driver skips `onexecute` on a crowded connection, and reports the last error of a closed session to the next one.
+      const isOld = sqlState(error) !== undefined && Boolean(memberOf(error, 'query'))
+      if (link === undefined && (error === null || isOld)) resolve(take(sql))
+      else reject(error ?? givenUp())
+    })
+    probe.options['onexecute'] = (connection: Connection) => {
+      link = new Link3(sql, connection)
+      // Queries of the application that are still in flight must end before ours begin.
+      isGiven = probe.active
+      if (isGiven) resolve(link)
+      return false
+    }
+    probe.handler(probe)
+  })
+}
+
+class Link3 implements Link {
+  readonly sql: Sql
+  /** Known only after a COMMIT. */
+  status: string | undefined
+  readonly #connection: Connection
+  readonly #queued: Query[] = []
+  readonly #unanswered = new Set<Query>()
+  #isIdle = false
+  #isFull = false
+  #isReleased = false
+  /** Set when the connection is no longer ours. */
+  #lostBy: Error | undefined
+
+  constructor(sql: Sql, connection: Connection) {
+    this.sql = sql
+    this.#connection = connection
+    const ready = () => {
+      this.#isIdle = true
+      this.#isFull = false
+      this.#next()
+    }
+    connection.reserved = Object.assign(ready, { release: true } as const)
+    connection.onclose = (error) => {
+      closedOnes.set(sql, (closedOnes.get(sql) ?? new Map<Connection, object>()).set(connection, connection.queue))
+      this.#lose(error)
+    }
+  }
+
+  send(query: Query, end: End<Rows>): void {
+    if (this.#lostBy !== undefined || this.#isReleased) return end(this.#lostBy ?? givenUp())
+    this.status = query.strings[0] === 'commit' ? 'I' : undefined
+    this.#unanswered.add(query)
+    let copying: { destroy(error: Error): void } | undefined
+    void settleBy(Object.defineProperties(query, NEVER_AGAIN), (error, answer) => {
+      if (this.#unanswered.delete(query)) end(error, answer)
+      // An error at the end of a COPY does not reach its stream.
+      else if (error !== null) copying?.destroy(error)
+      if (query.streaming === true && memberOf(answer, 'destroy') !== undefined) copying = answer as never
+    })
+    this.#queued.push(query)
+    this.#next()
+  }
+
+  /** Each has a Sync of its own. After an error the others fail with 25P02, and COMMIT rolls back. */
+  sendAll(queries: readonly Query[], end: End<readonly Rows[]>): void {
+    const answers: Rows[] = []
+    let failure: Error | null = null
+    let left = queries.length
+    for (const query of queries) {
+      this.send(query, (error, answer) => {
+        failure ??= error
+        if (answer !== undefined) answers.push(answer)
+        left -= 1
+        if (left === 0) end(failure, answers)
+      })
+    }
+  }
+
+  release(): void {
+    this.#isReleased = true
+    this.#next()
+  }
+
+  cut(): void {
+    if (this.#lostBy !== undefined) return
+    this.#lose(givenUp())
+    // Unwritten bytes would stay in the driver, and break the next session of this object.
+    this.#connection.execute(emptyQuery(this.sql, ' '.repeat(FLUSH_BYTES), ignored))
+    this.#connection.terminate()
+  }
+
+  #next(): void {
+    while (this.#lostBy === undefined && !this.#isFull) {
+      const query = this.#queued.shift()
+      if (query === undefined) break
+      if (query.cancelled) continue
+      this.#isIdle = false
+      this.#isFull = !this.#connection.execute(query)
+    }
+    if (this.#lostBy !== undefined || !this.#isReleased || this.#queued.length > 0) return
+    this.#lostBy = givenUp()
+    this.#connection.reserved = null
+    this.#connection.onclose = null
+    // Only an answer makes the driver return a connection to its pool.
+    if (this.#isIdle) this.#connection.execute(emptyQuery(this.sql, '', ignored))
+  }
+
+  #lose(error: Error): void {
+    this.#lostBy ??= error
+    for (const query of this.#unanswered) query.reject(error)
+  }
+}
+
+function emptyQuery(sql: Sql, spaces: string, end: End<Rows>): Query {
+  let isOver = false
+  // A new session settles the last query of the closed one again.
+  return settleBy(sql.unsafe(spaces), (error) => {
+    if (!isOver) end(error)
+    isOver = true
+  })
+}
+
+/** `end` is called inside the driver's handler, so a release there needs no further query. */
+function settleBy(query: Query, end: End<Rows>): Query {
+  const settle: End<Rows> = (error, answer) => {
+    query.active = false
+    end(error, answer)
+  }
+  query.executed = true
+  query.resolve = (answer) => settle(null, answer as Rows)
+  query.reject = (error) => settle(error as Error)
+  return query
+}
+
+function givenUp(): Error {
+  return driverError('CONNECTION_DESTROYED', 'The connection was given up')
+}
