@@ -8,7 +8,7 @@ export interface Order {
   readonly customer: string
 }
 
-export const ENCRYPTED = {
+export const ENCRYPTED: Record<'encryption' | 'secrets', { current: string; keys: Record<string, Uint8Array> }> = {
   encryption: { current: 'k1', keys: { k1: new Uint8Array(32).fill(1) } },
   secrets: { current: 'k1', keys: { k1: new Uint8Array(32).fill(2) } },
 }
