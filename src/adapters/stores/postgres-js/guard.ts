@@ -82,7 +82,7 @@ export class Guard implements Source, Viewer {
       if (this.#isInWork) settle(query, query.parts === undefined ? this.#alone(query) : this.#batch(query))
       else this.#handler(query)
     } catch (error) {
-      query.reject(error as Error)
+      query.reject(error)
     }
   }
 

@@ -90,7 +90,7 @@ async function batch(driver: Driver, on: Queries, whole: Query, parts: readonly 
   } catch (error) {
     for (const part of parts) {
       part.catch(() => {})
-      part.reject(error as Error)
+      part.reject(error)
     }
     throw Object.assign(error as Error, { index: answers.length })
   }
