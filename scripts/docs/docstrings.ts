@@ -128,6 +128,10 @@ import { postgres } from 'effectively-once/postgres'`,
 import { MongoClient } from 'mongodb'
 import { mongodb } from 'effectively-once/mongodb'
 declare const client: MongoClient`,
+  'src/adapters/stores/cosmos/index.ts': `
+import { ChangeFeedStartFrom, type Database } from '@azure/cosmos'
+import { cosmos } from 'effectively-once/cosmos'
+declare const database: Database`,
   'src/adapters/runners/bullmq/index.ts': `${APPLICATION}
 import { type Job, Worker } from 'bullmq'
 import { processor } from 'effectively-once/bullmq'

@@ -56,6 +56,8 @@ declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}`,
   'docs/reference/jobs.md': `
 declare const tx: pg.PoolClient, id: number
 const index = once.define('index', { handler: async (_op, _payload: { id: number }) => {} })`,
+  'docs/integrations/cosmos.md': `
+declare const store: import('effectively-once/cosmos').CosmosStore, key: string, orderId: string`,
   'docs/guides/inbox.md': `
 declare const inbox: import('effectively-once').Inbox
 declare const id: string, type: string, headers: Record<string, string>, body: Uint8Array`,

@@ -12,6 +12,7 @@ import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbit
 import { SERVICE_BUS_OPTIONS, SERVICE_BUS_QUEUE_OPTIONS } from '../../src/adapters/brokers/service-bus/options.ts'
 import { LAMBDA_OPTIONS } from '../../src/adapters/brokers/sqs/lambda.ts'
 import { SNS_OPTIONS, SQS_OPTIONS, SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
+import { COSMOS_OPTIONS } from '../../src/adapters/stores/cosmos/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
 import { ERASE_OPTIONS } from '../../src/domain/admin/erasure/options.ts'
@@ -48,6 +49,7 @@ const SECTIONS: readonly Section[] = [
     options: ['src/domain/retention/horizon.ts', 'HorizonOptions', HORIZON_OPTIONS],
   },
   { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions', postgresOptions({})] },
+  { title: 'cosmos', options: ['src/adapters/stores/cosmos/options.ts', 'CosmosOptions', COSMOS_OPTIONS] },
   {
     title: 'Routes',
     text: 'Options of `idempotency` in every framework module. `run` takes options of [`once.run`](#oncerun).',

@@ -54,6 +54,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './postgres-js': 'guardedSql poolOf postgresJs',
   './pglite': 'pglite',
   './mongodb': 'joinMongoose mongodb',
+  './cosmos': 'cosmos',
   './ledger': 'createLedger transfer',
   './kafka': 'kafka kafkaTopic',
   './brokers': `Held Link asCloudEvents batchPublisher deliveryOf headerText headersOf pullSubscription reasonOf

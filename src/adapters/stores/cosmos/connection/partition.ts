@@ -1,0 +1,156 @@
+/**
+ * Partition: reads, queries and transactional batches in one logical partition. Reads see this client's earlier writes,
+ * and the writes that those have lost against.
+ *
+ * @module
+ */
+
+import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
+import type { CosmosContainer, CosmosQuery } from '../client.ts'
+import type { Account } from './account.ts'
+import { errorOf, isCertain, NO_CONTAINER, SESSION_BEHIND, type Status, statusOf } from './classify.ts'
+
+export interface Body {
+  readonly id: string
+  readonly [member: string]: unknown
+}
+
+/** One operation of a batch, in the client's words. */
+export interface Write {
+  readonly operationType: 'Create' | 'Upsert' | 'Replace' | 'Patch' | 'Delete'
+  readonly id: string
+  readonly resourceBody?: Readonly<Record<string, unknown>> | undefined
+  readonly ifMatch?: string | undefined
+}
+
+export type BatchEnd =
+  | { readonly kind: 'done'; readonly etags: readonly string[] }
+  /** The write at `index` failed, and none was applied. */
+  | { readonly kind: 'refused'; readonly index: number; readonly code: number }
+  /** The batch may have been applied, or may be applied later. */
+  | { readonly kind: 'unknown'; readonly error: Error }
+
+/** The client repeats a request after 429, but not after 449, nor after a 429 inside a batch. */
+const SENDS_MAX = 6
+export const AGAIN: Backoff = { minMs: 10, maxMs: 500 }
+/** Stands for the writes of a failed batch that are not to blame. */
+const FAILED_DEPENDENCY = 424
+const PAGE_ITEMS = 1_000
+const REQUESTS_MAX = 16
+
+export class Partition {
+  readonly key: string
+  readonly #account: Account
+  readonly #container: CosmosContainer
+
+  constructor(account: Account, container: CosmosContainer, key: string) {
+    this.key = key
+    this.#account = account
+    this.#container = container
+  }
+
+  async read<Document>(id: string): Promise<Document | undefined> {
+    const { reading } = await this.#account.layout()
+    const { resource, statusCode, substatus } = await this.#account.ask((options) =>
+      this.#container.item(id, this.key).read({ ...options, ...reading, bypassIntegratedCache: true }),
+    )
+    if (statusCode !== 404) return resource as Document
+    // The client returns every 404 as a missing document.
+    if (substatus === SESSION_BEHIND || substatus === NO_CONTAINER) throw errorOf({ code: 404, substatus })
+    return undefined
+  }
+
+  /** @param values - The parameters, by their names without `@`. Those that `query` does not name are left out. */
+  async *pages<Row>(query: string, values: Readonly<Record<string, unknown>>): AsyncGenerator<readonly Row[]> {
+    const { reading } = await this.#account.layout()
+    const parameters = [...new Set(query.match(/@\w+/g))].map((name) => ({ name, value: values[name.slice(1)] }))
+    const options = { ...reading, partitionKey: this.key, maxItemCount: PAGE_ITEMS, bypassIntegratedCache: true }
+    const iterator: CosmosQuery = this.#container.items.query({ query, parameters }, options)
+    // A page may be empty although more follow.
+    while (iterator.hasMoreResults())
+      yield ((await this.#account.ask(() => iterator.fetchNext())).resources ?? []) as Row[]
+  }
+
+  async query<Row>(query: string, values: Readonly<Record<string, unknown>> = {}): Promise<Row[]> {
+    const rows: Row[] = []
+    for await (const page of this.pages<Row>(query, values)) rows.push(...page)
+    return rows
+  }
+
+  /** @throws if the service has refused the batch as a whole. */
+  async batch(writes: readonly Write[]): Promise<BatchEnd> {
+    await this.#account.layout()
+    for (let sends = 1; ; sends += 1) {
+      const end = await this.#send(writes)
+      if ('kind' in end) return end
+      if (!isCertain(end.status)) return { kind: 'unknown', error: errorOf(end.status, end.cause) }
+      const mayRepeat = end.status.code === 449 || (end.status.code === 429 && end.cause === undefined)
+      if (!mayRepeat || sends === SENDS_MAX) throw errorOf(end.status, end.cause)
+      await pause(backoffMs(sends, AGAIN))
+    }
+  }
+
+  /** Compare-and-set. @returns The new etags, or the index of the write that met another state. @throws after a lost answer. */
+  async swap(writes: readonly Write[]): Promise<readonly string[] | number> {
+    const end = await this.batch(writes)
+    if (end.kind === 'done') return end.etags
+    if (end.kind === 'unknown') throw end.error
+    if (isRace(end.code)) return end.index
+    throw errorOf(end)
+  }
+
+  async #send(writes: readonly Write[]): Promise<BatchEnd | { readonly status: Status; readonly cause?: unknown }> {
+    try {
+      const { result = [] } = await this.#account.call((options) =>
+        this.#container.items.batch(writes.map(operationOf), this.key, {
+          ...options,
+          contentResponseOnWriteEnabled: false,
+        }),
+      )
+      if (result.length === writes.length && result.every(({ statusCode }) => statusCode < 300)) {
+        return { kind: 'done', etags: result.map(({ eTag = '' }) => eTag) }
+      }
+      const index = result.findIndex(({ statusCode }) => statusCode >= 400 && statusCode !== FAILED_DEPENDENCY)
+      const code = result[index]?.statusCode
+      if (code !== undefined && (isRace(code) || code === 400 || code === 413)) return { kind: 'refused', index, code }
+      return { status: { code } }
+    } catch (cause) {
+      return { status: statusOf(cause), cause }
+    }
+  }
+}
+
+export function isRace(code: number): boolean {
+  return code === 404 || code === 409 || code === 412
+}
+
+/** Creates the document, or replaces the version of it that was read. */
+export function put(document: Body, etag: string | undefined): Write {
+  const write = { id: document.id, resourceBody: document }
+  return etag === undefined
+    ? { operationType: 'Create', ...write }
+    : { operationType: 'Replace', ...write, ifMatch: etag }
+}
+
+/** Sets the members of `members` below `path`. */
+export function set(id: string, path: string, members: object, etag?: string): Write {
+  const operations = Object.entries(members).map(([name, value]) => ({ op: 'set', path: `${path}/${name}`, value }))
+  return { operationType: 'Patch', id, resourceBody: { operations }, ifMatch: etag }
+}
+
+/** A new document has its id only in its body. */
+function operationOf({ id, ...write }: Write): object {
+  return write.operationType === 'Create' || write.operationType === 'Upsert' ? write : { id, ...write }
+}
+
+/** Sends one request for each item, a few at a time. */
+export async function inGroups<Item, Result>(
+  items: readonly Item[],
+  send: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = []
+  for (let at = 0; at < items.length; at += REQUESTS_MAX) {
+    results.push(...(await Promise.all(items.slice(at, at + REQUESTS_MAX).map(send))))
+  }
+  return results
+}

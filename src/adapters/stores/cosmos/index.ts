@@ -1,0 +1,75 @@
+/**
+ * Azure Cosmos DB for NoSQL as the store, on your containers from `@azure/cosmos`.
+ *
+ * @module
+ */
+
+import type { OutboxStore } from '../../../contracts/store/outbox.ts'
+import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
+import type { StoreTraits } from '../../../contracts/store/traits.ts'
+import type { CosmosContainer } from './client.ts'
+import { Account } from './connection/account.ts'
+import { CosmosInbox } from './inbox/store.ts'
+import { CosmosOperations } from './operations.ts'
+import { COSMOS_OPTIONS, type CosmosOptions } from './options.ts'
+import { cosmosOutbox } from './outbox/store.ts'
+import type { CosmosTx } from './transaction/handle.ts'
+
+export type { CosmosContainer } from './client.ts'
+export type { CosmosOptions } from './options.ts'
+export type { CosmosDocument, CosmosPatch, CosmosTx } from './transaction/handle.ts'
+
+/** A store without jobs, schedules, listeners, `once.in` and `once.statement`. */
+export interface CosmosStore extends Pick<PartialStore<CosmosTx>, 'name' | 'traits' | 'migrate' | 'check'> {
+  readonly operations: Omit<
+    OperationPart<CosmosTx>,
+    'statement' | 'assertTransaction' | 'addIn' | 'claimIn' | 'lookupIn' | 'succeedIn'
+  >
+  readonly inbox: InboxPart<CosmosTx>
+  readonly outbox: OutboxStore
+}
+
+const TRAITS: StoreTraits = {
+  exclusive: false,
+  detectsOtherPayload: false,
+  showsRunning: false,
+  batches: false,
+  provesNoCommit: false,
+  expiresItself: true,
+  asksFirst: true,
+  conflictsAtOnce: true,
+  partitioned: true,
+}
+
+/**
+ * Creates the store. It sends nothing before its first use.
+ *
+ * @param container - The `Container` of your documents. Records, marks and new messages are written there too.
+ * @throws {TypeError} An option is missing, unknown or wrong.
+ * @example
+ * const store = cosmos(database.container('orders'), { own: database.container('once'), ChangeFeedStartFrom })
+ */
+export function cosmos(container: CosmosContainer, options: CosmosOptions): CosmosStore {
+  if (!isContainer(container)) throw new TypeError('cosmos takes a Container of @azure/cosmos 4')
+  const { own, ChangeFeedStartFrom, markInDocument = [] } = COSMOS_OPTIONS.read('cosmos', options ?? {}, 'cosmos ')
+  if (!isContainer(own) || (own.id === container.id && own.database.id === container.database.id)) {
+    throw new TypeError('cosmos own must be a second Container')
+  }
+  if (typeof ChangeFeedStartFrom?.Continuation !== 'function') {
+    throw new TypeError('cosmos ChangeFeedStartFrom must be the export of that name from @azure/cosmos')
+  }
+  const account = new Account(container, own)
+  return {
+    name: 'cosmos',
+    traits: TRAITS,
+    operations: new CosmosOperations(account),
+    inbox: new CosmosInbox(account, markInDocument),
+    outbox: cosmosOutbox(account, ChangeFeedStartFrom),
+    migrate: (migrateOptions) => account.migrate(migrateOptions),
+    check: async () => void (await account.check()),
+  }
+}
+
+function isContainer(value: CosmosContainer | undefined): boolean {
+  return typeof value?.items?.getChangeFeedIterator === 'function' && typeof value.item === 'function'
+}

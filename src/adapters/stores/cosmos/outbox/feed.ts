@@ -1,0 +1,184 @@
+/**
+ * Feed: moves committed messages from the change feed into the relay's partition, and numbers them in the feed's order.
+ *
+ * A copy commits together with the feed's progress, so each message is copied once, whichever process reads. The original
+ * is deleted after the position has passed it. Publishing straight from the feed would save the copy, but a new owner
+ * could then not know which messages of a document were sent at most once, were parked, or had crashed a relay.
+ *
+ * @module
+ */
+
+import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
+import type { Account } from '../connection/account.ts'
+import type { OwnPartition } from '../connection/own.ts'
+import { inGroups, Partition, type Write } from '../connection/partition.ts'
+import { idOf, type Messages, readable, type Stored } from '../documents.ts'
+import { bytesIn, WRITES_MAX } from '../limits.ts'
+import { type Entry, type FeedProgress, messageId } from './documents.ts'
+
+const PAGE_DOCUMENTS = 200
+/** Pages of one pull. The relay renews its lease between two pulls. */
+const PAGES_MAX = 10
+/** A batch of copies ends here, unless its only message is larger. The progress may need the rest of the request. */
+const COPIES_BYTES_MAX = 1_000_000
+/** A position that has only passed the application's documents is stored this often. */
+const SAVE_EVERY_MS = 30_000
+const NOT_MODIFIED = 304
+
+interface Known {
+  progress: FeedProgress
+  etag: string | undefined
+}
+
+interface Reader extends Known {
+  readonly feed: CosmosFeed
+  savedAtMs: number
+  hasMoved: boolean
+}
+
+export interface Pulled {
+  readonly copied: number
+  /** The feed was not read to its end. */
+  readonly more: boolean
+}
+
+export class Feed {
+  readonly #account: Account
+  readonly #own: OwnPartition
+  readonly #start: CosmosFeedStart
+  #reader: Reader | undefined
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor(account: Account, own: OwnPartition, start: CosmosFeedStart) {
+    this.#account = account
+    this.#own = own
+    this.#start = start
+  }
+
+  /** Reads until the feed ends or `wanted` messages are copied. */
+  pull(wanted: number): Promise<Pulled> {
+    const pulling = this.#last.then(() => this.#pull(wanted))
+    this.#last = pulling.catch(() => {})
+    return pulling
+  }
+
+  async known(): Promise<Known & { readonly isForeign: boolean }> {
+    const { resourceId: container } = await this.#account.layout()
+    const stored = readable(await this.#own.read<{ format: number; _etag: string; progress: FeedProgress }>('feed'))
+    const progress = stored?.progress ?? { container, position: null, nextSeq: 1, lanes: [], copied: {}, spent: [] }
+    return { progress, etag: stored?._etag, isForeign: progress.container !== container }
+  }
+
+  /** Starts again at the beginning, if the position is that of another container. @returns false after a lost race. */
+  async adopt(audit: Write): Promise<boolean> {
+    const { resourceId: container } = await this.#account.layout()
+    const { progress, etag, isForeign } = await this.known()
+    const next = isForeign ? { ...progress, container, position: null } : progress
+    return typeof (await this.#own.swap([this.#own.put('feed', 'feed', { progress: next }, etag), audit])) !== 'number'
+  }
+
+  async #pull(wanted: number): Promise<Pulled> {
+    const reader = this.#reader ?? (await this.#open())
+    if (reader === undefined) return { copied: 0, more: false }
+    // After an error or a lost race the iterator is ahead of the stored position, so it must not be used again.
+    this.#reader = undefined
+    const from = reader.progress.nextSeq
+    let more = true
+    for (let pages = 0; more && pages < PAGES_MAX && reader.progress.nextSeq - from < wanted; pages += 1) {
+      const page = await this.#next(reader)
+      more = page.statusCode !== NOT_MODIFIED
+      reader.hasMoved ||= more
+      const documents = ((page.result ?? []) as Stored<Messages>[]).filter(({ id }) =>
+        id.startsWith(idOf('messages', '')),
+      )
+      const isSaveDue = reader.hasMoved && this.#account.nowMs() >= reader.savedAtMs + SAVE_EVERY_MS
+      if (documents.length === 0 && !isSaveDue) continue
+      if (!(await this.#copy(reader, documents, page.continuationToken))) return { copied: 1, more: true }
+      await this.#deleteSpent(reader.progress)
+    }
+    this.#reader = reader
+    return { copied: reader.progress.nextSeq - from, more }
+  }
+
+  async #open(): Promise<Reader | undefined> {
+    const { progress, etag, isForeign } = await this.known()
+    if (isForeign) return undefined
+    await this.#deleteSpent(progress)
+    const { position } = progress
+    const feed = this.#account.container.items.getChangeFeedIterator({
+      maxItemCount: PAGE_DOCUMENTS,
+      changeFeedStartFrom: position === null ? this.#start.Beginning() : this.#start.Continuation(position),
+    })
+    return { progress, etag, feed, savedAtMs: this.#account.nowMs(), hasMoved: false }
+  }
+
+  async #next({ feed }: Reader): ReturnType<CosmosFeed['readNext']> {
+    try {
+      return await this.#account.ask(() => feed.readNext())
+    } catch (error) {
+      // The client caches its request for the container's ranges even if it failed, and would never read the feed again.
+      const cache: unknown = Reflect.get(this.#account.container.items, 'partitionKeyRangeCache')
+      if (typeof cache === 'object' && cache !== null) Reflect.set(cache, 'collectionRoutingMapByCollectionId', {})
+      throw error
+    }
+  }
+
+  /** @returns false if another process has moved the progress. */
+  async #copy(reader: Reader, documents: readonly Stored<Messages>[], position: string): Promise<boolean> {
+    const { member } = await this.#account.layout()
+    const copied = { ...reader.progress.copied }
+    const lanes = new Set(reader.progress.lanes)
+    let { nextSeq } = reader.progress
+    let copies: Write[] = []
+    let bytes = 0
+    const save = async (end?: Pick<FeedProgress, 'position' | 'spent'>): Promise<boolean> => {
+      const progress = { ...reader.progress, nextSeq, lanes: [...lanes], copied: { ...copied }, spent: [], ...end }
+      const etags = await this.#own.swap([this.#own.put('feed', 'feed', { progress }, reader.etag), ...copies])
+      if (typeof etags === 'number') return false
+      Object.assign(reader, { progress, etag: etags[0], savedAtMs: this.#account.nowMs(), hasMoved: false })
+      copies = []
+      bytes = 0
+      return true
+    }
+    for (const { id, effectivelyOnce } of documents) {
+      const { rows = [], createdAtMs = 0 } = readable(effectivelyOnce) ?? {}
+      for (const row of rows.slice(copied[id] ?? 0)) {
+        const copy = this.#copyOf(row, nextSeq, createdAtMs)
+        const size = bytesIn(copy)
+        const isFull = copies.length === WRITES_MAX - 1 || (copies.length > 0 && bytes + size > COPIES_BYTES_MAX)
+        if (isFull && !(await save())) return false
+        copies.push(copy)
+        bytes += size
+        nextSeq += 1
+        lanes.add(row.lane)
+        copied[id] = (copied[id] ?? 0) + 1
+      }
+    }
+    if (bytes > COPIES_BYTES_MAX && !(await save())) return false
+    for (const { id } of documents) delete copied[id]
+    return await save({ position, spent: documents.map((one) => [one.id, String(one[member])]) })
+  }
+
+  #copyOf(row: OutboxRow, seq: number, createdAtMs: number): Write {
+    const { lane, id, topic, orderingKey, payload, encoding, contentType, headers } = row
+    const entry: Entry = {
+      lane,
+      seq,
+      id,
+      topic,
+      orderingKey,
+      createdAtMs,
+      state: 'pending',
+      sinceMs: createdAtMs,
+      attempts: 0,
+    }
+    return this.#own.put(messageId(seq), 'message', { entry, content: { payload, encoding, contentType, headers } })
+  }
+
+  async #deleteSpent({ spent }: FeedProgress): Promise<void> {
+    await inGroups(spent, ([id, partition]) =>
+      new Partition(this.#account, this.#account.container, partition).swap([{ operationType: 'Delete', id }]),
+    )
+  }
+}
