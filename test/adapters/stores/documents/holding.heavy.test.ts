@@ -74,7 +74,7 @@ function sceneOf() {
     waiting: async () => (await alive.listWaiting({ consumer, limit: 10 })).map(({ id }) => id),
     entries: () => alive.listQuarantine({ consumer, limit: 10 }),
     audited: () => db.collection(AUDIT.name).countDocuments({ subject: `${consumer}/${head.id}` }),
-    async quarantined() {
+    quarantined: async () => {
       await alive.quarantine([quarantineOf(head, { delivery: row(head).delivery })])
       return single(await alive.listQuarantine({ consumer, limit: 10 })).id
     },

@@ -56,6 +56,8 @@ withMongo(
     const first = createOnce({ store: mongodb(db), quiet: true })
     await mongodb(db).check()
     await replicate('alwaysOn')
+    // After a failed assertion the consumers could not stop without a majority.
+    onTestFinished(async () => void (await replicate('off')))
 
     // The first deliveries commit on the primary alone, and never come again.
     const gone = new AbortController()
