@@ -33,9 +33,7 @@ withMongo(
         const client = new MongoClient(url, { monitorCommands: true })
         onTestFinished(() => client.close())
         const commands: string[] = []
-        client.on('commandStarted', ({ commandName, command }) =>
-          commands.push(`${commandName} ${command['readConcern']?.level}`),
-        )
+        client.on('commandStarted', ({ commandName }) => commands.push(commandName))
         const run = await consume(createOnce({ store: mongodb(client.db()), quiet: true }), {
           name,
           ...options,
@@ -80,7 +78,7 @@ withMongo(
       return name === 'batch' ? run.deliver({ id: 'm1' }, { id: 'm2' }) : run.deliver({ id: 'm1' })
     })
     const hasJudged = ({ commands, run }: (typeof consumers)[number]) =>
-      run.events.length > 0 || commands.some((one) => /^(commitTransaction|handler|find linearizable)/.test(one))
+      run.events.length > 0 || commands.some((one) => /^(commitTransaction|abortTransaction|handler)/.test(one))
     await eventually('each consumer has met the first commit', () => consumers.every(hasJudged))
     expect(consumers.flatMap(({ run }) => run.names())).not.toContain('duplicate')
     await primary.kill()
