@@ -23,39 +23,43 @@ const PROBE_MS = 2_000
 const TOUCH = { $inc: { probe: 1 } }
 
 /** @param key - The `_id`, which is text, and the shard key. The document may be an uncommitted insert. */
-export function isLocked(database: MongoDatabase, declaration: CollectionDeclaration, key: Document): Promise<boolean> {
-  return conflicts(database, declaration, { updateOne: { filter: key, update: TOUCH, upsert: true } }, key)
+export async function isLocked(
+  database: MongoDatabase,
+  declaration: CollectionDeclaration,
+  key: Document,
+): Promise<boolean> {
+  const touch = { updateOne: { filter: key, update: TOUCH, upsert: true } }
+  return (await probe(database, declaration, touch, key)) !== 'free'
 }
 
-/** The locked ones of these stored operations, found by halving. */
+/** The locked ones of these stored operations, found by halving. A slow probe is not halved, which would flood a slow server. */
 export async function lockedAmong(database: MongoDatabase, ids: readonly string[]): Promise<readonly string[]> {
   const touch = { updateMany: { filter: { _id: { $in: ids } }, update: TOUCH } }
-  if (ids.length === 0 || !(await conflicts(database, JOBS, touch, { _id: ids[0] }))) return []
+  if (ids.length === 0 || (await probe(database, JOBS, touch, { _id: ids[0] })) !== 'locked') return []
   if (ids.length === 1) return ids
   const halves = [ids.slice(0, ids.length >> 1), ids.slice(ids.length >> 1)]
   return (await Promise.all(halves.map((half) => lockedAmong(database, half)))).flat()
 }
 
-function conflicts(
+function probe(
   database: MongoDatabase,
   declaration: CollectionDeclaration,
   touch: Document,
   key: Document,
-): Promise<boolean> {
+): Promise<'free' | 'locked' | 'slow'> {
   const invalid = { updateOne: { filter: key, update: { $inc: { _id: 1 } }, upsert: true } }
   return database.run('looking for an open transaction', async () => {
-    const probe = new Session(database.db, database.answerTimeoutMs)
+    const own = new Session(database.db, database.answerTimeoutMs)
     try {
-      await database
-        .collection(declaration)
-        .bulkWrite([touch, invalid], { session: probe.session, maxTimeMS: PROBE_MS })
-      return false
+      await database.collection(declaration).bulkWrite([touch, invalid], { session: own.session, maxTimeMS: PROBE_MS })
+      return 'free'
     } catch (error) {
-      if (classify(error) === 'conflict' || codeOf(error) === TIME_EXPIRED) return true
-      if (codeOf(error) === TYPE_MISMATCH) return false
+      if (classify(error) === 'conflict') return 'locked'
+      if (codeOf(error) === TIME_EXPIRED) return 'slow'
+      if (codeOf(error) === TYPE_MISMATCH) return 'free'
       throw error
     } finally {
-      await probe.end()
+      await own.end()
     }
   })
 }

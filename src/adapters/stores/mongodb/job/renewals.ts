@@ -17,6 +17,7 @@ type Renewal = { readonly lease: Lease; readonly leaseMs: number }
 const PER_COMMAND = 100
 /** A command waits for a lock at most this part of its shortest lease. */
 const WAIT_SHARE = 10
+const ROUNDING_MS = 2
 const DOING = 'renewing leases'
 
 export async function renew(database: MongoDatabase, renewals: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
@@ -27,32 +28,36 @@ export async function renew(database: MongoDatabase, renewals: readonly Renewal[
 }
 
 async function renewGroup(database: MongoDatabase, group: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
+  const startedMs = performance.now()
+  const answers = new Map<Renewal, RenewAnswer>()
   let maxTimeMS = Math.ceil(Math.min(LOCK_WAIT_MS, ...group.map(({ leaseMs }) => leaseMs / WAIT_SHARE)))
-  let sent = group
-  while (sent.length > 0) {
-    const writes = sent.map(({ lease, leaseMs }) => ({
+  for (let open = group; open.length > 0; maxTimeMS *= WAIT_GROWTH) {
+    const writes = open.map(({ lease, leaseMs }) => ({
       updateOne: { filter: { _id: lease.id, ...ownedBy(lease) }, update: [{ $set: leasedFor(leaseMs) }] },
     }))
     const options = { ordered: false, maxTimeMS }
     const updated = await database
       .run(DOING, () => database.collection(JOBS).bulkWrite(writes, options))
       .catch(unlessExpired)
-    if (updated !== undefined) {
-      const answers =
-        updated.matchedCount === sent.length ? sent.map(() => 'renewed' as const) : await told(database, sent)
-      return group.map((renewal) => answers[sent.indexOf(renewal)] ?? 'locked')
+    // The command only counts its writes, so a read finds out which they were.
+    const leftMsOf = updated?.matchedCount === open.length ? undefined : await readLeases(database, open)
+    const passedMs = performance.now() - startedMs + ROUNDING_MS
+    for (const renewal of open) {
+      const leftMs = leftMsOf?.(renewal.lease) ?? renewal.leaseMs
+      if (leftMs <= 0) answers.set(renewal, 'lost')
+      else if (leftMs >= renewal.leaseMs - passedMs) answers.set(renewal, 'renewed')
     }
-    if (maxTimeMS >= database.answerTimeoutMs) break
-    const locked = await lockedAmong(database, [...new Set(sent.map(({ lease }) => lease.id))])
-    sent = sent.filter(({ lease }) => !locked.includes(lease.id))
-    maxTimeMS *= WAIT_GROWTH
+    if (updated !== undefined || maxTimeMS >= database.answerTimeoutMs) break
+    open = open.filter((renewal) => !answers.has(renewal))
+    const locked = await lockedAmong(database, [...new Set(open.map(({ lease }) => lease.id))])
+    open = open.filter(({ lease }) => !locked.includes(lease.id))
   }
-  return group.map(() => 'locked')
+  return group.map((renewal) => answers.get(renewal) ?? 'locked')
 }
 
-/** The command only counts its writes, so a read finds the lost leases. */
-async function told(database: MongoDatabase, sent: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
-  const filter = { _id: { $in: sent.map(({ lease }) => lease.id) }, state: 'processing' }
+/** Returns the milliseconds that a lease has left; 0 if it is another owner's. */
+async function readLeases(database: MongoDatabase, renewals: readonly Renewal[]): Promise<(lease: Lease) => number> {
+  const filter = { _id: { $in: renewals.map(({ lease }) => lease.id) }, state: 'processing' }
   const projection = { token: 1, fence: '$job.fence', leftMs: msUntil('$job.leaseUntil') }
   const found = await database.run(DOING, () =>
     database
@@ -60,13 +65,6 @@ async function told(database: MongoDatabase, sent: readonly Renewal[]): Promise<
       .find<{ _id: string; token: string; fence: number; leftMs: number | null }>(filter, { projection })
       .toArray(),
   )
-  return sent.map(({ lease, leaseMs }) => {
-    const own = found.find(
-      ({ _id, token, fence }) => _id === lease.id && token === lease.token && fence === Number(lease.fence),
-    )
-    const leftMs = own?.leftMs ?? 0
-    if (leftMs <= 0) return 'lost'
-    // The clock of another mongos may have found the lease over.
-    return leftMs > leaseMs / 2 ? 'renewed' : 'locked'
-  })
+  return ({ id, token, fence }) =>
+    found.find((one) => one._id === id && one.token === token && one.fence === Number(fence))?.leftMs ?? 0
 }
