@@ -6,6 +6,7 @@ import { type RedisService, startRedis } from '../../tools/services/redis.ts'
 import { createDatabase } from '../support/database.ts'
 import { needsBroker, type Program, programs, runExample } from '../support/example.ts'
 import { sharedKafka } from '../support/kafka.ts'
+import { openDatabase, sharedMongo } from '../support/mongodb.ts'
 import { amqpUrl } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
 
@@ -42,8 +43,16 @@ async function printsOutput({ file, output }: Program): Promise<void> {
 const CLAIM = '$file prints the output in its last comment'
 // These share their brokers, so they run one by one.
 test.skipIf(!brokers).for(programs().filter(({ code }) => needsBroker(code)))(CLAIM, printsOutput)
+test.skipIf(sharedMongo === undefined).for(programs().filter(({ code }) => code.includes('MONGODB_URL')))(
+  CLAIM,
+  async ({ file, output }, { onTestFinished }) => {
+    const { url, close } = await openDatabase(sharedMongo)
+    onTestFinished(close)
+    expect(await runExample(file, { MONGODB_URL: url, PORT: String(await freePort()) })).toBe(output)
+  },
+)
 // The tests of SQS run its program, on their server.
-test.concurrent.for(programs().filter(({ code }) => !needsBroker(code) && !code.includes('SQS_ENDPOINT')))(
+test.concurrent.for(programs().filter(({ code }) => !needsBroker(code) && !/SQS_ENDPOINT|MONGODB_URL/.test(code)))(
   CLAIM,
   printsOutput,
 )
