@@ -51,8 +51,8 @@ describe.skipIf(installedServer('mongodb') === undefined)('faults of MongoDB', (
   })
 
   test.each([
-    ['the gate', 'findAndModify', 1],
-    ['a write of the work', 'insert', 2],
+    ['the gate', 'setOnInsert', 1],
+    ['a write of the work', 'documents', 2],
     ['the record', 'outcomeVersion', 2],
     ['the commit', 'commitTransaction', 1],
   ])('if the answer to %s is lost, the call still writes once and frees its key', async (_, bytes, runs) => {

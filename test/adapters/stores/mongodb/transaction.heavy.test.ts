@@ -200,7 +200,7 @@ describe.skipIf(sharedMongo === undefined)('records', () => {
     const work = async ({ tx }: { tx: ShopTx }) => (await tx.collection('stock').findOne())?.['sku']
     await once.transaction(ORDER, work)
     expect(sent.splice(0)).toEqual([
-      ['findAndModify', 'snapshot', undefined],
+      ['update', 'snapshot', undefined],
       ['find', undefined, undefined],
       ['update', undefined, undefined],
       ['commitTransaction', undefined, 'majority'],

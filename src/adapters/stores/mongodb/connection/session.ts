@@ -19,6 +19,7 @@ export class Session {
   readonly session: MongoSession
   readonly #own: MongoSession
   readonly #boundMs: number
+  #isCommitted = false
   #state: 'open' | 'restarting' | 'over' = 'open'
 
   constructor(db: DriverDb, boundMs: number) {
@@ -40,7 +41,8 @@ export class Session {
     for (let sends = 1; ; sends += 1) {
       try {
         const answer = await bounded(this.#own.commitTransaction(), deadlineMs - performance.now())
-        return answer.kind === 'done' ? 'committed' : 'unresolved'
+        this.#isCommitted = answer.kind === 'done'
+        return this.#isCommitted ? 'committed' : 'unresolved'
       } catch (error) {
         const isLoss = classify(error) === 'connection'
         // The server gives this label to a commit only if a majority agrees that the transaction is gone.
@@ -74,6 +76,8 @@ export class Session {
   async end(first?: Promise<unknown>): Promise<boolean> {
     this.#state = 'over'
     const end = () => this.#own.endSession().catch(() => {})
+    // After a commit the driver sends nothing, so no time limit is needed.
+    if (this.#isCommitted) return await end().then(() => true)
     return (await bounded(first?.then(end, end) ?? end(), this.#boundMs)).kind === 'done'
   }
 

@@ -29,7 +29,7 @@ import type { MongoSession, MongoTx } from '../driver.ts'
 import { inCallersTransaction, sessionOf } from '../transaction/callers.ts'
 import { handleBehind } from '../transaction/handle.ts'
 import { type MongoGuard, MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
-import { finishedFields, type LeasedParts, OPERATIONS } from './documents.ts'
+import { finishedFields, type LeasedParts, OPERATION_FORMAT, OPERATIONS } from './documents.ts'
 import { lookup } from './lookup.ts'
 import { overdueMs, purge } from './purge.ts'
 import { claimFields, takeKey } from './take-key.ts'
@@ -152,7 +152,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
       doing: DOING,
       busy: 'busy',
       mayAskAgain: true,
-      ask: (session) => this.#claim(session, attempt),
+      ask: (session) => this.#claimLikelyNew(session, attempt),
       record: async (session, record) =>
         record === undefined || (await this.#fill(session, record)) ? undefined : 'exists',
     }
@@ -177,6 +177,17 @@ export class MongoOperations implements OperationPart<MongoTx> {
     }
   }
 
+  async #claimLikelyNew(session: MongoSession, attempt: Attempt): Promise<OperationVerdict> {
+    const { id, token } = attempt
+    // Most keys are new, and this costs the server much less than the pipeline that judges an existing document. A plain
+    // insert would end the transaction if there is one.
+    const $setOnInsert = { format: OPERATION_FORMAT, token }
+    const records = this.#database.collection(OPERATIONS)
+    const { upsertedCount } = await records.updateOne({ _id: id }, { $setOnInsert }, { session, upsert: true })
+    return upsertedCount === 1 ? 'claimed' : await this.#claim(session, attempt)
+  }
+
+  /** A caller may commit this claim without an outcome, so it is due for the purge. */
   async #claim(session: MongoSession, { id, token }: Attempt): Promise<OperationVerdict> {
     const taken = await takeKey(this.#database, this.#leased, session, id, claimFields(token))
     return taken === 'taken' ? 'claimed' : 'recorded'
