@@ -46,9 +46,9 @@ test.skipIf(!brokers).for(programs().filter(({ code }) => needsBroker(code)))(CL
 test.skipIf(sharedMongo === undefined).for(programs().filter(({ code }) => code.includes('MONGODB_URL')))(
   CLAIM,
   async ({ file, output }, { onTestFinished }) => {
-    const { url, close } = await openDatabase(sharedMongo)
-    onTestFinished(close)
-    expect(await runExample(file, { MONGODB_URL: url, PORT: String(await freePort()) })).toBe(output)
+    const database = await openDatabase(sharedMongo)
+    onTestFinished(() => database.close())
+    expect(await runExample(file, { MONGODB_URL: database.url, PORT: String(await freePort()) })).toBe(output)
   },
 )
 // The tests of SQS run its program, on their server.

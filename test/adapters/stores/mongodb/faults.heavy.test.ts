@@ -16,7 +16,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('faults of MongoDB', (
   })
   afterAll(() => server.stop())
 
-  function counted(): { runs: number; work(context: { tx: ShopTx }): Promise<string> } {
+  function counted(): { runs: number; work: (context: { tx: ShopTx }) => Promise<string> } {
     const counter = {
       runs: 0,
       work(context: { tx: ShopTx }) {

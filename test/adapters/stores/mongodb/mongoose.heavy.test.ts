@@ -37,7 +37,7 @@ async function application() {
   const app = express()
   const server = app.listen(0, '127.0.0.1')
   await eventOf(server, 'listening')
-  onTestFinished(() => void server.close().closeAllConnections())
+  onTestFinished(() => server.close().closeAllConnections())
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   function route(handler: RequestHandler) {
     const path = `/${randomUUID()}`

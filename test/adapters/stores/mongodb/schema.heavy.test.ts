@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/documents.ts'
-import { MIGRATION } from '../../../../src/adapters/stores/mongodb/schema/check.ts'
+import { MIGRATION, type MigrationDocument } from '../../../../src/adapters/stores/mongodb/schema/check.ts'
 import { freshDatabase, openDatabase, sharedMongo, sharedShards, type TestDatabase } from '../../../support/mongodb.ts'
 import { ORDER, onceOn, placeOrder } from '../../../support/scenes/mongodb-shop.ts'
 import { startMongo } from '../../../support/services/mongodb.ts'
@@ -69,9 +69,7 @@ describe.skipIf(sharedMongo === undefined)('migrate and check on MongoDB', () =>
     const server = await startMongo('standalone')
     onTestFinished(() => server.stop())
     const { db } = await emptyDatabase(server.url)
-    await db
-      .collection<{ _id: string }>(MIGRATION.name)
-      .insertOne({ _id: 'schema', ...{ version: 1, compatibleFrom: 1 } })
+    await db.collection<MigrationDocument>(MIGRATION.name).insertOne({ _id: 'schema', version: 1, compatibleFrom: 1 })
     const once = onceOn(db)
     for (const call of [() => once.check(), () => once.migrate(), () => once.transaction(ORDER, placeOrder)]) {
       await expect(call()).rejects.toThrow(/standalone server.*--replSet/)

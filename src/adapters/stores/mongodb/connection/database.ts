@@ -76,7 +76,7 @@ export class MongoDatabase {
       collection = this.db.collection(name, { ...OWN_OPTIONS, writeConcern })
       this.#collections.set(name, collection)
     }
-    return collection as Collection<T>
+    return collection
   }
 
   /** Undefined once the deployment has passed its check. */

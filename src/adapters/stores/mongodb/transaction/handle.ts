@@ -48,7 +48,7 @@ export class Handle {
   /** Commands in a lent session do not wait for the first call, and cannot be repeated. */
   #hasLentSent = false
   /** The conflict after which the transaction is being started again. */
-  #restartsAfter: unknown
+  #restartsAfter: Error | undefined
   /** The failure is known only by its kind, until the error itself is seen. */
   #isFailureVague = false
 
@@ -137,7 +137,7 @@ export class Handle {
     const settled = this.awaitAtEnd(calling)
     if (isFirst) this.#first = settled
     // A promise of its own, so that Node.js still reports a rejection that the work ignores.
-    return calling.then()
+    return calling.then((result) => result)
   }
 
   /** The commit or rollback waits for this, so a call that the work has not awaited is still a part of it. */
@@ -192,7 +192,7 @@ export class Handle {
 
   async #restart(error: unknown): Promise<boolean> {
     if (classify(error) !== 'conflict' || this.#hasLentSent || !this.isOpen) return false
-    this.#restartsAfter = error
+    this.#restartsAfter = error as Error
     const hasRestarted = await this.#transaction.restart()
     this.#restartsAfter = undefined
     return hasRestarted && this.failure === undefined
