@@ -95,13 +95,20 @@ export default {
       comment: 'each adapter can be read, tested and removed alone',
       from: {
         path: '^src/adapters/(stores|brokers|frameworks|runners)/([^/]+)/',
-        // It reads a message with its broker's own code, so that the message gets the same mark as in a consumer.
-        pathNot: '^src/adapters/frameworks/nestjs/microservice\\.ts$',
+        // The first reads a message with its broker's own code, so that the message gets the same mark as in a consumer.
+        pathNot: ['^src/adapters/frameworks/nestjs/microservice\\.ts$', '^src/adapters/stores/postgres-js/'],
       },
       to: {
         path: '^src/adapters/(stores|brokers|frameworks|runners)/',
-        pathNot: '^src/adapters/$1/($2|delivery|kit)/',
+        pathNot: '^src/adapters/$1/($2|delivery|documents|kit)/',
       },
+    },
+    {
+      name: 'postgres-js-builds-only-on-postgres',
+      severity: 'error',
+      comment: 'it is a second driver of that store',
+      from: { path: '^src/adapters/stores/postgres-js/' },
+      to: { path: '^src/adapters/', pathNot: '^src/adapters/stores/postgres(-js)?/' },
     },
     {
       name: 'no-vendor',
