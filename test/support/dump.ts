@@ -1,4 +1,5 @@
 /** Searches every column of every table of a database for a text, in each form in which a column could hold it. */
+import type { Db } from 'mongodb'
 import type pg from 'pg'
 import type { MemoryStore } from '../../tools/memory/store/index.ts'
 
@@ -45,6 +46,27 @@ export async function cellsWith(db: Pick<pg.Pool, 'query'>, text: string): Promi
     [formsOf(text).map((form) => `%${form}%`)],
   )
   return rows
+}
+
+/** The same for MongoDB: each member of each document of our collections. */
+export async function mongoCellsWith(db: Db, text: string): Promise<Cell[]> {
+  const forms = formsOf(text)
+  const names = (await db.listCollections({}, { nameOnly: true }).toArray()).map(({ name }) => name).sort()
+  const cells = await Promise.all(
+    names.map(async (name) => {
+      const documents = await db
+        .collection(name)
+        .find({}, { promoteBuffers: true, sort: { _id: 1 } })
+        .toArray()
+      return documents.flatMap((document) =>
+        Object.keys(document).map((member) => ({
+          column: `${name.replace('effectively_once.', '')}.${member}`,
+          value: JSON.stringify({ [member]: document[member] }, readable),
+        })),
+      )
+    }),
+  )
+  return cells.flat().filter(({ value }) => forms.some((form) => value.includes(form)))
 }
 
 /** The same for the memory store, which shows its rows only through its contracts. */

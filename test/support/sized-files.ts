@@ -10,9 +10,11 @@ export const MIXING: readonly string[] = [
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
 export const SIZED: readonly string[] = [
   'adapters/stores/postgres/guarded/random',
+  'domain/admin/acts',
   'domain/inbox/random',
   'domain/relay/relay-plan',
   'domain/schedule/schedule',
+  'domain/standstill/list-states',
   'http/fuzz',
   ...['inbox', 'job', 'operation', 'own-store', 'progress', 'retention'].map((name) => `tools/conformance/${name}`),
   'tools/testing/fake-provider',

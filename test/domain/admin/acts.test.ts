@@ -1,4 +1,4 @@
-/** Refusals and undo through `once.admin`, with the same answers on both stores. */
+/** Refusals and undo through `once.admin`, with the same answers on each store. */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { UNDO_MS } from '../../../src/contracts/store/repair.ts'
 import { type ActNotice, createOnce, found, notApplied } from '../../../src/index.ts'
@@ -15,12 +15,28 @@ import {
 import { invalid, LEASE_MS, present, rowOf, withOutbox } from '../../../tools/conformance/store/outbox-setup.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'
 import { postgresHarness } from '../../support/harnesses/postgres.ts'
+import { sized } from '../../support/sized.ts'
 import { ANN, unknownOrder } from './orders.ts'
 
-const HARNESSES: [string, StoreHarness][] = [
-  ['memory', memoryHarness],
-  ['postgres', postgresHarness({})],
-]
+const HARNESSES = await sized(inQuickRun, onMongo)()
+
+async function inQuickRun(): Promise<[string, StoreHarness][]> {
+  return [
+    ['memory', memoryHarness],
+    ['postgres', postgresHarness({})],
+  ]
+}
+
+/** The quick run does not load the driver. */
+async function onMongo(): Promise<[string, StoreHarness][]> {
+  const { sharedMongo, sharedShards } = await import('../../support/mongodb.ts')
+  const { mongoHarness } = await import('../../support/harnesses/mongodb.ts')
+  if (sharedMongo === undefined) return await inQuickRun()
+  return [
+    ['MongoDB', mongoHarness(sharedMongo)],
+    ['MongoDB behind mongos', mongoHarness(sharedShards)],
+  ]
+}
 
 describe.each(HARNESSES)('%s', (_name, harness) => {
   async function open(hasRepairs = true) {

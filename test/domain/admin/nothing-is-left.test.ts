@@ -10,7 +10,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type EraseReference, found, isOnceError, type NotErased, notApplied } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
-import { type Cell, cellsWith, memoryCellsWith } from '../../support/dump.ts'
+import { type Cell, cellsWith, memoryCellsWith, mongoCellsWith } from '../../support/dump.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { ACT, useShop } from '../../support/scenes/encrypted-shop.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
@@ -51,16 +51,43 @@ interface Place {
 const shop = useShop()
 /** The audit cannot be emptied, so each case has markers of its own. */
 let count = 0
-/** Cases in which the search found the marker before the erasure. A few features, such as an expired key, keep nothing. */
-let seen = 0
 
 test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
-  await fc.assert(fc.asyncProperty(cases, check), { numRuns: sized(8, 32, 300) })
-  expect(seen / count, 'the search sees the marker').toBeGreaterThan(0.8)
+  await checkAll(placeOf, sized(8, 32, 300))
 }, 1_200_000)
 
-async function check(drawn: Case): Promise<void> {
-  const place = await placeOf(drawn)
+// The quick run does not load the driver.
+const mongo = sized(false, true) ? await import('../../support/mongodb.ts') : undefined
+
+if (mongo?.sharedMongo !== undefined) {
+  test.for([['a replica set', mongo.sharedMongo, sized(0, 10, 150)]] as const)(
+    'T7: nothing is left in any collection of MongoDB, on %s',
+    { timeout: 1_200_000 },
+    async ([, url, runs]) => {
+      const { db } = await mongo.freshDatabase(url)
+      const { mongodb } = await import('../../../src/adapters/stores/mongodb/index.ts')
+      await checkAll(async () => {
+        for (const name of await mongo.ownCollections(db)) await db.collection(name).deleteMany({})
+        return {
+          store: mongodb(db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>,
+          cellsWith: (marker) => mongoCellsWith(db, marker),
+          advance: (ms) => mongo.advance(db, ms),
+        }
+      }, runs)
+    },
+  )
+}
+
+async function checkAll(open: (drawn: Case) => Promise<Place>, numRuns: number): Promise<void> {
+  // A few features, such as an expired key, keep nothing.
+  let seen = 0
+  const one = async (drawn: Case) => check(drawn, await open(drawn), () => (seen += 1))
+  await fc.assert(fc.asyncProperty(cases, one), { numRuns })
+  expect(seen / numRuns, 'the search sees the marker').toBeGreaterThan(0.8)
+}
+
+/** @param onSeen - Called if the search finds the marker before the erasure. */
+async function check(drawn: Case, place: Place, onSeen: () => void): Promise<void> {
   count += 1
   const cards = { ann: `card-of-ann-${count}-end`, bob: `card-of-bob-${count}-end` }
   const keys = { [cards.ann]: keyOf(1), [cards.bob]: keyOf(2) }
@@ -73,7 +100,7 @@ async function check(drawn: Case): Promise<void> {
   // Otherwise Ann's parts would work on Bob's messages and jobs, with her key.
   await bob.pump()
   const stored = await store(ann, drawn.features, drawn.isEarly)
-  if ((await place.cellsWith(cards.ann)).length > 0) seen += 1
+  if ((await place.cellsWith(cards.ann)).length > 0) onSeen()
 
   const references = referencesTo(ann, stored, drawn)
   let hasExpired = false
@@ -145,7 +172,7 @@ async function erase({ once }: Customer, references: readonly EraseReference[], 
 
 /** Checks that each value of the other customer stays, apart from the former states of redrives that nothing can read any more. */
 async function eraseWithout<T>(other: Customer, place: Place, erasing: () => Promise<T>): Promise<T> {
-  const isRedrive = ({ column, value }: Cell) => column === 'undo.former' && !/"(body|payload|job)"/.test(value)
+  const isRedrive = ({ column, value }: Cell) => column === 'undo.former' && !/"(body|payload|job)":(?!"")/.test(value)
   const cells = async () => (await place.cellsWith(other.data.card)).filter((cell) => !isRedrive(cell))
   const before = await cells()
   const result = await erasing()

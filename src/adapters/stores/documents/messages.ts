@@ -52,14 +52,13 @@ export class HeldMessages {
   /** Undefined if the message is gone. */
   async read<K extends Held>(kind: K, id: string): Promise<(Read<DocumentKinds[K]> & Content) | undefined> {
     const first = await this.#documents.getWhole(kind, id)
-    if (first !== undefined && first.format > HOLDING_FORMAT) {
-      throw new OnceError('SCHEMA_NEWER', `A later release has stored a message, in format ${first.format}`)
-    }
+    if (first !== undefined) refuseNewer(first)
     if (first === undefined || first.pieces === null) return first
     const parts = [first.body]
     for (const pieceId of pieceIds(first)) {
       const piece = await this.#documents.getWhole('piece', pieceId)
       if (piece === undefined) return undefined
+      refuseNewer(piece)
       parts.push(piece.body)
     }
     return { ...first, body: Buffer.concat(parts) }
@@ -88,6 +87,11 @@ export class HeldMessages {
     for (const id of pieceIds({ pieces })) await documents.remove('piece', id)
     return false
   }
+}
+
+function refuseNewer({ format }: Pick<HeldMessage, 'format'>): void {
+  if (format > HOLDING_FORMAT)
+    throw new OnceError('SCHEMA_NEWER', `A later release has stored a message, in format ${format}`)
 }
 
 function pieceIds({ pieces }: Pick<HeldMessage, 'pieces'>): string[] {

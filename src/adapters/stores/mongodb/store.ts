@@ -20,6 +20,7 @@ import type { ProgressStore } from '../../../contracts/store/progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import { ADMIN_COLLECTIONS } from './admin/documents.ts'
 import { mongoReferences, mongoRoutes } from './admin/names.ts'
+import { mongoRepairs } from './admin/repair/store.ts'
 import { MongoDatabase } from './connection/database.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
@@ -75,6 +76,7 @@ export function storeOn(
     database,
     addRows: (session, rows) => insertRows(outbox, session, rows),
   }
+  const inbox = new MongoInbox(host)
   return {
     name: 'mongodb',
     identity,
@@ -83,9 +85,12 @@ export function storeOn(
     jobs: mongoJobs(host),
     references: mongoReferences(database),
     routes: mongoRoutes(database),
-    inbox: new MongoInbox(host),
+    inbox,
     progress: new MongoProgress(database),
     outbox: mongoOutbox(outbox),
+    repairs: mongoRepairs(host, inbox),
+    inspector: async () => (await import('./admin/inspection/inspector.ts')).mongoInspector(database),
+    eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }

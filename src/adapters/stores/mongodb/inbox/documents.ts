@@ -89,6 +89,10 @@ export const QUARANTINE: CollectionDeclaration<Stored<QuarantineDocument>> = {
   ],
 }
 
-export const PIECES: CollectionDeclaration<Stored<PieceDocument>> = { name: `${PREFIX}inbox_piece`, indexes: [] }
+/** By `storedAt` a purge knows a stray piece from one whose document is on its way. */
+export const PIECES: CollectionDeclaration<Stored<PieceDocument> & { readonly storedAt: Date }> = {
+  name: `${PREFIX}inbox_piece`,
+  indexes: [],
+}
 
 export const INBOX_COLLECTIONS: readonly CollectionDeclaration[] = [MARKS, VERSIONS, WAITING, QUARANTINE, PIECES]

@@ -12,7 +12,7 @@ import type { InboxMark, InboxOpenOptions, InboxRun, InboxVerdict } from '../../
 import { sameBytes } from '../../../../shared/bytes.ts'
 import type { Holding } from '../../documents/holding.ts'
 import type { MongoDatabase } from '../connection/database.ts'
-import { refuseTooLarge } from '../connection/errors.ts'
+import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'
 import type { MongoSession } from '../driver.ts'
 import type { MongoGuard } from '../transaction/transaction.ts'
@@ -79,10 +79,12 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
   async ifNewer(session: MongoSession, consumer: string, entity: string, version: bigint): Promise<boolean> {
     const _id = hash('sha256', JSON.stringify([consumer, entity]), 'hex').slice(0, 32)
     const update = { $max: { version }, $setOnInsert: { format: VERSION_FORMAT, consumer, entity } }
-    const changed = await this.#parts.database
+    const projection = { format: 1, isOlder: { $lt: ['$version', version] } }
+    const before = await this.#parts.database
       .collection(VERSIONS)
-      .updateOne({ _id }, update, { session, upsert: true })
-    return changed.modifiedCount + changed.upsertedCount === 1
+      .findOneAndUpdate<{ format: number; isOlder: boolean }>({ _id }, update, { session, upsert: true, projection })
+    if (before !== null) refuseNewerFormat('The version of an entity', before, VERSION_FORMAT)
+    return before?.isOlder ?? true
   }
 
   /** One round trip. After a refusal the transaction commits, which waits until a majority has the mark. */

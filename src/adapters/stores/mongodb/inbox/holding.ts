@@ -14,13 +14,13 @@ import type {
   WaitingDocument,
 } from '../../documents/documents.ts'
 import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../documents/holding-documents.ts'
-import { UNDO, undoDocument } from '../admin/documents.ts'
 import { classify } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseTooLarge, unavailable } from '../connection/errors.ts'
 import type { Collection, Document } from '../driver.ts'
 import { AUDIT, audit } from '../schema/audit.ts'
 import type { CollectionDeclaration } from '../schema/declaration.ts'
+import { UNDO, undoDocument } from '../schema/undo.ts'
 import { type FormerEntry, INSTANTS, MARKS, PIECES, QUARANTINE, type Stored, WAITING } from './documents.ts'
 
 const COLLECTIONS: Readonly<Record<Kind, CollectionDeclaration>> = {
@@ -51,8 +51,9 @@ export class MongoHolding implements HoldingDocuments {
 
   async create<K extends Kind>(kind: K, documents: readonly (DocumentKinds[K] & Content)[]): Promise<number> {
     for (const { body, transport } of documents) refuseTooLarge('A message with its headers', body, transport)
+    const piece = kind === 'piece' && { storedAt: await this.#database.now() }
     try {
-      const stored = documents.map((document) => ({ ...toStored(document), version: randomUUID() }))
+      const stored = documents.map((document) => ({ ...toStored(document), ...piece, version: randomUUID() }))
       await this.#on(kind, 'storing', (collection) => collection.insertMany(stored, { ordered: true }))
       return documents.length
     } catch (error) {

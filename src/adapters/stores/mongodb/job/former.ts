@@ -5,9 +5,9 @@
  */
 
 import type { UndoableAct } from '../../../../contracts/store/repair.ts'
-import { UNDO, undoDocument } from '../admin/documents.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
+import { UNDO, undoDocument } from '../schema/undo.ts'
 import type { FormerJob, StepDocument } from './documents.ts'
 import { isHeld, type ReadJob } from './rows.ts'
 

@@ -24,10 +24,10 @@ import {
   type StepRecord,
 } from '../../../../contracts/store/job.ts'
 import { type EffectRow, provenStepRow, type StepRow } from '../../../../contracts/store/step-row.ts'
-import { UNDO, type UndoDocument } from '../admin/documents.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
+import { UNDO, type UndoDocument } from '../schema/undo.ts'
 import { type FormerJob, type JobFields, STEPS, type StepDocument } from './documents.ts'
 import { dueNow, happened, jobFields } from './fields.ts'
 import { remember, withoutRequest } from './former.ts'

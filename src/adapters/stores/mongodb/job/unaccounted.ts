@@ -6,12 +6,12 @@
 
 import type { Act } from '../../../../contracts/store/act.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
-import { UNDO, undoDocument } from '../admin/documents.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
+import { UNDO, undoDocument } from '../schema/undo.ts'
 import { type FormerCalls, UNACCOUNTED, UNACCOUNTED_FORMAT, type UnaccountedDocument } from './documents.ts'
 import type { Read } from './rows.ts'
 import { inAct } from './transactions.ts'

@@ -74,7 +74,7 @@ export class MongoLanes {
   async acquire(lane: number, owner: string, leaseMs: number): Promise<AcquireResult> {
     const calls = this.#calls
     const doing = `taking outbox lane ${lane}`
-    const cluster = await calls.database.run(doing, () => this.#cluster())
+    const cluster = await calls.database.run(doing, () => this.cluster())
     const take = async (options: CallOptions): Promise<AcquireResult> => {
       const registered = await this.registered(options)
       if (registered.some((one) => one.cluster !== cluster)) return { kind: 'foreign' }
@@ -172,7 +172,7 @@ export class MongoLanes {
   async adopt({ actor, reason }: Act): Promise<void> {
     const calls = this.#calls
     const doing = 'adopting the outbox'
-    const cluster = await calls.database.run(doing, () => this.#cluster())
+    const cluster = await calls.database.run(doing, () => this.cluster())
     await calls.transaction(doing, async (options) => {
       const foreign = (await this.registered(options)).filter((lane) => lane.cluster !== cluster)
       await calls.lanes.updateMany({ cluster: { $ne: cluster } }, { $set: { cluster } }, options)
@@ -192,7 +192,7 @@ export class MongoLanes {
    * mongorestore gives a collection a new UUID. A copy of the files keeps it, and is noticed only in a replica set of another
    * name: the set's own id needs a right that applications do not have.
    */
-  async #cluster(): Promise<string> {
+  async cluster(): Promise<string> {
     const { db } = this.#calls.database
     const options = { readPreference: 'primary', promoteBuffers: false, raw: false }
     const { setName = 'sharded' } = await db.command({ hello: 1 }, options)

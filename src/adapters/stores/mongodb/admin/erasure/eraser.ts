@@ -1,0 +1,59 @@
+/**
+ * The eraser on MongoDB. Loaded at its first use.
+ *
+ * @module
+ */
+
+import type { Eraser } from '../../../../../contracts/store/eraser.ts'
+import type { MongoDatabase } from '../../connection/database.ts'
+import { refuseNewerFormat } from '../../connection/errors.ts'
+import { LATEST, LATEST_FORMAT } from '../../job/documents.ts'
+import { PROGRESS, PROGRESS_FORMAT } from '../../progress/documents.ts'
+import { audit } from '../../schema/audit.ts'
+import { removeStrayPieces } from '../stray-pieces.ts'
+import { forgetActs } from './acts.ts'
+import { MessageEraser } from './messages.ts'
+import { eraseOperations, searchOperations } from './operations.ts'
+import { pageById, SEARCHING } from './pages.ts'
+
+interface Line {
+  readonly _id: string
+  readonly scope: string
+  readonly hasPosition: boolean
+}
+
+export function mongoEraser(database: MongoDatabase): Eraser {
+  const messages = new MessageEraser(database)
+  return {
+    operations: (batch, act) => eraseOperations(database, batch, act),
+    messages: (place, page) => messages.read(place, page),
+    eraseMessages: (place, found, act) => messages.erase(place, found, act),
+    search: {
+      operations: (page) => searchOperations(database, page),
+      async newestRun(id) {
+        const latest = await database.run(SEARCHING, () => database.collection(LATEST).findOne({ _id: id }))
+        if (latest !== null) refuseNewerFormat('The newest run of a job', latest, LATEST_FORMAT)
+        return latest?.job
+      },
+      async streams(page) {
+        const $project = { format: 1, scope: 1, hasPosition: { $ne: ['$position', ''] } }
+        const { rows, after } = await pageById<Line>(database, [PROGRESS, PROGRESS_FORMAT], page, [{ $project }])
+        const named = rows.filter(({ scope, hasPosition }) => hasPosition && scope.startsWith(page.scopeStart))
+        return { found: named.map(({ _id: id, scope }) => ({ id, scope })), after }
+      },
+      eraseStream: (id, { actor, reason }) =>
+        database.transaction('erasing a stream', async (session) => {
+          const update = { $set: { position: '' }, $inc: { number: 1 } }
+          const { matchedCount } = await database
+            .collection(PROGRESS)
+            .updateOne({ _id: id, position: { $ne: '' } }, update, { session })
+          if (matchedCount === 1) await audit(database, session, [{ act: 'stream.erase', subject: id, actor, reason }])
+          return matchedCount === 1
+        }),
+      async forgetActs() {
+        await forgetActs(database)
+        await removeStrayPieces(database)
+      },
+    },
+  }
+}

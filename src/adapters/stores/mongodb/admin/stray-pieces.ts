@@ -1,0 +1,27 @@
+/**
+ * Stray pieces: parts of a large message that a crash has left without their document. Nothing shows whose they are.
+ *
+ * @module
+ */
+
+import type { MongoDatabase } from '../connection/database.ts'
+import { PIECES, QUARANTINE, WAITING } from '../inbox/documents.ts'
+
+/** Pieces are written before their document, so a younger one may still get it. */
+const STRAY_AFTER_MS = 3_600_000
+
+export async function removeStrayPieces(database: MongoDatabase): Promise<void> {
+  const doing = 'removing stray pieces of messages'
+  const pieces = database.collection(PIECES)
+  const old = { storedAt: { $lte: new Date((await database.now()).getTime() - STRAY_AFTER_MS) } }
+  const ids = await database.run(doing, () => pieces.distinct<string>('_id', old))
+  if (ids.length === 0) return
+  const ownerOf = (id: string) => id.slice(0, id.lastIndexOf('.'))
+  const owns = { 'pieces.id': { $in: ids.map(ownerOf) } }
+  // An undo moves pieces from a waiting message to a quarantined one, so the two are read in this order.
+  const owned = await database.run(doing, async () => [
+    ...(await database.collection(WAITING).distinct<string>('pieces.id', owns)),
+    ...(await database.collection(QUARANTINE).distinct<string>('pieces.id', owns)),
+  ])
+  await database.run(doing, () => pieces.deleteMany({ _id: { $in: ids.filter((id) => !owned.includes(ownerOf(id))) } }))
+}
