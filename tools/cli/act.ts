@@ -56,9 +56,9 @@ export async function actOnMessages(
 }
 
 async function withNotices<Result>(flags: ActFlags, io: CliIo, perform: Perform<Result>) {
-  const { actor, reason, config, schema } = flags
-  // A suggested command has to reach the same tables.
-  const place = Object.entries({ config, schema })
+  const { actor, reason, config, database, schema } = flags
+  // A suggested command has to reach the same tables. An address may hold a password.
+  const place = Object.entries({ config, database: database && 'URL', schema })
     .map(([name, value]) => (value === undefined ? '' : `--${name} ${shellWord(value)} `))
     .join('')
   const notices = new Map<string | undefined, string>()

@@ -28,22 +28,29 @@ export function findConfig(asked: string | undefined, io: CliIo): string | undef
 
 /** The exports of a configuration file. */
 export interface Config {
-  /** The object from `createOnce()`. */
-  readonly once: Once<unknown>
+  /** The object from `createOnce()`. A file that exports only `relay` leaves the database to an address. */
+  readonly once: Once<unknown> | undefined
   /** Options of `once.relay()` for the command `relay`, at least `broker`. */
   readonly relay?: RelayOptions | undefined
 }
 
 /** Reads a configuration file. */
 export async function loadConfig(path: string): Promise<Config> {
-  const { once, relay } = (await load(path)) as { readonly once?: unknown; readonly relay?: unknown }
-  if (typeof once !== 'object' || once === null || !('migrate' in once) || !('transaction' in once)) {
+  const exported = (await load(path)) as { readonly once?: unknown; readonly relay?: unknown }
+  const { once, relay } = exported
+  // A `once` under another name may have keys and a schema, so an address must not take its place.
+  const needsOnce = relay === undefined || once !== undefined || Object.values(exported).some(isOnce)
+  if (needsOnce && !isOnce(once)) {
     throw new UsageError(`${path} must export the object that createOnce() returns as \`once\``)
   }
   if (relay !== undefined && (typeof relay !== 'object' || relay === null || !('broker' in relay))) {
     throw new UsageError(`${path}: the export \`relay\` must be the options of once.relay(), for example { broker }`)
   }
-  return { once: once as Once<unknown>, relay: relay as RelayOptions | undefined }
+  return { once: once as Once<unknown> | undefined, relay: relay as RelayOptions | undefined }
+}
+
+function isOnce(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && 'migrate' in value && 'transaction' in value
 }
 
 async function load(path: string): Promise<unknown> {

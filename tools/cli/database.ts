@@ -1,6 +1,6 @@
 /**
- * Database: the one that DATABASE_URL names, through the `pg` or postgres.js that the user's project has. `pglite:./data` names the embedded
- * database of a folder.
+ * Database: the one that `--database` or DATABASE_URL names, through the driver that the user's project has. `pglite:./data` names
+ * the embedded database of a folder.
  *
  * @module
  */
@@ -13,8 +13,15 @@ import { SILENT_SERVER } from '../../src/adapters/stores/postgres/connection/dia
 import type { PgPool } from '../../src/adapters/stores/postgres/connection/handle.ts'
 import { looksLikeUrl, serverAt, URL_FORM } from '../../src/adapters/stores/postgres/connection/place.ts'
 import type { PostgresJsSql } from '../../src/adapters/stores/postgres-js/index.ts'
+import type { Store } from '../../src/contracts/store/store.ts'
 import { WARN_AFTER_MS, Watch } from '../../src/domain/transaction/watch.ts'
 import { type CliIo, UsageError } from './io.ts'
+import { isMongoAddress, lackedByMongo, MONGODB_FORM, withMongo } from './mongodb.ts'
+
+interface DatabaseFlags {
+  readonly database?: string
+  readonly schema?: string
+}
 
 interface EndingPool extends PgPool {
   end(): Promise<void>
@@ -34,29 +41,44 @@ type PostgresJsModule = (url: string, options: object) => PostgresJsSql & { end(
 const CONNECT_MS = 10_000
 const EMBEDDED = 'pglite:'
 
-/** Runs `use` with a pool of one connection, and closes it. */
-export async function withDatabase<T>(io: CliIo, use: (pool: PgPool) => Promise<T>): Promise<T> {
-  const connectionString = io.env['DATABASE_URL']
-  if (connectionString === undefined || connectionString === '') {
+export function addressOf(flags: DatabaseFlags, io: CliIo): string {
+  return flags.database ?? io.env['DATABASE_URL'] ?? ''
+}
+
+/** Runs `use` with a store on a pool of one connection, or on a client of MongoDB, and closes it. */
+export async function withStore<T>(
+  flags: DatabaseFlags,
+  io: CliIo,
+  use: (store: Store<unknown>) => Promise<T>,
+): Promise<T> {
+  const { database, schema } = flags
+  const address = addressOf(flags, io)
+  const source = database === undefined ? 'DATABASE_URL' : '--database'
+  if (address === '') {
     throw new UsageError(
-      `No database: set DATABASE_URL to ${URL_FORM}, or create effectively-once.config.mjs (or .js, .ts) in this folder. The command reads no .env file`,
+      `No database: set ${source} to ${URL_FORM} or ${MONGODB_FORM}, or export \`once\` from effectively-once.config.mjs (or .js, .ts) in this folder. The command reads no .env file`,
     )
   }
-  const pool = connectionString.startsWith(EMBEDDED)
-    ? await embedded(resolve(io.cwd, connectionString.slice(EMBEDDED.length)))
-    : await served(connectionString, io)
+  if (isMongoAddress(address)) {
+    if (schema !== undefined) throw lackedByMongo('--schema', 'The address names the database')
+    return await withMongo(address, source, io, use)
+  }
+  const { postgres } = await import('../../src/adapters/stores/postgres/index.ts')
+  const pool = address.startsWith(EMBEDDED)
+    ? await embedded(resolve(io.cwd, address.slice(EMBEDDED.length)), source)
+    : await served(address, source, io)
   try {
-    return await use(pool)
+    return await use(postgres(pool, { schema }) as Store<unknown>)
   } finally {
     await pool.end()
   }
 }
 
-async function served(connectionString: string, io: CliIo): Promise<EndingPool> {
+async function served(connectionString: string, source: string, io: CliIo): Promise<EndingPool> {
   // The driver would take any other text for a database on the host `base`.
   if (!looksLikeUrl(connectionString)) {
     throw new UsageError(
-      `DATABASE_URL is not a URL. Write it as ${URL_FORM} or ${EMBEDDED}FOLDER, with no quotes in the value`,
+      `${source} is not a URL. Write it as ${URL_FORM}, ${MONGODB_FORM} or ${EMBEDDED}FOLDER, with no quotes in the value`,
     )
   }
   const pg = await driverOf<PgModule>('pg', io.cwd)
@@ -76,9 +98,9 @@ async function served(connectionString: string, io: CliIo): Promise<EndingPool> 
 }
 
 /** A command never creates a database, because the folder name may be a typo. */
-async function embedded(folder: string): Promise<EndingPool> {
+async function embedded(folder: string, source: string): Promise<EndingPool> {
   if (!existsSync(join(folder, 'PG_VERSION')))
-    throw new UsageError(`${folder} has no embedded database in it. Correct the folder in DATABASE_URL`)
+    throw new UsageError(`${folder} has no embedded database in it. Correct the folder in ${source}`)
   const { pglite } = await import('../../src/adapters/stores/pglite/index.ts')
   return pglite(folder, { quiet: true })
 }

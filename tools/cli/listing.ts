@@ -17,8 +17,12 @@ interface View {
   readonly isWhole?: boolean
   /** A list of this length may be cut off. */
   readonly limit?: number
+  readonly isOnMongo?: boolean
 }
 
+const NOT_CHECKED_ON_MONGO =
+  'Not checked: messages at the broker, free disk space, open transactions, and handlers that hang before their first call. ' +
+  'Read the log of your program too.'
 const NOT_CHECKED =
   'Not checked: messages at the broker, free disk space, handlers that hang outside a transaction before their first ' +
   'call, and, without pg_read_all_stats, transactions of other roles. Read the log of your program too.'
@@ -32,7 +36,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
   const { standstills = [], unread = [] } = listed
   const text = paragraphs([
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
-    ...groupTables(standstills).map(tableText),
+    ...groupTables(standstills, view.isOnMongo).map(tableText),
     unread
       .map(({ of, cause }) => `The list is incomplete. Could not inspect the ${of}: ${flattened(cause)}`)
       .join('\n'),
@@ -40,7 +44,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
   if (text !== '') io.out(text)
   else if (view.isWhole === true) {
     io.out('Nothing needs attention.')
-    io.err(NOT_CHECKED)
+    io.err(view.isOnMongo === true ? NOT_CHECKED_ON_MONGO : NOT_CHECKED)
   } else io.out(`Nothing matches. To see everything: ${command('list')}`)
 }
 

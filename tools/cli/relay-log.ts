@@ -14,10 +14,11 @@ import { LIST } from '../../src/shared/command.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import type { CliIo } from './io.ts'
 import { groupTables } from './list/groups.ts'
-import { flattened, paragraphs, tableText } from './table.ts'
+import { COPY_ON_MONGO } from './list/next-steps.ts'
+import { actCommand, flattened, paragraphs, tableText } from './table.ts'
 
 /** Failures that repeat are summed up, as they are in an application. */
-export function relayLog(io: CliIo, broker: Broker): (event: RelayEvent) => void {
+export function relayLog(io: CliIo, broker: Broker, isOnMongo: boolean): (event: RelayEvent) => void {
   const reporter = new Reporter({ onEvent: ({ message }) => io.err(flattened(message)) })
   let step: string | undefined
   return (event) => {
@@ -27,7 +28,9 @@ export function relayLog(io: CliIo, broker: Broker): (event: RelayEvent) => void
       case 'waiting':
       case 'quarantined':
       case 'dropped':
+        return reportUnpublished(reporter, event, broker, RELAY)
       case 'laneForeign':
+        if (isOnMongo) return reporter.trouble(RELAY.copyCode, `${COPY_ON_MONGO}, run ${actCommand('adopt')}`)
         return reportUnpublished(reporter, event, broker, RELAY)
       case 'disconnected':
         step = adviceOf(broker, event.reason)

@@ -21,7 +21,10 @@ export async function run(words: readonly string[], version: string, io: CliIo):
     .version(version)
     .addHelpText('after', EXIT_CODES)
     .exitOverride()
-    .configureOutput({ writeOut: (text) => io.out(text.trimEnd()), writeErr: (text) => io.err(text.trimEnd()) })
+    .configureOutput({
+      writeOut: (text) => io.out(text.trimEnd()),
+      writeErr: (text) => io.err(withoutPasswords(text.trimEnd())),
+    })
   for (const register of Object.values(commands)) register(program, io)
   // Sub-commands do not inherit it from a parent that got it later.
   inherit(program)
@@ -43,8 +46,13 @@ function inherit(parent: Command): void {
   }
 }
 
+/** An error may quote an argument, such as an address after a misspelt flag. The path of `--config` has one slash less. */
+function withoutPasswords(text: string): string {
+  return text.replace(/((?:mongodb(?:\+srv)?|postgres(?:ql)?):\/+[^\s:/]*):(?!PASSWORD@)\S*@/gi, '$1:***@')
+}
+
 function printError(error: unknown, json: boolean, io: CliIo): void {
-  const message = messageOf(error)
+  const message = withoutPasswords(messageOf(error))
   if (isOnceError(error)) {
     const { code, retryable, hint, docs } = error
     if (json) io.out(JSON.stringify({ error: { code, message, retryable, hint, docs } }))

@@ -15,7 +15,9 @@ export function adopt(program: Command, io: CliIo): void {
     .option('--environment <name>', 'give the database to this environment')
     .action(async (flags: ActFlags & { readonly environment?: string }) => {
       const { actor, reason, environment } = flags
-      const adoption = await withOnce(flags, io, (once) => once.admin.adopt({ actor, reason, environment }))
+      const adoption = await withOnce(flags, io, (once) => once.admin.adopt({ actor, reason, environment }), {
+        needsPostgres: environment === undefined ? undefined : 'adopt --environment',
+      })
       const { answer, lifted, renumbered } = adoption
       io.out(flags.json === true ? JSON.stringify(adoption) : answer)
       if (lifted.length > 0) io.err(`Lifted the sequences of ${lifted.join(', ')}`)

@@ -11,6 +11,7 @@ import { hasPackage } from '../demo/drivers.ts'
 import { type DemoResult, holds, play, startDemoChild } from '../demo/story.ts'
 import { createShop, demoBroker, openWorld, removeTopology, type WorldSettings } from '../demo/world.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { refuseMongo } from '../mongodb.ts'
 
 interface DemoFlags {
   readonly json?: boolean
@@ -37,6 +38,7 @@ export function demo(program: Command, io: CliIo): void {
 }
 
 async function run(flags: DemoFlags, io: CliIo): Promise<DemoResult> {
+  refuseMongo('demo', io.env['DATABASE_URL'], 'Unset DATABASE_URL, and it starts a private server')
   const say = (line: string) => io.err(line)
   const closing: (() => Promise<unknown>)[] = []
   const suffix = randomBytes(4).toString('hex')

@@ -14,6 +14,7 @@ import { lastLine, outcomeOf, whyEnded } from '../../drill/report/summary.ts'
 import { DrillOutput, type OutputFlags } from '../drill/output.ts'
 import { type ReportFlags, SavedReports } from '../drill/saved-reports.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { refuseMongo } from '../mongodb.ts'
 
 interface DrillFlags extends ReportFlags, OutputFlags {
   readonly quick?: boolean
@@ -107,6 +108,7 @@ function problemOf(result: DrillResult): string | undefined {
 }
 
 function common({ workers, allowHost, throwAway }: DrillFlags, io: CliIo): DrillOptions {
+  refuseMongo('drill', io.env['DATABASE_URL'])
   return { env: io.env, signal: io.signal, workers, allowHosts: allowHost, throwAway }
 }
 

@@ -9,11 +9,12 @@ import type { OnceAdmin } from '../../../src/admin.ts'
 import type { StandstillPlace } from '../../../src/contracts/store/inspector.ts'
 import type { JobRecord } from '../../../src/contracts/store/job.ts'
 import { NO_INSPECTOR, PLACES, type Standstills } from '../../../src/domain/standstill/standstills.ts'
+import type { Once } from '../../../src/once.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { withSameTarget } from '../list/same-target.ts'
 import { type Listed, printList } from '../listing.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
+import { isOnMongo, type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface ListFlags extends OnceFlags {
   readonly only?: StandstillPlace
@@ -39,9 +40,14 @@ export function list(program: Command, io: CliIo): void {
       const { json = false } = flags
       const isWhole = flags.only === undefined && flags.state === undefined
       const limit = flags.limit ?? (isWhole && !json ? OVERVIEW_ROWS : ROWS)
-      const listed = await withOnce(flags, io, ({ admin }) => read(admin, { ...flags, limit }))
-      printList(listed, json, withSameTarget(io, flags), { isWhole, limit })
-      if (failures(listed).length > 0) throw new ToldError()
+      const print = async (once: Once<unknown>) => {
+        const listed = await read(once.admin, { ...flags, limit })
+        printList(listed, json, withSameTarget(io, flags), { isWhole, limit, isOnMongo: isOnMongo(once) })
+        if (failures(listed).length > 0) throw new ToldError()
+      }
+      await withOnce(flags, io, print, {
+        needsPostgres: flags.only === 'transactions' ? '--only transactions' : undefined,
+      })
     })
 }
 

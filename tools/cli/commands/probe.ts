@@ -10,6 +10,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { type ProbeOptions, probe as probeService, TESTS, type TestName } from '../../probe/probe.ts'
 import { ProbeRefused } from '../../probe/refusal.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { refuseMongo } from '../mongodb.ts'
 import { endText, headText, rowText } from '../probe-report.ts'
 import { flattened, jsonLine } from '../table.ts'
 
@@ -78,6 +79,8 @@ export function probe(program: Command, io: CliIo): void {
 }
 
 async function optionsOf(url: string | undefined, flags: ProbeFlags, io: CliIo): Promise<ProbeOptions> {
+  const databaseUrl = flags.database ?? io.env['DATABASE_URL'] ?? ''
+  refuseMongo('probe', databaseUrl)
   if (url === undefined) throw new UsageError(`The probe needs the URL of a running service, as in: ${EXAMPLE}`)
   if (flags.count === undefined)
     throw new UsageError("The probe needs a query that counts the effects. Add --count 'select count(*) from orders'")
@@ -97,7 +100,7 @@ async function optionsOf(url: string | undefined, flags: ProbeFlags, io: CliIo):
     data: await bodyOf(flags.data, io),
     other: await bodyOf(flags.other, io),
     key: flags.key,
-    databaseUrl: flags.database ?? io.env['DATABASE_URL'] ?? '',
+    databaseUrl,
     counts: flags.count,
     only: flags.only,
     bail: flags.bail,

@@ -8,17 +8,18 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
+import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import type { Relay } from '../../../src/domain/relay/relay.ts'
+import type { Once } from '../../../src/once.ts'
 import { type Bounded, bounded } from '../../../src/shared/waiting.ts'
 import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { leftInOutbox, relayLog } from '../relay-log.ts'
+import { databaseOptions, isOnMongo, type OnceFlags, withOnce } from '../with-once.ts'
 
-interface RelayFlags {
-  readonly config?: string
+interface RelayFlags extends OnceFlags {
   readonly untilDrained?: boolean
   readonly drainMs: number
-  readonly json?: boolean
 }
 
 const DRAIN_MS = 10_000
@@ -26,9 +27,7 @@ const DRAIN_MS = 10_000
 const STOP_MS = 30_000
 
 export function relay(program: Command, io: CliIo): void {
-  program
-    .command('relay')
-    .description('publish committed messages until SIGINT or SIGTERM')
+  databaseOptions(program.command('relay').description('publish committed messages until SIGINT or SIGTERM'))
     .option('--config <file>', 'file that exports `once` and `relay` (default: effectively-once.config.{mjs,js,ts})')
     .option('--until-drained', 'stop when no message is left that can be published now')
     .option('--drain-ms <ms>', 'after a signal, publish pending messages for at most this long', milliseconds, DRAIN_MS)
@@ -46,12 +45,19 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
     throw new UsageError(
       'relay needs a configuration file: create effectively-once.config.mjs (or .js, .ts), or use --config <file>',
     )
-  const { once, relay: options } = await loadConfig(path)
+  const loaded = await loadConfig(path)
+  const options = loaded.relay
   if (options === undefined)
     throw new UsageError(`${path} must export \`relay\`: the options of once.relay(), for example { broker }`)
+  await withOnce(flags, io, (once) => publish(once, options, flags, io), { isLong: true, loaded })
+}
 
+async function publish(once: Once<unknown>, options: RelayOptions, flags: RelayFlags, io: CliIo): Promise<void> {
   await once.check()
-  const print = flags.json === true ? (event: unknown) => io.out(JSON.stringify(event)) : relayLog(io, options.broker)
+  const print =
+    flags.json === true
+      ? (event: unknown) => io.out(JSON.stringify(event))
+      : relayLog(io, options.broker, isOnMongo(once))
   let published = 0
   let stopping = false
   const keyMissing = new AbortController()

@@ -22,7 +22,9 @@ export function resetCopy(program: Command, io: CliIo): void {
     .option('--dry-run', 'count what would be deleted, change nothing')
     .action(async (flags: ResetFlags) => {
       const { actor, reason, environment, dryRun } = flags
-      const reset = await withOnce(flags, io, (once) => once.admin.resetCopy({ actor, reason, environment, dryRun }))
+      const reset = await withOnce(flags, io, (once) => once.admin.resetCopy({ actor, reason, environment, dryRun }), {
+        needsPostgres: 'the command reset-copy',
+      })
       io.out(flags.json === true ? JSON.stringify(reset) : reset.answer)
       if (flags.json !== true) io.err(noticeOf(reset, environment))
       if (reset.answer === 'inUse' || reset.answer === 'busy') throw new ToldError()

@@ -6,7 +6,7 @@
 
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/inspector.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
-import { GROUP_STEPS } from './next-steps.ts'
+import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from './next-steps.ts'
 
 type Columns = Record<string, (group: Standstill) => string | number | undefined>
 /** A state with its own layout is left out of the table of its place. */
@@ -79,12 +79,12 @@ const LAYOUTS: readonly Layout[] = [
 
 export const isEntryGroup = ({ state }: Standstill): boolean => !(state in GROUP_STEPS)
 
-export function groupTables(standstills: readonly Standstill[]): Table[] {
+export function groupTables(standstills: readonly Standstill[], isOnMongo = false): Table[] {
   return LAYOUTS.map(([of, title, columns]) => {
     const groups = standstills.filter(
       (group) => !isEntryGroup(group) && of === (LAYOUTS.some(([own]) => own === group.state) ? group.state : group.of),
     )
-    const next = Object.entries(GROUP_STEPS)
+    const next = Object.entries(isOnMongo ? GROUP_STEPS_ON_MONGO : GROUP_STEPS)
       .filter(([state]) => groups.some((group) => group.state === state))
       .map(([state, [task, ...commands]]): NextStep => [`${state}: ${task}`, ...commands])
     return tableOf(title, columns, groups, next)

@@ -81,6 +81,14 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
   ],
 }
 
+export const COPY_ON_MONGO =
+  'This database was restored or copied. If the original still publishes, run no relay here. If this one replaces it'
+
+export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
+  ...GROUP_STEPS,
+  'other-cluster': [COPY_ON_MONGO, actCommand('adopt')],
+}
+
 export function resolveStep(id = 'ID', effect = 'NAME'): NextStep {
   return [
     'Look up a call without a known result at the provider, then store its result. --not-applied allows a second call, so wait until the first can no longer arrive',
