@@ -48,13 +48,17 @@ export class MongoDueJobs {
     const candidates = await this.#first(filter, { 'job.dueAt': 1 }, limit * CANDIDATES_EACH + 1)
     const due = candidates.filter(({ dueInMs }) => dueInMs <= 0).map(({ _id }) => _id)
     const taken: (DueJob | JobRecord)[] = []
+    let hasProbed = false
     try {
       for (let at = 0; at < due.length && taken.length < limit; ) {
         const ids = due.slice(at, at + limit - taken.length)
         at += ids.length
         await this.#takeAll(ids, kinds, taken)
         // One transaction may hold many jobs, and a probe is faster than a wait for each.
-        if (ids.some((id) => this.#locked.has(id))) await this.#noteLocked(due.slice(at))
+        if (!hasProbed && ids.every((id) => this.#locked.has(id))) {
+          hasProbed = true
+          await this.#noteLocked(due.slice(at))
+        }
       }
     } catch (error) {
       // The claimed jobs would count as crashed.

@@ -9,7 +9,7 @@ import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import { literal } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'
 import { dueIn, finishedWith, happened, jobFields, leasedFor, ownedBy, parked, shortened, unchanged } from './fields.ts'
-import { type JobRecords, LOCK_WAIT_MS, OWNER_WAIT_MS, type Written } from './records.ts'
+import { type JobRecords, type Written } from './records.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
 
 const FENCED: Readonly<Record<Written, FencedAnswer>> = {
@@ -57,7 +57,7 @@ export class MongoLeases {
           ...(fence > 1 && happened('takenOver', null, fence)),
         }
     const doing = 'taking over an operation'
-    const written = await this.#records.update(doing, found._id, unchanged(found), fields, LOCK_WAIT_MS)
+    const written = await this.#records.update(doing, found._id, unchanged(found), fields)
     if (written !== 'written') return written
     return parks ? 'parked' : 'claimed'
   }
@@ -82,6 +82,6 @@ export class MongoLeases {
   }
 
   async #asOwner(doing: string, lease: Lease, fields: Document): Promise<FencedAnswer> {
-    return FENCED[await this.#records.update(doing, lease.id, ownedBy(lease), fields, OWNER_WAIT_MS)]
+    return FENCED[await this.#records.update(doing, lease.id, ownedBy(lease), fields)]
   }
 }

@@ -22,9 +22,8 @@ import type { ReadJob, ReadOperation } from './rows.ts'
 /** `locked`: an open transaction has the document. */
 export type Written = 'written' | 'refused' | 'locked' | 'unresolved'
 
-/** How long a write waits for an open transaction: if its caller has other things to do, and if it is the owner. */
-export const LOCK_WAIT_MS = 250
-export const OWNER_WAIT_MS = 2_000
+/** How long a write waits for an open transaction. A much shorter time makes a busy server answer probes instead of writes. */
+const LOCK_WAIT_MS = 2_000
 
 /** A server that is only slow gets this many times longer at each repeat. */
 export const WAIT_GROWTH = 4
@@ -62,10 +61,10 @@ export class JobRecords {
   }
 
   /**
-   * Changes the document without a transaction, if the filter matches. The server gives up after `waitMs`. That time also covers
-   * the wait for a majority, so a probe distinguishes a lock from a slow server.
+   * Changes the document without a transaction, if the filter matches. The server gives up after `LOCK_WAIT_MS`. That time also
+   * covers the wait for a majority, so a probe distinguishes a lock from a slow server.
    */
-  async update(doing: string, id: string, filter: Document, fields: Document, waitMs: number): Promise<Written> {
+  async update(doing: string, id: string, filter: Document, fields: Document): Promise<Written> {
     const { database } = this
     await database.checked()
     const jobs = database.collection(JOBS)
@@ -76,7 +75,7 @@ export class JobRecords {
     const isApplied = async () =>
       (await database.run(doing, () => jobs.findOne({ _id: id, 'job.revision': revision }, onPrimary))) !== null
     let isRepeat = false
-    for (let maxTimeMS = waitMs; ; maxTimeMS *= WAIT_GROWTH) {
+    for (let maxTimeMS = LOCK_WAIT_MS; ; maxTimeMS *= WAIT_GROWTH) {
       try {
         const updated = await database
           .run(doing, () => jobs.updateOne(once, update, { maxTimeMS }))

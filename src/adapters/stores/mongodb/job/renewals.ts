@@ -10,13 +10,14 @@ import { msUntil } from '../connection/expressions.ts'
 import { JOBS } from './documents.ts'
 import { leasedFor, ownedBy } from './fields.ts'
 import { lockedAmong } from './locks.ts'
-import { LOCK_WAIT_MS, unlessExpired, WAIT_GROWTH } from './records.ts'
+import { unlessExpired, WAIT_GROWTH } from './records.ts'
 
 type Renewal = { readonly lease: Lease; readonly leaseMs: number }
 
 const PER_COMMAND = 100
 /** A command waits for a lock at most this part of its shortest lease. */
 const WAIT_SHARE = 10
+const WAIT_MAX_MS = 1_000
 const ROUNDING_MS = 2
 const DOING = 'renewing leases'
 
@@ -30,7 +31,7 @@ export async function renew(database: MongoDatabase, renewals: readonly Renewal[
 async function renewGroup(database: MongoDatabase, group: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
   const startedMs = performance.now()
   const answers = new Map<Renewal, RenewAnswer>()
-  let maxTimeMS = Math.ceil(Math.min(LOCK_WAIT_MS, ...group.map(({ leaseMs }) => leaseMs / WAIT_SHARE)))
+  let maxTimeMS = Math.ceil(Math.min(WAIT_MAX_MS, ...group.map(({ leaseMs }) => leaseMs / WAIT_SHARE)))
   for (let open = group; open.length > 0; maxTimeMS *= WAIT_GROWTH) {
     const writes = open.map(({ lease, leaseMs }) => ({
       updateOne: { filter: { _id: lease.id, ...ownedBy(lease) }, update: [{ $set: leasedFor(leaseMs) }] },

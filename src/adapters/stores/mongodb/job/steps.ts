@@ -28,7 +28,7 @@ import type { Document, MongoSession, MongoTx } from '../driver.ts'
 import { type MongoGuard, MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { JOBS, STEPS, type StepDocument } from './documents.ts'
 import { ownedBy } from './fields.ts'
-import { type JobRecords, OWNER_WAIT_MS } from './records.ts'
+import { type JobRecords } from './records.ts'
 import { type Read, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
 import { orUnresolved } from './transactions.ts'
 
@@ -117,7 +117,7 @@ export class MongoSteps {
     this.#committed.delete(lease)
     const open = { $setDifference: ['$job.committing', literal(committed)] }
     const fields = { 'job.committing': { $setUnion: [open, literal([stepId])] }, 'job.steppedAt': NOW }
-    const written = await this.#records.update(DOING.commit, lease.id, ownedBy(lease), fields, OWNER_WAIT_MS)
+    const written = await this.#records.update(DOING.commit, lease.id, ownedBy(lease), fields)
     if (written === 'written' || written === 'refused') return written === 'written'
     // The step is rolled back and may run again, as after a conflict inside its transaction.
     throw Object.assign(new Error('The lease could not be checked'), { name: 'MongoServerError', code: 112 })
