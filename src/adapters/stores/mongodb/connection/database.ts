@@ -7,7 +7,6 @@
 import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
 import type { Collection, DriverDb, MongoSession } from '../driver.ts'
-import type { CollectionDeclaration } from '../schema/declaration.ts'
 import { classify, hasLabel } from './classify.ts'
 import { placeOf, toOnceError, unavailable } from './errors.ts'
 import { Session } from './session.ts'
@@ -67,7 +66,7 @@ export class MongoDatabase {
    * Reads from the primary what a majority has, and waits for a majority after a write. In a transaction it reads the
    * snapshot, which a fail-over can undo until the commit. Call it at each use: Mongoose may connect later.
    */
-  collection<T>({ name }: CollectionDeclaration<T>): Collection<T> {
+  collection<T>({ name }: { readonly name: string; readonly document?: T }): Collection<T> {
     if (this.#collectionsOf !== this.db) this.#collections.clear()
     this.#collectionsOf = this.db
     let collection = this.#collections.get(name)
