@@ -34,8 +34,9 @@ export function isHeld({ job, now }: ReadJob): boolean {
 export function jobRecordOf(found: ReadJob): JobRecord {
   const { _id: id, scope, state, token, fingerprint, job, now } = found
   const { kind, version, payload, claims, failures, reason, behind } = job
+  const stored = { id, scope, state, token, fingerprint, kind, version, payload, claims, failures, reason, behind }
   return {
-    ...{ id, scope, state, token, fingerprint, kind, version, payload, claims, failures, reason, behind },
+    ...stored,
     fence: BigInt(job.fence),
     leaseLeftMs: isHeld(found) ? Number(job.leaseUntil) - now.getTime() : null,
     dueInMs: job.dueAt === null ? null : Math.max(0, job.dueAt.getTime() - now.getTime()),
