@@ -51,7 +51,13 @@ describe.skipIf(sharedMongo === undefined).each([
     const order = { reference: randomUUID(), customer: CUSTOMER }
     const bookings = () => db.collection('bookings').countDocuments({ reference: order.reference })
     return {
-      ...{ db, store, once, provider, charge, kind, order, bookings },
+      db,
+      once,
+      provider,
+      charge,
+      kind,
+      order,
+      bookings,
       operation: { scope: 'shop', key: order.reference, payload: order },
       /** Lets the worker run until no operation is in progress, and returns the counts of charges and bookings. */
       worked: async () => {
@@ -107,6 +113,13 @@ describe.skipIf(sharedMongo === undefined).each([
     const owner = spawn(process.execPath, [await programOf('mongodb-job.ts')], { env, stdio: 'inherit' })
     onTestFinished(() => void owner.kill('SIGKILL'))
     expect(await happens(owner, 'exit')).toEqual([null, 'SIGKILL'])
+    // The open transaction would hold up the drop of the database for a minute.
+    onTestFinished(async () => {
+      const admin = db.client.db('admin')
+      const own = { appName: db.databaseName, transaction: { $exists: true } }
+      const open = await admin.aggregate<{ lsid: { id: unknown } }>([{ $currentOp: {} }, { $match: own }]).toArray()
+      for (const { lsid } of open) await admin.command({ killSessions: [{ id: lsid.id }] })
+    })
     await advance(db, 31_000)
     expect(await worked()).toEqual([1, 1])
     expect(await kind.run(operation)).toMatchObject({ replayed: true, value: { customer: CUSTOMER } })
@@ -199,10 +212,9 @@ describe.skipIf(sharedMongo === undefined).each([
       other.schedule('ticks', { ...timing, kind: other.define('tick', { handler: () => {} }) }),
       once.worker({ kinds: [kind] }),
     ]
+    onTestFinished(async () => void (await Promise.all(parts.map((part) => part.stop()))))
     await Promise.all(parts.map((part) => part.start()))
-    await eventually('two ticks have run', () => ticks.length >= 2).finally(() =>
-      Promise.all(parts.map((part) => part.stop())),
-    )
+    await eventually('two ticks have run', () => ticks.length >= 2)
     expect(new Set(ticks).size).toBe(ticks.length)
   })
 })
