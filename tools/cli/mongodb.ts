@@ -6,15 +6,14 @@
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import type { MongoDb } from '../../src/adapters/stores/mongodb/driver.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { bounded } from '../../src/shared/waiting.ts'
 import { messageOf } from '../drill/error-message.ts'
 import { type CliIo, UsageError } from './io.ts'
 
-type Adapter = typeof import('../../src/adapters/stores/mongodb/index.ts')
-
 interface Client {
-  db(): Parameters<Adapter['mongodb']>[0]
+  db(): MongoDb
   close(): Promise<void>
 }
 

@@ -57,9 +57,9 @@ export interface Group {
   readonly first: First
 }
 
-export function firstOf(...cases: readonly (readonly [condition: unknown, value: unknown])[]): Document {
-  // biome-ignore lint/suspicious/noThenProperty: MongoDB's syntax.
-  return { $switch: { branches: cases.map(([condition, then]) => ({ case: condition, then })), default: null } }
+/** The value of the first condition that holds, or null. */
+export function firstOf(...cases: readonly (readonly [condition: unknown, value: unknown])[]): unknown {
+  return cases.reduceRight<unknown>((otherwise, [condition, value]) => ({ $cond: [condition, value, otherwise] }), null)
 }
 
 /** Null and a missing field sort before every date, so a comparison alone would take them for the past. */

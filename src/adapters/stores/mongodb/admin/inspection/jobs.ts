@@ -93,7 +93,7 @@ function withSteps(look: Look): Document[] {
   ]
 }
 
-function stateOf({ still }: Look): Document {
+function stateOf({ still }: Look): unknown {
   const isJob = { $gt: ['$job.kind', null] }
   const hasFailed = { $or: [{ $gt: ['$job.failures', 0] }, { $eq: ['$job.reason', 'SECRET_MISSING'] }] }
   const keepsFailing = {
