@@ -7,10 +7,10 @@ import { serviceBusQueue } from 'effectively-once/service-bus'
 
 const bus = new ServiceBusClient(process.env.SERVICE_BUS ?? '', { retryOptions: { maxRetries: 0 } })
 const client = new CosmosClient({
-  connectionString: process.env.COSMOS,
+  connectionString: process.env.COSMOS ?? '',
   connectionPolicy: { enableEndpointDiscovery: false }, // leave it on with several regions
 })
-const { database } = await client.databases.createIfNotExists({ id: process.env.COSMOS_DATABASE })
+const { database } = await client.databases.createIfNotExists({ id: process.env.DATABASE ?? 'shop' })
 const { container: orders } = await database.containers.createIfNotExists({
   id: 'orders',
   partitionKey: { paths: ['/orderId'], version: 2 },

@@ -16,7 +16,7 @@ test('the example creates an order, compares the hash after each 409, and dead-l
   const env = {
     SERVICE_BUS: namespace.connectionString,
     COSMOS: database.connectionString,
-    COSMOS_DATABASE: database.orders.database.id,
+    DATABASE: database.orders.database.id,
   }
   expect(await runExample('examples/azure/cosmos-orders.ts', env)).toBe('1200 applied\n1200 duplicate\n9900 mismatch')
   expect(await database.documents('order-7')).toMatchObject([{ id: 'order-7', orderId: 'order-7', cents: 1200 }])
