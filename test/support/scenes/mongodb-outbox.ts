@@ -1,28 +1,36 @@
 /** The set-up of tests of MongoDB's outbox: a fresh store, messages in it, and a broker that records what it accepts. */
 import { randomUUID } from 'node:crypto'
-import type { ClientSession, Db } from 'mongodb'
+import type { ClientSession, Collection, Db } from 'mongodb'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import type { Broker, OutgoingMessage, PublishResult } from '../../../src/contracts/broker/contract.ts'
-import type { LaneLease, OutboxRow } from '../../../src/contracts/store/outbox.ts'
+import type { LaneLease, OutboxRow, OutboxStore } from '../../../src/contracts/store/outbox.ts'
 
 /** Longer than any test. */
 export const LEASE_MS = 600_000
 export const BYTES = 32_000_000
 export const SETTLED = { history: false, progress: true }
 
-export function outboxOn(db: Db) {
-  const store = mongodb(db, { answerTimeoutMs: 60_000 })
+export interface OutboxScene {
+  readonly outbox: OutboxStore
+  readonly messages: Collection
+  readonly addIn: (session: ClientSession, rows: readonly OutboxRow[]) => Promise<void>
+  readonly commit: (rows: readonly OutboxRow[]) => Promise<void>
+  readonly own: (lane?: number) => Promise<LaneLease>
+  readonly pendingIds: (lane?: number) => Promise<string[]>
+}
+
+export function outboxOn(db: Db, answerTimeoutMs = 60_000): OutboxScene {
+  const store = mongodb(db, { answerTimeoutMs })
   const { outbox } = store
   const addIn = (session: ClientSession, rows: readonly OutboxRow[]) => store.operations.addIn(session as never, rows)
   return {
-    store,
     outbox,
     messages: db.collection(MESSAGES.name),
     addIn,
     commit: (rows: readonly OutboxRow[]): Promise<void> =>
       db.client.withSession((session) => session.withTransaction(() => addIn(session, rows))),
-    async own(lane = 0): Promise<LaneLease> {
+    own: async (lane = 0): Promise<LaneLease> => {
       const result = await outbox.acquire(lane, randomUUID(), LEASE_MS)
       if (result.kind !== 'acquired') throw new Error(`lane ${lane} is ${result.kind}`)
       return result.lease
@@ -33,7 +41,10 @@ export function outboxOn(db: Db) {
 }
 
 /** @param refuses - Decides for each publish. */
-export function recordingBroker(refuses: (message: OutgoingMessage) => boolean = () => false) {
+export function recordingBroker(refuses: (message: OutgoingMessage) => boolean = () => false): {
+  readonly broker: Broker
+  readonly accepted: OutgoingMessage[]
+} {
   const accepted: OutgoingMessage[] = []
   const publish = (message: OutgoingMessage, settled: (result: PublishResult) => void) => {
     const isRefused = refuses(message)
