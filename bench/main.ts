@@ -33,16 +33,24 @@ const SUITES: Readonly<Record<string, Suite>> = {
   import: importSuite,
 }
 
+/** Loaded on request, so that the other suites run without MongoDB's driver in their process. */
+const MONGODB_SUITES: Readonly<Record<string, Suite>> = {
+  guard: async (options) => (await import('./mongodb/guard.ts')).guardSuite(options),
+  relay: async (options) => (await import('./mongodb/messages.ts')).relaySuite(options),
+  inbox: async (options) => (await import('./mongodb/messages.ts')).inboxSuite(options),
+}
+
 interface Flags {
   readonly json: boolean
   readonly pairs?: number
   readonly only?: string
   readonly messages?: number
   readonly broker?: 'rabbitmq' | 'kafka'
+  readonly store?: 'postgres' | 'mongodb'
   readonly strict: boolean
 }
 
-const program = new Command('bench')
+const program: Command = new Command('bench')
   .description('Measures suites on private, durable services and compares them with their goals.')
   .addArgument(new Argument('<suites...>', 'what to measure').choices(Object.keys(SUITES)))
   .option('--json', 'one line of JSON, last', false)
@@ -50,8 +58,13 @@ const program = new Command('bench')
   .option('--messages <n>', 'fewer messages than the goals are about (relay, inbox, listeners, scale)', atLeast(1_000))
   .option('--only <name>', 'only the result of this name')
   .addOption(new Option('--broker <name>', 'of relay and inbox; default rabbitmq').choices(['rabbitmq', 'kafka']))
+  .addOption(
+    new Option('--store <name>', 'of guard, relay and inbox; default postgres').choices(['postgres', 'mongodb']),
+  )
   .option('--strict', 'exit 1 when a goal is missed', false)
   .action(async (names: string[], flags: Flags) => {
+    const lacking = flags.store === 'mongodb' ? names.filter((name) => !(name in MONGODB_SUITES)) : []
+    if (lacking.length > 0) program.error(`error: --store mongodb has no suite ${lacking.join(', ')}`)
     const reports: SuiteResult[] = []
     for (const name of names) reports.push(await measure(name, flags))
     const report: Report = {
@@ -72,7 +85,7 @@ const program = new Command('bench')
   })
 
 function measure(name: string, flags: Flags): Promise<SuiteResult> {
-  const suite = SUITES[name]
+  const suite = (flags.store === 'mongodb' ? MONGODB_SUITES : SUITES)[name]
   if (suite === undefined) throw new InvalidArgumentError(name)
   console.log(`${name}: ${process.version} on ${cpus().length} CPUs (${cpus()[0]?.model ?? 'unknown'})`)
   return suite({ say: (line) => console.log(line), ...flags })

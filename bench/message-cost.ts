@@ -17,7 +17,7 @@ export class MessageCosts {
   readonly #read: () => Cost
   readonly #runs: Cost[] = []
 
-  constructor({ database, broker }: { readonly database: BenchDatabase; readonly broker: BenchBroker }) {
+  constructor({ database, broker }: { readonly database: Pick<BenchDatabase, 'cpu'>; readonly broker: BenchBroker }) {
     this.#read = () => ({ ...database.cpu.read(), mainThread: mainThreadCpu(), broker: programCpu(broker.program) })
   }
 
@@ -38,6 +38,6 @@ export class MessageCosts {
   /** Medians. */
   toString(): string {
     const us = (part: keyof Cost) => median(this.#runs.map((run) => run[part])).toFixed(1)
-    return `${us('client')} us Node.js (main thread ${us('mainThread')}) + ${us('server')} us PostgreSQL + ${us('broker')} us broker`
+    return `${us('client')} us Node.js (main thread ${us('mainThread')}) + ${us('server')} us database + ${us('broker')} us broker`
   }
 }
