@@ -6,37 +6,27 @@
  * within the run.
  */
 import http from 'node:http'
-import pg from 'pg'
 import { idempotency, type NodeListener } from '../../src/adapters/frameworks/node/index.ts'
-import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
-import { type At, type Charge, chargeAndBook, LEASE_MS } from '../../test/support/scenes/charge.ts'
+import { type At, type Charge, LEASE_MS } from '../../test/support/scenes/charge.ts'
 // The bundle has the file of `--broker` in this place, so that a process loads only one vendor's client.
 import { brokerAt, sourceAt } from './brokers/rabbitmq.ts'
-import { DEADLY, KEYS_OF_ORDERS, PROJECTION, SCOPE, TOPIC } from './names.ts'
+import { DEADLY, PROJECTION, SCOPE, TOPIC } from './names.ts'
+// The same for `--store`.
+import { applicationAt } from './stores/postgres-application.ts'
 
 const env = process.env
 putClockForward(Number(env['CLOCK_AHEAD_MS'] ?? 0))
 const at = JSON.parse(env['PROVIDER'] ?? '{}') as At
 const address = env['BROKER_ADDRESS'] ?? ''
-const pool = new pg.Pool({
-  connectionString: env['DATABASE_URL'],
-  pipeline: true,
-  max: 8,
-  connectionTimeoutMillis: 2_000,
-  application_name: env['ROLE'],
-})
-pool.on('error', () => {})
-const once: Once<pg.PoolClient> = createOnce({
-  store: postgres(pool, { answerTimeoutMs: 3_000, acquireTimeoutMs: 3_000 }),
-})
+const application = applicationAt(env['DATABASE_URL'] ?? '', env['ROLE'] ?? '')
+const { once } = application
 const charges = once.define('charge.book', {
   leaseMs: LEASE_MS,
   // Here deaths are the rule, not a sign of a message that kills.
   claimsMax: 1_000,
   failuresMax: 1_000,
-  handler: (op, charge: Charge) => chargeAndBook(op, at, charge),
+  handler: (op, charge: Charge) => application.chargeAndBook(op, at, charge),
 })
 const deadly = once.define(DEADLY.kind, {
   leaseMs: LEASE_MS,
@@ -79,7 +69,7 @@ switch (env['ROLE'] ?? '') {
       handlers: {
         [TOPIC]: async ({ tx, message }) => {
           const { key, n } = message.body as { key: string; n: number }
-          await tx.query('insert into projection (key, n, id) values ($1, $2, $3)', [key, n, message.id])
+          await application.project(tx, { key, n, id: message.id })
         },
       },
       // Only RabbitMQ keeps the messages of bookings out of the queue.
@@ -117,11 +107,9 @@ function serve(): void {
   const routes: Readonly<Record<string, NodeListener>> = {
     '/order': idempotency(once, { ...options, operation: 'order' }, async (request, response, { tx, key, outbox }) => {
       const { payload } = (await bodyOf(request)) as { payload: string }
-      const { rows } = await tx.query('insert into orders (ref, payload) values ($1, $2) returning id', [key, payload])
-      const place = `k${Number(rows[0].id) % KEYS_OF_ORDERS}`
-      const { rows: counted } = await tx.query('update counter set n = n + 1 where key = $1 returning n', [place])
-      await outbox.add({ topic: TOPIC, orderingKey: place, payload: { key: place, n: counted[0].n } })
-      answer(response, 201, { outcome: String(rows[0].id) })
+      const { id, ...counted } = await application.order(tx, key as string, payload)
+      await outbox.add({ topic: TOPIC, orderingKey: counted.key, payload: counted })
+      answer(response, 201, { outcome: id })
     }),
     '/charge': idempotency(
       once,
@@ -134,7 +122,7 @@ function serve(): void {
       async (request, response, { op, key }) => {
         const { payload } = (await bodyOf(request)) as { payload: string }
         const delivery = payload.startsWith('r') ? 'reconciled' : 'keyed'
-        const { charge } = await chargeAndBook(op, at, { reference: key as string, delivery })
+        const { charge } = await application.chargeAndBook(op, at, { reference: key as string, delivery })
         answer(response, 201, { outcome: charge })
       },
     ),

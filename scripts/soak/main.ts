@@ -1,24 +1,22 @@
 /**
  * `npm run soak`: real processes under load (APIs, workers, relays, consumers, purges; some with a wrong clock) and
- * PostgreSQL itself are killed at random or stopped beyond their leases, and one job kills its workers. Afterwards the
+ * the database itself are killed at random or stopped beyond their leases, and one job kills its workers. Afterwards the
  * answers that callers and operators got are compared with the final state.
  *
  * `--kills N` default 300 · `--seed N` default at random; the same seed draws the same operations and disturbances, their
  * moments are the machine's · `--mutant ID` breaks the processes as `npm run mutants` does: then violations are due.
  * `--broker rabbitmq|kafka|sqs|service-bus` default rabbitmq; `npm run test:servers` installs Kafka and moto.
+ * `--store postgres|mongodb` default postgres; MongoDB has three members, and `npm run test:servers` installs it.
  * The last line is `soak: 300 kills, 0 violations, seed 123`; the exit code is 1 with any violation.
  */
 import { randomInt } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import pg from 'pg'
 import { rolldown } from 'rolldown'
-import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
 import { seededRandom } from '../../test/support/seeded-random.ts'
-import { freePort, startPostgres } from '../../tools/services/postgres.ts'
+import { freePort } from '../../tools/services/postgres.ts'
 import { fakeProvider } from '../../tools/testing/provider/index.ts'
 import { migrations } from '../build/migrations.ts'
 import { mutants } from '../mutants/all.ts'
@@ -27,11 +25,12 @@ import { BROKERS } from './brokers/all.ts'
 import { Callers } from './callers.ts'
 import { check } from './check.ts'
 import { checkKept } from './check-kept.ts'
-import { clockOf, factsOf, keptOf, leftOf } from './facts.ts'
+import { factsOf, keptOf } from './facts.ts'
 import { History } from './history.ts'
-import { DEADLY, KEYS_OF_ORDERS, SCOPE } from './names.ts'
+import { DEADLY, SCOPE } from './names.ts'
 import { operate } from './operator.ts'
-import { killBackend, killServer, revive, Slot } from './processes.ts'
+import { Slot } from './processes.ts'
+import { STORES } from './stores/all.ts'
 
 const CALLERS = 6
 /** Mean pause between disturbances, milliseconds. */
@@ -50,6 +49,7 @@ const { values: asked } = parseArgs({
     seed: { type: 'string' },
     mutant: { type: 'string' },
     broker: { type: 'string', default: 'rabbitmq' },
+    store: { type: 'string', default: 'postgres' },
   },
 })
 const kills = Number(asked.kills)
@@ -63,7 +63,12 @@ if (loadBroker === undefined) {
   console.error(`--broker takes one of ${[...BROKERS.keys()].join(', ')}`)
   process.exit(2)
 }
-const again = `npm run soak -- --broker ${asked.broker} --kills ${kills} --seed ${seed}${asked.mutant === undefined ? '' : ` --mutant ${asked.mutant}`}`
+const loadStore = STORES.get(asked.store)
+if (loadStore === undefined) {
+  console.error(`--store takes one of ${[...STORES.keys()].join(', ')}`)
+  process.exit(2)
+}
+const again = `npm run soak -- --store ${asked.store} --broker ${asked.broker} --kills ${kills} --seed ${seed}${asked.mutant === undefined ? '' : ` --mutant ${asked.mutant}`}`
 console.log(`seed ${seed}; to repeat: ${again}`)
 
 mkdirSync(FOLDER, { recursive: true })
@@ -71,14 +76,12 @@ const script = await bundleChild(asked.mutant)
 const historyFile = join(FOLDER, `history-${seed}.jsonl`)
 const history = new History(historyFile)
 const [server, broker, provider] = await Promise.all([
-  startPostgres(),
+  loadStore().then((file) => file.startServer()),
   loadBroker().then((file) => file.startServer()),
   fakeProvider({
     faults: { seed, rate: 0.1, perKeyMax: 2, kinds: ['answerLost', 'answerCut', 'connectionLost', 'unavailable'] },
   }),
 ])
-const pool = new pg.Pool({ connectionString: server.url, max: 4, connectionTimeoutMillis: 5_000 })
-pool.on('error', () => {})
 const slots: Slot[] = []
 let violations: readonly string[] = []
 let done = 0
@@ -91,7 +94,6 @@ try {
   console.error(error)
 } finally {
   for (const slot of slots) slot.end()
-  await pool.end()
   await history.close()
   await Promise.all([server.stop(), broker.stop(), provider.stop()])
 }
@@ -105,15 +107,8 @@ console.log(`soak: ${done} kills, ${violations.length} violations, seed ${seed}`
 process.exit(violations.length > 0 || done < kills || failure !== undefined ? 1 : 0)
 
 async function soak(): Promise<readonly string[]> {
-  const once = createOnce({ store: postgres(pool) })
-  await once.migrate()
-  const from = await clockOf(pool)
-  await pool.query(`
-    create table orders (id int generated always as identity, ref text not null, payload text not null);
-    create table bookings (id int generated always as identity, ref text not null, charge text not null);
-    create table projection (seq bigint generated always as identity, key text not null, n int not null, id text not null);
-    create table counter (key text primary key, n int not null)`)
-  await pool.query(`insert into counter select 'k' || g, 0 from generate_series(0, $1::int - 1) g`, [KEYS_OF_ORDERS])
+  await server.prepare()
+  const from = await server.clock()
   const at = JSON.stringify({ url: provider.url, profile: provider.profile })
   const env = { DATABASE_URL: server.url, BROKER_ADDRESS: broker.address, PROVIDER: at }
   const ports = [await freePort(), await freePort()]
@@ -123,13 +118,13 @@ async function soak(): Promise<readonly string[]> {
   }
   for (const port of ports) add('api', { PORT: String(port) })
   for (const role of ['worker', 'worker', 'relay', 'relay', 'consumer', 'consumer', 'purge']) add(role)
-  const deadly = once.define(DEADLY.kind, { claimsMax: DEADLY.claimsMax, handler: () => {} })
+  const deadly = server.once.define(DEADLY.kind, { claimsMax: DEADLY.claimsMax, handler: () => {} })
   await deadly.start({ scope: SCOPE, key: DEADLY.key, payload: null })
   let giveUpAt = Number.POSITIVE_INFINITY
   let stopped = false
   const callers = new Callers({ ports, history, random: seededRandom(seed), giveUpAt: () => giveUpAt })
   const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => callers.run(`c${n}`, () => stopped)))
-  const operating = operate(once, pool, history, { acts: ACTS, stopped: () => stopped })
+  const operating = operate(server, history, { acts: ACTS, stopped: () => stopped })
   await pause(2_000)
   await disturb()
   stopped = true
@@ -147,16 +142,17 @@ async function soak(): Promise<readonly string[]> {
     }),
   )
   for (;;) {
-    const left = await leftOf(pool)
+    const left = await server.left()
     if (left.length === 0 || performance.now() > giveUpAt) break
     await pause(500)
   }
-  if (broker.backlog !== undefined && (await leftOf(pool)).length > 0) console.log(await broker.backlog())
+  if (broker.backlog !== undefined && (await server.left()).length > 0) console.log(await broker.backlog())
   // Lets the last messages arrive from the broker.
   await pause(500)
   const arrivals = (await broker.arrivals()).filter((one) => one.key !== undefined)
-  const facts = await factsOf(pool, provider, arrivals)
-  const kept = await keptOf(pool, provider, history.entries, from)
+  const stored = await server.stored()
+  const facts = await factsOf(server, stored, provider, arrivals)
+  const kept = await keptOf(server, stored, provider, history.entries, from)
   console.log(`${arrivals.length} messages of orders reached the broker, and ${facts.projected.length} were applied`)
   const { appliesInOrder } = broker
   return [...check(history.entries, { ...facts, appliesInOrder }), ...checkKept(history.entries, kept)]
@@ -168,16 +164,14 @@ async function disturb(): Promise<void> {
   const frozen: Promise<void>[] = []
   while (done < kills) {
     await pause(BETWEEN_MS * (0.3 + random() * 1.4))
-    await revive(server)
+    await server.revive()
     const draw = random()
     const slot = slots[Math.floor(random() * slots.length)] as Slot
     let what: string
     if (draw < 0.06) {
-      what = 'SIGKILL of a backend of PostgreSQL'
-      killBackend(server, random)
+      what = await server.killPart(random)
     } else if (draw < 0.09) {
-      what = 'SIGKILL of PostgreSQL'
-      await killServer(server)
+      what = await server.killAll()
     } else {
       if (!slot.isUp || slot.stopped) continue
       what = draw < 0.3 ? `SIGSTOP of a ${slot.name} beyond its lease` : `SIGKILL of a ${slot.name}`
@@ -189,7 +183,7 @@ async function disturb(): Promise<void> {
     if (done % 25 === 0) console.log(`${done}/${kills} kills, ${Math.round(performance.now() / 1000)} s`)
   }
   await Promise.all(frozen)
-  await revive(server)
+  await server.revive()
 }
 
 /** The processes start from one bundle, which takes a tenth of the time of compiling at each start. */
@@ -210,7 +204,12 @@ async function bundleChild(mutant: string | undefined): Promise<string> {
     const folder = join(tree?.root ?? process.cwd(), 'scripts/soak')
     const build = await rolldown({
       input: join(folder, 'child.ts'),
-      resolve: { alias: { './brokers/rabbitmq.ts': join(folder, `brokers/${asked.broker}.ts`) } },
+      resolve: {
+        alias: {
+          './brokers/rabbitmq.ts': join(folder, `brokers/${asked.broker}.ts`),
+          './stores/postgres-application.ts': join(folder, `stores/${asked.store}-application.ts`),
+        },
+      },
       external: (id) => !/^[./]/.test(id),
       platform: 'node',
       plugins: [migrations],

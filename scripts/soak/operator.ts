@@ -1,39 +1,28 @@
 /** Operator: redrives the job that kills its process a few times after it was set aside, and records the answers. */
-import type pg from 'pg'
-import type { Once } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
 import type { Acted, History } from './history.ts'
 import { DEADLY, SCOPE } from './names.ts'
+import type { StoreServer } from './stores/all.ts'
 
 const LOOK_MS = 1_000
 
 /** Resolves when enough acts were confirmed, or the soak is over. */
 export async function operate(
-  once: Once<pg.PoolClient>,
-  pool: pg.Pool,
+  server: StoreServer,
   history: History,
   { acts, stopped }: { readonly acts: number; readonly stopped: () => boolean },
 ): Promise<void> {
   const operation = { scope: SCOPE, key: DEADLY.key }
   for (let done = 0, number = 1; done < acts && !stopped(); await pause(LOOK_MS)) {
-    if (!(await isParked(pool))) continue
+    // The database may be away.
+    if ((await server.deadly().catch(() => undefined))?.state !== 'parked') continue
     const reason = `the cause is mended, attempt ${number}`
     number += 1
-    const result = await once.admin.redrive(operation, { actor: 'soak', reason }).then(
+    const result = await server.once.admin.redrive(operation, { actor: 'soak', reason }).then(
       (answer): Acted['result'] => (answer === 'redriven' ? 'done' : 'refused'),
       (): Acted['result'] => 'open',
     )
     history.add({ kind: 'acted', at: performance.now(), reason, result })
     if (result === 'done') done += 1
-  }
-}
-
-async function isParked(pool: pg.Pool): Promise<boolean> {
-  try {
-    const text = `select from effectively_once.operation where kind = $1 and state = 'parked'`
-    return (await pool.query(text, [DEADLY.kind])).rowCount === 1
-  } catch {
-    // The database is away.
-    return false
   }
 }

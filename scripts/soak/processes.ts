@@ -1,13 +1,9 @@
 /** Processes: kept running, killed and stopped. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { pause } from '../../src/shared/waiting.ts'
-import { crashBackend, crashServer, isRunning } from '../../test/support/services/crash.ts'
-import type { PostgresService } from '../../tools/services/postgres.ts'
 
 /** Longer than any lease of the soak. */
 const STOPPED_MS = 2_500
-/** On a busy machine killed backends take their time to go. */
-const RESTART_MS = 60_000
 
 /** Keeps one process running: a killed process gets a successor. */
 export class Slot {
@@ -60,33 +56,4 @@ export class Slot {
       if (!this.#ended) setTimeout(() => this.#ended || this.#start(), 100)
     })
   }
-}
-
-/** Kills the server as a power cut would (SIGKILL of the postmaster and its backends), and starts it again. */
-export async function killServer(server: PostgresService): Promise<void> {
-  crashServer(server.dataDir)
-  await started(server)
-}
-
-/** Starts the server again if it has ended, which it does if its recovery process is killed. */
-export async function revive(server: PostgresService): Promise<void> {
-  if (!isRunning(server.dataDir)) await started(server)
-}
-
-async function started(server: PostgresService): Promise<void> {
-  const giveUpAt = performance.now() + RESTART_MS
-  for (;;) {
-    try {
-      return await server.start()
-    } catch (error) {
-      // Shared memory of backends that are about to end is still in use.
-      if (performance.now() > giveUpAt) throw error
-      await pause(200)
-    }
-  }
-}
-
-/** Kills one backend; the server then ends all connections and recovers. */
-export function killBackend(server: PostgresService, random: () => number): void {
-  crashBackend(server.dataDir, (count) => Math.floor(random() * count))
 }

@@ -1,0 +1,124 @@
+/** MongoDB: a replica set of three members, of which the primary or all are killed. */
+import { type Db, type Document, MongoClient } from 'mongodb'
+import { MARKS, QUARANTINE, WAITING } from '../../../src/adapters/stores/mongodb/inbox/documents.ts'
+import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
+import { STEPS } from '../../../src/adapters/stores/mongodb/job/documents.ts'
+import { OPERATIONS } from '../../../src/adapters/stores/mongodb/operation/documents.ts'
+import { MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
+import { AUDIT } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
+import { createOnce } from '../../../src/index.ts'
+import { type MongoMember, startMongo } from '../../../test/support/services/mongodb.ts'
+import { DEADLY, KEYS_OF_ORDERS, PROJECTION } from '../names.ts'
+import type { Stored, StoreServer } from './all.ts'
+
+/** By default a killed process holds its documents for a minute, in which the soak would kill dozens more. */
+const PARAMETERS = { transactionLifetimeLimitSeconds: 5 }
+const FINISHED = ['succeeded', 'rejected']
+
+export async function startServer(): Promise<StoreServer> {
+  const deployment = await startMongo('three', PARAMETERS)
+  const url = deployment.url.replace('/?', '/soak?')
+  const client = new MongoClient(url, { readConcernLevel: 'majority', heartbeatFrequencyMS: 1_000 })
+  const db = client.db()
+  const once = createOnce({ store: mongodb(db) })
+  const kill = async (members: readonly MongoMember[]) => {
+    await Promise.all(members.map((member) => member.kill()))
+    // The others elect a primary first, so that the old one has to undo the writes that only it had.
+    if (members.length === 1) await deployment.primary()
+    await Promise.all(members.map((member) => member.restart()))
+    await deployment.primary()
+  }
+  return {
+    url,
+    once,
+    async prepare() {
+      await once.migrate()
+      for (const name of ['orders', 'bookings', 'projection']) await db.createCollection(name)
+      await db
+        .collection('counter')
+        .insertMany(Array.from({ length: KEYS_OF_ORDERS }, (_, n) => ({ key: `k${n}`, n: 0 })))
+      // Without a checkpoint, a restarted member would make every collection and index again from its log.
+      await Promise.all(deployment.members.map((member) => member.admin({ fsync: 1 })))
+    },
+    clock: async () => Number((await db.command({ hello: 1 }))['localTime']),
+    async deadly() {
+      const [found] = await all(db, OPERATIONS.name, { 'job.kind': DEADLY.kind })
+      return found && { state: found['state'], claims: found['job'].claims }
+    },
+    left: () => leftIn(db),
+    stored: () => storedIn(db),
+    async killPart() {
+      await kill([await deployment.primary()])
+      return 'SIGKILL of the primary of MongoDB'
+    },
+    async killAll() {
+      await kill(deployment.members)
+      return 'SIGKILL of all members of MongoDB'
+    },
+    async revive() {},
+    async stop() {
+      await client.close()
+      await deployment.stop()
+    },
+  }
+}
+
+function all<Row extends Document = Document>(
+  db: Db,
+  name: string,
+  filter: Document = {},
+  sort: Document = {},
+): Promise<Row[]> {
+  return db.collection(name).find<Row>(filter, { sort }).toArray()
+}
+
+async function leftIn(db: Db): Promise<readonly string[]> {
+  const isDeadly = { 'job.kind': DEADLY.kind, state: 'parked' }
+  const unfinished = await all(db, OPERATIONS.name, { state: { $exists: true, $nin: FINISHED }, $nor: [isDeadly] })
+  const [counters, projected] = [await all(db, 'counter'), await all(db, 'projection')]
+  const appliedOf = (key: string) => new Set(projected.filter((one) => one['key'] === key).map(({ n }) => n)).size
+  return [
+    ...unfinished.map(({ _id, state, job }) => `operation ${_id} is ${state}, ${job.reason ?? 'without reason'}`),
+    ...(await all(db, MESSAGES.name)).map(({ id, state }) => `message ${id} is ${state}`),
+    ...(await all(db, WAITING.name)).map(
+      ({ messageId, reason }) => `message ${messageId} waits at the consumer: ${reason}`,
+    ),
+    ...(await all(db, QUARANTINE.name)).map(
+      ({ messageId, reason }) => `message ${messageId} is quarantined at the consumer: ${reason}`,
+    ),
+    ...counters.filter(({ key, n }) => n !== appliedOf(key)).map(({ key }) => `messages of ${key} are not applied`),
+  ]
+}
+
+async function storedIn(db: Db): Promise<Stored> {
+  const finished = await all(db, OPERATIONS.name, { state: { $in: FINISHED } })
+  const settled = new Set(finished.map(({ _id }) => _id))
+  const ofJobs = new Set(finished.filter(({ job }) => job?.kind).map(({ outcome }) => JSON.parse(outcome)?.booking))
+  const projected = await all<{ key: string; n: number; id: string }>(db, 'projection', {}, { seq: 1 })
+  const marked = new Set((await all(db, MARKS.name, { consumer: PROJECTION })).map(({ messageId }) => messageId))
+  const effects = await all(db, STEPS.name, { type: 'effect' })
+  return {
+    orders: await all<Stored['orders'][number]>(db, 'orders'),
+    bookings: (await all(db, 'bookings')).map(({ ref, charge, booking }) => ({
+      ref,
+      charge,
+      isOfJob: ofJobs.has(booking),
+    })),
+    counters: await all<Stored['counters'][number]>(db, 'counter', { n: { $gt: 0 } }),
+    projected,
+    outcomes: finished.map(({ _id: id, scope, job, expiresAt }) => ({
+      id,
+      scope,
+      createdAt: job?.createdAt.getTime(),
+      expiresAt: Number(expiresAt),
+    })),
+    effects: effects.map(({ operation: id, state, result = null }) => ({
+      id,
+      state,
+      result,
+      settled: settled.has(id),
+    })),
+    unmarked: projected.map(({ id }) => id).filter((id) => !marked.has(id)),
+    audit: await all<Stored['audit'][number]>(db, AUDIT.name),
+  }
+}
