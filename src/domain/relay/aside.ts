@@ -117,7 +117,8 @@ export class AsideRows {
     // If a message failed meanwhile, the answer lacks its key.
     if (!own.answered(kind, at) || window.stopped.stops !== stops) return
     window.stopped.release(keys)
-    this.#keysAt = at + pollMs * KEYS_EVERY_POLLS * (0.75 + Math.random() / 2)
+    // From the answer on, because this step comes before sending: a slow store would otherwise keep it due.
+    this.#keysAt = performance.now() + pollMs * KEYS_EVERY_POLLS * (0.75 + Math.random() / 2)
     this.#dueAt = 0
   }
 

@@ -2,6 +2,7 @@
  * Order of one key through the moments where a relay could get it wrong: each is met on purpose, with the reference
  * store and a broker that answers when the test says so.
  */
+import { setTimeout } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
 import type { Broker, OutgoingMessage, PublishResult } from '../../../src/contracts/broker/contract.ts'
 import type { OutboxStore, ReadResult } from '../../../src/contracts/store/outbox.ts'
@@ -220,4 +221,14 @@ test('I8: a quarantined message still stops its key after an earlier, parked one
   broker.answerAll({ kind: 'confirmed' })
   await running.drain()
   expect(broker.arrived).toEqual(['1', '2', '1'])
+})
+
+test('a relay publishes although the store needs many polls to name the stopped keys', async () => {
+  const store = memory()
+  const broker = scripted()
+  const outbox = meeting(store.outbox, 'stoppedKeys', async (call) => await setTimeout(100, await call()))
+  commit(store, 0, 1)
+  await start(outbox, { broker: broker.broker, pollMs: 10 })
+  await until('both have arrived', () => broker.arrived.length === 2)
+  expect(broker.arrived).toEqual(['0', '1'])
 })
