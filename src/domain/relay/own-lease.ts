@@ -22,6 +22,8 @@ export class OwnLease {
   readonly lease: LaneLease
   /** Rows still to be sent alone, because any row of the last owner's window may have crashed it (I15, SC38). */
   aloneLeft: number
+  /** Other steps extend the lease too, but only a renewal shows that another relay asks for the lane. */
+  renewedAt: number
   readonly #settings: RelaySettings
   #deadline: number
   #lost = false
@@ -33,6 +35,7 @@ export class OwnLease {
     this.lease = lease
     this.aloneLeft = deaths >= DEATHS_MAX ? settings.windowMax : 0
     this.#deadline = acquiredAt + settings.leaseMs
+    this.renewedAt = acquiredAt
   }
 
   get isLost(): boolean {
@@ -41,7 +44,7 @@ export class OwnLease {
 
   /** After a third of the lease. */
   get renewAt(): number {
-    return this.#deadline - (this.#settings.leaseMs * 2) / 3
+    return this.renewedAt + this.#settings.leaseMs / 3
   }
 
   /** Rows were read that a step must make durable before they are published. */

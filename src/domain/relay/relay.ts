@@ -94,6 +94,8 @@ export class RunningRelay implements Relay {
   #question: Promise<unknown> | undefined
   /** The last look found a lane of another database cluster. */
   #isForeign = false
+  /** One request at a time. With more, an owner would hand over all its lanes, and then ask for them again. */
+  #askedUntil = 0
   #keyMissing: { readonly error: OnceError; readonly untilMs: number } | undefined
   #hasReportedOutage = false
   #reportedConnection: ConnectionState['kind'] | undefined
@@ -257,8 +259,11 @@ export class RunningRelay implements Relay {
     }
     this.#isForeign = isForeign
     const others = lanes.filter(({ owner }) => owner !== null && owner !== this.#owner)
-    if (others.length >= this.#lanes.size + 2 && (await route()) !== undefined)
+    const mayAsk = others.length >= this.#lanes.size + 2 && performance.now() > this.#askedUntil
+    if (mayAsk && (await route()) !== undefined) {
       await store.askForLane(this.#owner, pollMs * 5)
+      this.#askedUntil = performance.now() + pollMs * 5
+    }
     this.#trouble.connections.databaseAnswered()
     return Math.max(1, nextMs)
   }

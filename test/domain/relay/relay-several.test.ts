@@ -31,6 +31,22 @@ describe('several relays, and relays that go', () => {
     expect(bodies().map(Number)).toEqual(Array.from({ length: 10_000 }, (_, n) => n + 1))
   })
 
+  test('a relay that starts later gets half of the lanes from one that works', async () => {
+    await bench.pool.query(
+      `insert into ${SCHEMA}.outbox (lane, id, topic, payload, encoding, content_type, headers)
+       select g, gen_random_uuid(), 'bulk.v1', '1', 'text', 'application/json', '{}' from generate_series(0, 3) g`,
+    )
+    const { broker } = await sink()
+    const options = { broker, leaseMs: 3_000 }
+    const first = await bench.relay(options)
+    await until('the first has all lanes', async () => (await first.health()).lanes.length === 4)
+    const second = await bench.relay(options)
+    await until('the second has two', async () => (await second.health()).lanes.length === 2)
+    expect((await first.health()).lanes).toHaveLength(2)
+    await Promise.all([first.stop(), second.stop()])
+    await bench.pool.query(`delete from ${SCHEMA}.outbox_lane where lane > 0`)
+  })
+
   test('SC33, R28: stop waits for the confirms of messages in flight, settles them and hands the lane back', async () => {
     const { broker, ids } = await sink()
     broker.holdConfirms()
