@@ -10,12 +10,13 @@ import { PIECES, QUARANTINE, WAITING } from '../inbox/documents.ts'
 /** Pieces are written before their document, so a younger one may still get it. */
 const STRAY_AFTER_MS = 3_600_000
 
-export async function removeStrayPieces(database: MongoDatabase): Promise<void> {
+/** @returns Whether pieces without a document are left, because they are too young. */
+export async function removeStrayPieces(database: MongoDatabase): Promise<boolean> {
   const doing = 'removing stray pieces of messages'
   const pieces = database.collection(PIECES)
   const old = { storedAt: { $lte: new Date((await database.now()).getTime() - STRAY_AFTER_MS) } }
-  const ids = await database.run(doing, () => pieces.distinct<string>('_id', old))
-  if (ids.length === 0) return
+  const ids = await database.run(doing, () => pieces.distinct<string>('_id', {}))
+  if (ids.length === 0) return false
   const ownerOf = (id: string) => id.slice(0, id.lastIndexOf('.'))
   const owns = { 'pieces.id': { $in: ids.map(ownerOf) } }
   // An undo moves pieces from a waiting message to a quarantined one, so the two are read in this order.
@@ -23,5 +24,7 @@ export async function removeStrayPieces(database: MongoDatabase): Promise<void> 
     ...(await database.collection(WAITING).distinct<string>('pieces.id', owns)),
     ...(await database.collection(QUARANTINE).distinct<string>('pieces.id', owns)),
   ])
-  await database.run(doing, () => pieces.deleteMany({ _id: { $in: ids.filter((id) => !owned.includes(ownerOf(id))) } }))
+  const strays = { _id: { $in: ids.filter((id) => !owned.includes(ownerOf(id))) } }
+  await database.run(doing, () => pieces.deleteMany({ ...strays, ...old }))
+  return (await database.run(doing, () => pieces.findOne(strays, { projection: { _id: 1 } }))) !== null
 }

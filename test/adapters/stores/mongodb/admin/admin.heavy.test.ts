@@ -114,6 +114,16 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
     expect(await own('inbox_piece').countDocuments()).toBe(0)
   })
 
+  test('erase is not complete while a stray piece is too young to be removed', async () => {
+    const delivery = deliveryOf({ body: Buffer.alloc(9 * 1024 * 1024, 'x') })
+    await store.inbox.quarantine([quarantineOf(markOf(), { delivery })])
+    await own('inbox_quarantine').deleteMany({})
+    await expect(once.admin.erase({ scope: 'acme' }, ANN)).rejects.toMatchObject({ code: 'TOO_BUSY' })
+    await advance(db, 2 * HOUR_MS)
+    expect(await once.admin.erase({ scope: 'acme' }, ANN)).toMatchObject({ complete: true })
+    expect(await own('inbox_piece').countDocuments()).toBe(0)
+  })
+
   test.each(['whole', 'call'] as const)(
     'I1: of an undo and a retry at once, at most one succeeds (%s)',
     async (part) => {

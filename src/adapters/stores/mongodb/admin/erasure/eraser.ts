@@ -5,6 +5,7 @@
  */
 
 import type { Eraser } from '../../../../../contracts/store/eraser.ts'
+import { OnceError } from '../../../../../shared/errors.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import { LATEST, LATEST_FORMAT } from '../../job/documents.ts'
@@ -52,7 +53,11 @@ export function mongoEraser(database: MongoDatabase): Eraser {
         }),
       async forgetActs() {
         await forgetActs(database)
-        await removeStrayPieces(database)
+        if (!(await removeStrayPieces(database))) return
+        // They may be this customer's, so the report must not say `complete`.
+        throw new OnceError('TOO_BUSY', 'Pieces of a large message have no owner yet, and may hold the data to erase', {
+          hint: 'Repeat the erasure. If a crash has left the pieces, it removes them when they are an hour old.',
+        })
       },
     },
   }
