@@ -60,7 +60,10 @@ test('T7: after a complete erasure nothing is left, the other customer has every
 const mongo = sized(false, true) ? await import('../../support/mongodb.ts') : undefined
 
 if (mongo?.sharedMongo !== undefined) {
-  test.for([['a replica set', mongo.sharedMongo, sized(0, 10, 150)]] as const)(
+  test.for([
+    ['a replica set', mongo.sharedMongo, sized(0, 10, 150)],
+    ['two shards', mongo.sharedShards, sized(0, 3, 50)],
+  ] as const)(
     'T7: nothing is left in any collection of MongoDB, on %s',
     { timeout: 1_200_000 },
     async ([, url, runs]) => {
