@@ -33,7 +33,8 @@ export class Outage {
   watched<T>(asking: Promise<T>): Promise<T> {
     return watched(asking, () => {
       if (this.#reporter.blamesHandlers()) return
-      const next = 'Check the connection settings, the free connections of the pool, and locks in pg_stat_activity'
+      const next =
+        'Check the connection settings, the free connections of the pool, and locks (on PostgreSQL in pg_stat_activity)'
       this.#report(this.#reporter, 'silent', `The database has not answered for ${WARN_AFTER_MS} ms. ${next}`)
     })
   }

@@ -32,7 +32,7 @@ async function onMongo(): Promise<Stores> {
     async ({ onTestFinished }) => {
       const opened = await harness.open()
       onTestFinished(() => opened.close())
-      return sceneOn(opened.store as Store<unknown>)
+      return sceneOn(opened.store)
     },
   ])
 }

@@ -56,6 +56,7 @@ export class View implements ProxyHandler<Sql> {
       case 'file':
         return (...args: [string]) => this.#fromFile(sql, args)
       case 'notify':
+        // sql-built: the driver binds the values of a tagged template.
         return async (channel: string, payload: unknown) => await view`select pg_notify(${channel}, ${String(payload)})`
       default:
         return !this.#isRoot && ONLY_AT_ROOT.has(name) ? undefined : Reflect.get(sql, name)

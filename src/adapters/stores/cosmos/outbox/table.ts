@@ -74,6 +74,7 @@ export class Table {
   /** Without payloads. With `values.limit`, at most so many. */
   async entries(where: string, values: Values, order: 'seq' | 'sinceMs' | 'createdAtMs' = 'seq'): Promise<Entry[]> {
     const top = 'limit' in values ? 'top @limit ' : ''
+    // sql-built: callers pass fixed texts, and all values are parameters.
     const query = `select ${top}c.format, c.entry from c where ${where} order by c.entry.${order}`
     return (await this.#own.query<MessageDocument>(query, values)).map((one) => readable(one).entry)
   }

@@ -14,11 +14,11 @@ import { statements } from './migrate.sql.ts'
 const LOOK_ALIKES = [
   [
     /^CockroachDB /,
-    "CockroachDB: it has no LISTEN, and before 2026 its advisory locks locked nothing, so duplicates could run at the same time",
+    'CockroachDB: it has no LISTEN, and before 2026 its advisory locks locked nothing, so duplicates could run at the same time',
   ],
   [
     /^PostgreSQL \S*-YB-/,
-    "YugabyteDB: by default each connection caches numbers of a sequence, so the messages of one key would be published out of order",
+    'YugabyteDB: by default each connection caches numbers of a sequence, so the messages of one key would be published out of order',
   ],
 ] as const
 
