@@ -128,6 +128,9 @@ import { postgres } from 'effectively-once/postgres'`,
 import { MongoClient } from 'mongodb'
 import { mongodb } from 'effectively-once/mongodb'
 declare const client: MongoClient`,
+  'src/adapters/stores/mongodb/transaction/mongoose.ts': `
+import mongoose from 'mongoose'
+import { joinMongoose, mongodb } from 'effectively-once/mongodb'`,
   'src/adapters/stores/cosmos/index.ts': `
 import { ChangeFeedStartFrom, type Database } from '@azure/cosmos'
 import { cosmos } from 'effectively-once/cosmos'
