@@ -1,6 +1,5 @@
 /** Each standstill is made with real relays, consumers and workers, and each store gives it the same name. */
 import { describe, expect, type TestContext, test, vi } from 'vitest'
-import type { Store } from '../../../src/contracts/store/store.ts'
 import type { Op } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { hanging, inMemory, onPostgres, type Scene, sceneOn, UNTIL } from '../../support/scenes/list.ts'
