@@ -60,7 +60,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
 export function filesOf({ project, runs }: Part): readonly string[] {
   const isHeavy = (path: string): boolean => path.endsWith('.heavy.test.ts')
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.test.ts') && runs(file))
+    .filter((file) => /(?<!\.release)\.test\.ts$/.test(file) && runs(file))
     .map((file) => `test/${file}`)
     .filter((path) => (project === 'quick' ? !isHeavy(path) : isHeavy(path) || SIZED.includes(path)))
 }

@@ -214,10 +214,12 @@ describe('several relays, and relays that go', () => {
       get(target, name) {
         const value: unknown = Reflect.get(target, name, target)
         if (typeof value !== 'function') return value
-        return (...args: unknown[]) => {
-          if (!away) return value.apply(target, args)
+        return async (...args: unknown[]) => {
+          const answer: unknown = away ? undefined : await value.apply(target, args)
+          // An answer that was on its way would rightly end the outage.
+          if (!away) return answer
           refused += 1
-          return Promise.reject(new OnceError('STORE_UNAVAILABLE', 'it is away'))
+          throw new OnceError('STORE_UNAVAILABLE', 'it is away')
         }
       },
     })
