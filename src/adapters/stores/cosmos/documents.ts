@@ -82,10 +82,6 @@ export function readable<Own extends { readonly format: number } | undefined>(ow
   throw new OnceError('SCHEMA_NEWER', `A document has the format ${own.format}, and this release reads ${FORMAT}`)
 }
 
-export function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('base64')
-}
-
 export function bytesOf(text: string): Uint8Array {
   return Buffer.from(text, 'base64')
 }

@@ -15,9 +15,10 @@ import type {
 } from '../../../contracts/store/operation.ts'
 import type { OperationPart } from '../../../contracts/store/partial.ts'
 import type { OperationVerdict } from '../../../contracts/store/transaction.ts'
+import { base64 } from '../documents/rows.ts'
 import type { Account } from './connection/account.ts'
 import { Partition } from './connection/partition.ts'
-import { base64, bytesOf, FORMAT, idOf, type RecordStamp, readable, type Stored, ttlOf } from './documents.ts'
+import { bytesOf, FORMAT, idOf, type RecordStamp, readable, type Stored, ttlOf } from './documents.ts'
 import type { CosmosTx } from './transaction/handle.ts'
 import { BatchTransaction, refuseLongPartition, refuseSerializable } from './transaction/transaction.ts'
 

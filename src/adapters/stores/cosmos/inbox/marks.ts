@@ -5,9 +5,10 @@
  */
 
 import type { InboxMark } from '../../../../contracts/store/inbox.ts'
+import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
 import { Partition } from '../connection/partition.ts'
-import { base64, idOf, type MarkStamp, readable, type Stored } from '../documents.ts'
+import { idOf, type MarkStamp, readable, type Stored } from '../documents.ts'
 import { idFault } from '../limits.ts'
 import { fitsPartition } from '../transaction/transaction.ts'
 
