@@ -3,7 +3,7 @@
  *
  * The client does not fail a token request that was in flight at a cut, and reconnects only after that request has ended (60 s).
  * So a cut aborts the call. But an abort while the client opens its connection leaves that connection half open, and each later
- * call waits for it in vain. So an abort waits until the opening has ended.
+ * call then times out. So an abort waits until the opening has ended.
  *
  * @module
  */
