@@ -12,6 +12,7 @@ import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import {
   again,
   assertFenced,
+  assertLost,
   CLAIMS_MAX,
   DAY_MS,
   effectOf,
@@ -214,7 +215,8 @@ export const jobClaimCases: readonly StoreCase[] = [
             operation.commit(recordOf(job, attempt.token), []),
           ])
           const isLeased = claimed.kind === 'claimed'
-          assert.equal(finished, isLeased ? 'exists' : 'committed')
+          if (isLeased) assertLost(opened, finished, 'exists')
+          else assert.equal(finished, 'committed')
           assert.equal(await opened.count(attempt.id), isLeased ? 0 : 1)
           const token = isLeased ? job.token : attempt.token
           assert.equal((await opened.store.operations.lookup(attempt.id))?.token, token)

@@ -21,6 +21,7 @@ import type {
 import { openStep } from '../../../src/contracts/store/open.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation.ts'
 import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
+import type { CommitEnd } from '../../../src/contracts/store/transaction.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
@@ -157,6 +158,11 @@ function benchOf(opened: OpenStore<unknown>, jobs: JobStore<unknown>): JobBench 
     messages: async () => (await opened.store.outbox.read(0, [], 100, 1_000_000)).rows.length,
     happened: async (id) => (await jobs.history(id)).map(({ event }) => event),
   }
+}
+
+/** If a store's writers do not wait, the loser of a race may end before the winner commits, and so as a plain conflict. */
+export function assertLost(opened: OpenStore<unknown>, end: CommitEnd, named: 'exists' | 'fenced'): void {
+  if (end !== 'conflict' || opened.store.traits?.conflictsAtOnce !== true) assert.equal(end, named)
 }
 
 export function present<T>(value: T | undefined): T {

@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { openStep } from '../../../src/contracts/store/open.ts'
-import { effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
+import { assertLost, effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './partial-harness.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { STEP } from './transaction-kinds.ts'
@@ -114,7 +114,7 @@ export const jobStepCases: readonly StoreCase[] = [
           const [answer, seen] = await Promise.all([step.commit(stepOf(name), []), takeover()])
           await step.rollback()
           const stored = answer === 'committed' ? 1 : 0
-          assert.equal(answer, stored === 1 ? 'committed' : 'fenced')
+          if (stored === 0) assertLost(opened, answer, 'fenced')
           assert.deepEqual([seen.steps.length, seen.writes, await opened.count(name)], [stored, stored, stored])
         }
       }),
