@@ -47,16 +47,19 @@ export function placeOf(database: string): string {
   return `MongoDB (database ${database})`
 }
 
+type Content = readonly (string | Uint8Array | null | undefined)[]
+
 /**
  * Call it before the first write of a document with users' content.
  *
  * @param what - Such as `The outcome`.
  * @throws {OnceError} OUTCOME_TOO_LARGE.
  */
-export function refuseTooLarge(what: string, ...content: readonly (string | Uint8Array | null | undefined)[]): void {
+export function refuseTooLarge(what: string, content: Content, bytesMax: number = CONTENT_BYTES_MAX): void {
   const bytes = content.reduce((sum, part) => sum + Buffer.byteLength(part ?? ''), 0)
-  if (bytes <= CONTENT_BYTES_MAX) return
-  throw new OnceError('OUTCOME_TOO_LARGE', `${what} has ${bytes} bytes, but a document of MongoDB holds 16 MB`, {
+  if (bytes <= bytesMax) return
+  const message = `${what} has ${bytes} bytes, but a document of MongoDB holds 16 MB, of which it can use ${bytesMax} bytes`
+  throw new OnceError('OUTCOME_TOO_LARGE', message, {
     hint: 'Keep large content elsewhere, and store a reference to it.',
   })
 }

@@ -62,7 +62,7 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
   async record(session: MongoSession): Promise<'fenced' | undefined> {
     if (this.results !== undefined && this.results.size > 0) {
       const writes = [...this.results].map(([_id, result]) => {
-        refuseTooLarge('The result', result)
+        refuseTooLarge('The result', [result])
         return { updateOne: { filter: { _id }, update: { $set: { result } } } }
       })
       await this.#parts.database.collection(MARKS).bulkWrite(writes, { session })

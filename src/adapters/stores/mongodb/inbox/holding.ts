@@ -50,7 +50,7 @@ export class MongoHolding implements HoldingDocuments {
   }
 
   async create<K extends Kind>(kind: K, documents: readonly (DocumentKinds[K] & Content)[]): Promise<number> {
-    for (const { body, transport } of documents) refuseTooLarge('A message with its headers', body, transport)
+    for (const { body, transport } of documents) refuseTooLarge('A message with its headers', [body, transport])
     const piece = kind === 'piece' && { storedAt: await this.#database.now() }
     try {
       const stored = documents.map((document) => ({ ...toStored(document), ...piece, version: randomUUID() }))

@@ -7,7 +7,7 @@
 import type { JobEvent, Lease, NewJob } from '../../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
-import { OnceError } from '../../../../shared/errors.ts'
+import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'
 import { finishedFields, OPERATION_FORMAT } from '../operation/documents.ts'
@@ -42,7 +42,7 @@ export function newJobFields(
   { leaseMs, behind = null }: { readonly leaseMs?: number | undefined; readonly behind?: string | null } = {},
 ): Document {
   const { token, scope, kind, version, payload } = job
-  refuseLargeJob('The payload of the job', payload, job.fingerprint.memberDigests, scope)
+  refuseTooLarge('The payload of the job', [payload, job.fingerprint.memberDigests, scope], JOB_BYTES_MAX)
   const claims = leaseMs === undefined ? 0 : 1
   const counts = { fence: claims, claims, failures: 0, eventCount: 0 }
   const empty = { reason: null, steppedAt: null, committing: [], isResolved: false, events: [] }
@@ -60,7 +60,7 @@ export function newJobFields(
 /** A job that was never claimed gets the content of a newer one. */
 export function replacedBy(job: NewJob, delayMs: number | null): Document {
   const { token, version, payload } = job
-  refuseLargeJob('The payload of the job', payload, job.fingerprint.memberDigests, job.scope)
+  refuseTooLarge('The payload of the job', [payload, job.fingerprint.memberDigests, job.scope], JOB_BYTES_MAX)
   return {
     ...literals({ token, fingerprint: fingerprintOf(job) }),
     ...jobFields({ version, payload }),
@@ -88,7 +88,7 @@ export function parked(reason: string): Document {
 
 /** Scope and fingerprint stay those of the first claim. */
 export function finishedWith(record: NewRecord): Document {
-  refuseLargeJob('The outcome', record.outcome, record.response)
+  refuseTooLarge('The outcome', [record.outcome, record.response], JOB_BYTES_MAX)
   const { scope: _scope, fingerprint: _fingerprint, ...outcome } = finishedFields(record)
   return { ...outcome, ...jobFields({ payload: null, reason: null, leaseUntil: null, dueAt: null, committing: [] }) }
 }
@@ -104,16 +104,6 @@ export function happened(event: JobEvent['event'], detail: string | null = null,
 
 export function shortened(text: string): string {
   return text.slice(0, DETAIL_CHARS_MAX)
-}
-
-/** @throws {OnceError} OUTCOME_TOO_LARGE. */
-export function refuseLargeJob(what: string, ...content: readonly (string | Uint8Array | null | undefined)[]): void {
-  const bytes = content.reduce((sum, part) => sum + Buffer.byteLength(part ?? ''), 0)
-  if (bytes <= JOB_BYTES_MAX) return
-  const message = `${what} has ${bytes} bytes, but a document of MongoDB holds 16 MB, of which a job can use 15 MB`
-  throw new OnceError('OUTCOME_TOO_LARGE', message, {
-    hint: 'Keep large content elsewhere, and store a reference to it.',
-  })
 }
 
 function fingerprintOf({ fingerprint: { value, mode, keyId, memberDigests } }: NewJob): Document {

@@ -23,12 +23,13 @@ import {
 } from '../../../../contracts/store/repair.ts'
 import { type StepRow, unknownEffectsOf } from '../../../../contracts/store/step-row.ts'
 import type { MongoDatabase } from '../connection/database.ts'
+import { refuseTooLarge } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver.ts'
 import type { LeasedParts } from '../operation/documents.ts'
 import { audit } from '../schema/audit.ts'
 import { STEPS } from './documents.ts'
-import { dueNow, finishedWith, happened, jobFields, refuseLargeJob } from './fields.ts'
+import { dueNow, finishedWith, happened, JOB_BYTES_MAX, jobFields } from './fields.ts'
 import { remember } from './former.ts'
 import type { JobRecords } from './records.ts'
 import { holdsKey, isHeld, isUnfinished, jobRecordOf, type ReadJob, stepRowOf } from './rows.ts'
@@ -95,7 +96,7 @@ export class MongoJobOperator {
 
   handOver({ id, token, kind, payload }: HandOver, act: Act): Promise<'queued' | 'busy'> {
     return inAct(this.#database, 'giving an operation to a job', async (session) => {
-      refuseLargeJob('The payload of the job', payload)
+      refuseTooLarge('The payload of the job', [payload], JOB_BYTES_MAX)
       const found = await this.#records.read(id, session)
       if (!isUnfinished(found) || found.token !== token || isHeld(found)) return 'busy'
       const content = jobFields({ kind, payload, reason: null, ...FRESH_BUDGET })

@@ -52,7 +52,7 @@ export function stepKey(operation: string, name: string): Pick<StepDocument, '_i
 /** @throws {OnceError} OUTCOME_TOO_LARGE. */
 export function stepDocumentOf(operation: string, row: StepRow): StepDocument {
   const { name, position, type, state, result, resultVersion } = row
-  refuseTooLarge(`Step "${name}"`, result, row.effect?.request)
+  refuseTooLarge(`Step "${name}"`, [result, row.effect?.request])
   const step = { name, position, type, state, result, resultVersion, fence: Number(row.fence) }
   const document = { ...stepKey(operation, name), format: STEP_FORMAT, ...step }
   if (row.effect === undefined) return document

@@ -83,7 +83,7 @@ export interface LeasedParts {
 export function finishedFields(record: NewRecord): Document {
   const { token, scope, state, notApplied, outcomeVersion, outcome, response, retentionMs } = record
   const { value, mode, keyId, memberDigests } = record.fingerprint
-  refuseTooLarge('The outcome', outcome, response, memberDigests, scope)
+  refuseTooLarge('The outcome', [outcome, response, memberDigests, scope])
   const fingerprint = { value, mode, keyId, memberDigests }
   const format = OPERATION_FORMAT
   const fields = literals({ format, token, scope, state, notApplied, fingerprint, outcomeVersion, outcome, response })

@@ -20,7 +20,7 @@ const DOCUMENT_VALIDATION_FAILURE = 121
  */
 export async function insertRows(calls: OutboxCalls, session: MongoSession, rows: readonly OutboxRow[]): Promise<void> {
   if (rows[0]?.isCaptured === true) throw new TypeError('outbox.readBy "debezium" cannot be used with MongoDB')
-  for (const { topic, payload, headers } of rows) refuseTooLarge(`A message of topic "${topic}"`, payload, headers)
+  for (const { topic, payload, headers } of rows) refuseTooLarge(`A message of topic "${topic}"`, [payload, headers])
   const { createdAt, seq } = await calls.forInsert()
   const documents = rows.map(
     ({ lane, id, topic, orderingKey, payload, encoding, contentType, headers }): MessageDocument => ({

@@ -36,7 +36,7 @@ export class MongoProgress implements ProgressStore<MongoTx> {
     position: string,
   ): Promise<'advanced' | 'fenced'> {
     const { id, scope, name } = identity
-    refuseTooLarge('The position', position, scope, name)
+    refuseTooLarge('The position', [position, scope, name])
     const next = {
       _id: '$_id',
       ...literals({ format: PROGRESS_FORMAT, scope, name, number: from + 1, position }),
