@@ -10,6 +10,7 @@
 import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox.ts'
 import type { Shelf } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'
+import { inGroups } from './in-groups.ts'
 import type { HeldMessages } from './messages.ts'
 import { toDelivery, toMark, withEvent } from './rows.ts'
 import type { Row, WaitingRows } from './waiting.ts'
@@ -20,8 +21,6 @@ type Options = Omit<ClaimDueOptions, 'limit'>
 const PAGE_EXTRA = 16
 /** Pages of one poll. It only reads a further one if it has claimed or blocked the rows of a full page. */
 const PAGES_MAX = 8
-/** Most requests at a time of one call, so that handlers keep their connections. */
-const REQUESTS_MAX = 8
 
 export class DueClaims {
   readonly #documents: HoldingDocuments
@@ -115,13 +114,4 @@ export class DueClaims {
 /** A write that changes nothing gives a row a new version, and must not cost it a poll. */
 function isUnchanged(before: Row, now: Row): boolean {
   return (['seq', 'owner', 'attempts', 'dueAtMs', 'reason'] as const).every((name) => before[name] === now[name])
-}
-
-/** Acts on a few items at a time. A failure is thrown after the other acts of its group have ended. */
-export async function inGroups<Item>(items: readonly Item[], act: (item: Item) => Promise<unknown>): Promise<void> {
-  for (let from = 0; from < items.length; from += REQUESTS_MAX) {
-    for (const result of await Promise.allSettled(items.slice(from, from + REQUESTS_MAX).map(act))) {
-      if (result.status === 'rejected') throw result.reason
-    }
-  }
 }

@@ -28,9 +28,10 @@ import type {
   WaitingClaim,
   WaitingEntry,
 } from '../../../contracts/store/inbox.ts'
-import { DueClaims, inGroups } from './claims.ts'
+import { DueClaims } from './claims.ts'
 import type { WaitingDocument } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'
+import { inGroups } from './in-groups.ts'
 import { contended, HeldMessages, TURNS_MAX } from './messages.ts'
 import { ID_DIGITS, QuarantineEntries, type WholeEntry } from './quarantine.ts'
 import {
@@ -167,8 +168,8 @@ export class Holding {
     return isChanged ? 'waiting' : 'fenced'
   }
 
-  release(claims: readonly WaitingClaim[], dueInMs: number): Promise<void> {
-    return inGroups(claims, (claim) =>
+  async release(claims: readonly WaitingClaim[], dueInMs: number): Promise<void> {
+    await inGroups(claims, (claim) =>
       this.#change(claim, (row, nowMs) => ({
         owner: null,
         attempts: row.attempts - 1,

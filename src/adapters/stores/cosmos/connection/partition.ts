@@ -36,7 +36,6 @@ export const AGAIN: Backoff = { minMs: 10, maxMs: 500 }
 /** Stands for the writes of a failed batch that are not to blame. */
 const FAILED_DEPENDENCY = 424
 const PAGE_ITEMS = 1_000
-const REQUESTS_MAX = 16
 
 export class Partition {
   readonly key: string
@@ -141,16 +140,4 @@ export function set(id: string, path: string, members: object, etag?: string): W
 /** A new document has its id only in its body. */
 function operationOf({ id, ...write }: Write): object {
   return write.operationType === 'Create' || write.operationType === 'Upsert' ? write : { id, ...write }
-}
-
-/** Sends one request for each item, a few at a time. */
-export async function inGroups<Item, Result>(
-  items: readonly Item[],
-  send: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = []
-  for (let at = 0; at < items.length; at += REQUESTS_MAX) {
-    results.push(...(await Promise.all(items.slice(at, at + REQUESTS_MAX).map(send))))
-  }
-  return results
 }

@@ -14,10 +14,11 @@ import type {
   WaitingDocument,
 } from '../../documents/documents.ts'
 import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../documents/holding-documents.ts'
+import { inGroups } from '../../documents/in-groups.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
 import { OwnPartition } from '../connection/own.ts'
-import { inGroups, set } from '../connection/partition.ts'
+import { set } from '../connection/partition.ts'
 import { bytesOf } from '../documents.ts'
 
 interface Kept<K extends Kind> {

@@ -11,9 +11,9 @@ import type { Purged } from '../../../../contracts/store/retention.ts'
 import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction.ts'
 import { hash, randomUUID } from '../../../../shared/crypto.ts'
 import { Holding } from '../../documents/holding.ts'
+import { inGroups } from '../../documents/in-groups.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
-import { inGroups } from '../connection/partition.ts'
 import {
   bytesOf,
   type EntityVersion,

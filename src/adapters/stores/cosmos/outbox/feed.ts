@@ -9,10 +9,11 @@
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import { inGroups } from '../../documents/in-groups.ts'
 import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'
 import type { OwnPartition } from '../connection/own.ts'
-import { inGroups, Partition, type Write } from '../connection/partition.ts'
+import { Partition, type Write } from '../connection/partition.ts'
 import { idOf, type Messages, readable, type Stored } from '../documents.ts'
 import { bytesIn, WRITES_MAX } from '../limits.ts'
 import { type Entry, type FeedProgress, messageId } from './documents.ts'
