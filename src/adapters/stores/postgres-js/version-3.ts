@@ -8,6 +8,7 @@
 
 import { sqlState } from '../postgres/connection/classify.ts'
 import { memberOf } from '../postgres/connection/members.ts'
+import { isConnectionLoss } from '../postgres/transaction/failure.ts'
 import { driverError, type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver.ts'
 
 interface Connection {
@@ -135,6 +136,8 @@ class Link3 implements Link {
     connection.onclose = (error) => {
       closedOnes.set(sql, (closedOnes.get(sql) ?? new Map<Connection, object>()).set(connection, connection.queue))
       this.#lose(error)
+      // Otherwise unanswered queries would get the answers of the next session, and a pending `sql.end()` would wait forever.
+      connection.terminate()
     }
   }
 
@@ -144,7 +147,9 @@ class Link3 implements Link {
     this.#unanswered.add(query)
     let copying: { destroy(error: Error): void } | undefined
     void settleBy(Object.defineProperties(query, NEVER_AGAIN), (error, answer) => {
-      if (this.#unanswered.delete(query)) end(error, answer)
+      const isFirst = this.#unanswered.delete(query)
+      if (error !== null) this.#noticeLoss(error)
+      if (isFirst) end(error, answer)
       // An error at the end of a COPY does not reach its stream.
       else if (error !== null) copying?.destroy(error)
       if (query.streaming === true && memberOf(answer, 'destroy') !== undefined) copying = answer as never
@@ -173,9 +178,9 @@ class Link3 implements Link {
     this.#next()
   }
 
-  cut(): void {
+  cut(reason = givenUp()): void {
     if (this.#lostBy !== undefined) return
-    this.#lose(givenUp())
+    this.#lose(reason)
     // Unwritten bytes would stay in the driver, and break the next session of this object.
     this.#connection.execute(emptyQuery(this.sql, ' '.repeat(FLUSH_BYTES), ignored))
     this.#connection.terminate()
@@ -195,6 +200,14 @@ class Link3 implements Link {
     this.#connection.onclose = null
     // Only an answer makes the driver return a connection to its pool.
     if (this.#isIdle) this.#connection.execute(emptyQuery(this.sql, '', ignored))
+  }
+
+  /** The driver rejects queries before it calls `onclose`, and would keep a query that is sent in between for the next session. */
+  #noticeLoss(error: Error): void {
+    if (sqlState(error) !== undefined || !isConnectionLoss(error)) return
+    // Its socket is gone already, so a write would throw.
+    if (memberOf(error, 'code') === 'CONNECTION_CLOSED') this.#lostBy ??= error
+    else this.cut(error)
   }
 
   #lose(error: Error): void {

@@ -7,6 +7,10 @@ import { DRIVERS, type Options } from '../../../support/postgres-js.ts'
 import { add, failure, notesDatabase, sceneOn } from './scene.ts'
 
 const { url, observer, names } = await notesDatabase()
+await observer.query(`
+  create function sleep() returns trigger language plpgsql as 'begin perform pg_sleep(60); return null; end';
+  create constraint trigger slow after insert on notes initially deferred
+    for each row when (new.note_name = 'slow commit') execute function sleep()`)
 const operation = () => ({ scope: 'notes', key: randomUUID(), payload: null })
 
 /** Ends the sessions of postgres.js that match, as soon as there is one. */
@@ -98,6 +102,34 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     })
     expect({ runs, outcome }).toMatchObject({ runs: expectedRuns, outcome: { state: 'succeeded' } })
     expect(await names()).toEqual([`run ${expectedRuns}`])
+  })
+
+  test('a connection that is reset at any packet of a work leaves its writes once, and its caller succeeds', async () => {
+    const { sql, once, proxy } = await open()
+    const call = (key: string) =>
+      once.transaction({ scope: randomUUID(), key, payload: null }, async ({ tx }) => {
+        await add(sql, `${key} alone`)
+        await sql.begin((inner) => add(inner, `${key} inner`))
+        await add(tx, `${key} tx`)
+      })
+    for (let at = 1, isMet = true; isMet; at++) {
+      await call('prepares')
+      await observer.query('delete from notes')
+      let packets = 0
+      const fault = proxy.cutAt(() => ++packets === at)
+      await call('a')
+      fault.disarm()
+      isMet = fault.count > 0
+      expect(await names()).toEqual(['a alone', 'a inner', 'a tx'])
+    }
+  })
+
+  test('a session that is ended during its COMMIT costs no connection, and the work runs again', async () => {
+    const { inWork } = await open()
+    let runs = 0
+    const work = inWork((tx) => add(tx, ++runs === 1 ? 'slow commit' : 'second run'))
+    await Promise.all([work, kill("wait_event = 'PgSleep'")])
+    expect(await names()).toEqual(['second run'])
   })
 
   test('a work beyond its time limit loses its connection, and its later query is refused', async () => {
