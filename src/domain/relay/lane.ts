@@ -337,7 +337,7 @@ export class Lane {
   async #renew(settled = false): Promise<void> {
     const at = performance.now()
     const { kind, wanted } = await this.#settings.store.renew(this.lease, this.#settings.leaseMs, settled)
-    this.#own.renewedAt = at
+    this.#own.renewed(at)
     if (this.#own.answered(kind, at) && wanted) this.stop()
   }
 

@@ -23,7 +23,7 @@ export class OwnLease {
   /** Rows still to be sent alone, because any row of the last owner's window may have crashed it (I15, SC38). */
   aloneLeft: number
   /** Other steps extend the lease too, but only a renewal shows that another relay asks for the lane. */
-  renewedAt: number
+  renewAt: number
   readonly #settings: RelaySettings
   #deadline: number
   #lost = false
@@ -35,16 +35,17 @@ export class OwnLease {
     this.lease = lease
     this.aloneLeft = deaths >= DEATHS_MAX ? settings.windowMax : 0
     this.#deadline = acquiredAt + settings.leaseMs
-    this.renewedAt = acquiredAt
+    this.renewAt = acquiredAt + settings.leaseMs / 3
   }
 
   get isLost(): boolean {
     return this.#lost
   }
 
-  /** After a third of the lease. */
-  get renewAt(): number {
-    return this.renewedAt + this.#settings.leaseMs / 3
+  /** The next renewal is due after a third of the lease, but not at once: a slow store would then get nothing but renewals. */
+  renewed(at: number): void {
+    const { leaseMs } = this.#settings
+    this.renewAt = Math.max(at + leaseMs / 3, performance.now() + leaseMs / 12)
   }
 
   /** Rows were read that a step must make durable before they are published. */

@@ -7,10 +7,12 @@ import { createOnce } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 
+const RENEWALS_MAX = 20
+
 afterEach(() => vi.restoreAllMocks())
 
 /** The steps that a new owner takes to publish two rows. */
-async function stepsTaken({ deaths = 0, leaseUsed = 0 }): Promise<string[]> {
+async function stepsTaken({ deaths = 0, leaseUsed = 0, renewalUses = 0 }): Promise<string[]> {
   const store = memory()
   const broker = memoryBroker()
   broker.queue('shop', { topics: ['order'] })
@@ -31,6 +33,14 @@ async function stepsTaken({ deaths = 0, leaseUsed = 0 }): Promise<string[]> {
   if (acquired.kind !== 'acquired') throw new Error(acquired.kind)
   const publisher = broker.openPublisher({ publishTimeoutMs: settings.publishTimeoutMs })
   await publisher.ready(AbortSignal.timeout(60_000))
+  const [now, renew] = [performance.now.bind(performance), store.outbox.renew.bind(store.outbox)]
+  let renewals = 0
+  vi.spyOn(performance, 'now').mockImplementation(() => now() + renewals * renewalUses * settings.leaseMs)
+  vi.spyOn(store.outbox, 'renew').mockImplementation((...given) => {
+    renewals += 1
+    if (renewals === RENEWALS_MAX) lane.stop()
+    return renew(...given)
+  })
   const spies = Lane.TURN.map((step) => ({ name: step.name, act: vi.spyOn(step, 'act') }))
   const lane = new Lane(settings, publisher, acquired.lease, deaths, performance.now() - leaseUsed * settings.leaseMs)
   await lane.run()
@@ -63,6 +73,10 @@ test('I8: a new owner learns of stopped keys and parked rows before it reads, se
 
 test('I5: a lease that is half over is renewed first', async () => {
   expect((await stepsTaken({ leaseUsed: 0.5 }))[0]).toBe('renew')
+})
+
+test('I12: a lane publishes although each renewal takes more than a third of its lease', async () => {
+  expect(await stepsTaken({ leaseUsed: 0.5, renewalUses: 0.35 })).toContain('settle')
 })
 
 test('I15: after crashes, each row is settled before the next one is sent', async () => {
