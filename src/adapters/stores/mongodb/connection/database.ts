@@ -72,7 +72,7 @@ export class MongoDatabase {
     let collection = this.#collections.get(name)
     if (collection === undefined) {
       const writeConcern = { w: 'majority', wtimeoutMS: this.answerTimeoutMs }
-      collection = this.db.collection(name, { ...OWN_OPTIONS, writeConcern })
+      collection = withBareResults(this.db.collection(name, { ...OWN_OPTIONS, writeConcern }))
       this.#collections.set(name, collection)
     }
     return collection
@@ -163,4 +163,17 @@ export class MongoDatabase {
       await own.end(acting)
     }
   }
+}
+
+/**
+ * The driver 5 wraps the document that `findOneAnd…` returns, and the store would then take every key for free. Only that version
+ * has `stats`.
+ */
+function withBareResults<T>(collection: Collection<T>): Collection<T> {
+  if (!('stats' in collection)) return collection
+  for (const name of ['findOneAndUpdate', 'findOneAndDelete'] as const) {
+    const plain = collection[name].bind(collection) as (...given: unknown[]) => Promise<{ readonly value?: unknown }>
+    Reflect.set(collection, name, async (...given: unknown[]) => (await plain(...given)).value ?? null)
+  }
+  return collection
 }

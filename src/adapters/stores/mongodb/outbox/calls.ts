@@ -10,7 +10,7 @@
 import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
 import type { CallOptions, Collection, MongoSession } from '../driver.ts'
 import { LANES, type LaneDocument, MESSAGES, type MessageDocument } from './documents.ts'
-import { type Stamp, stampParts } from './seq.ts'
+import { isAfter, type Stamp, type StampParts, stampParts } from './seq.ts'
 
 /** How long the process clock may continue the server's. Milliseconds. */
 const HELLO_MS = 10_000
@@ -23,7 +23,7 @@ interface CausalSession extends MongoSession {
 interface Hello {
   /** The driver's class, which this package cannot import. */
   readonly Timestamp: new (
-    parts: Stamp,
+    parts: StampParts,
   ) => Stamp
   readonly serverMs: number
   readonly processMs: number
@@ -108,8 +108,7 @@ export class OutboxCalls {
 
   #wrote({ operationTime: time }: CausalSession): void {
     const before = this.#writtenAt
-    if (time !== undefined && (before === undefined || (time.t - before.t || time.i - before.i) > 0))
-      this.#writtenAt = time
+    if (time !== undefined && (before === undefined || isAfter(time, before))) this.#writtenAt = time
   }
 
   /** The monotonic clock may stand still while a process is frozen, so both clocks are asked. */

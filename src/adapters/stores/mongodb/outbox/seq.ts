@@ -11,8 +11,14 @@
 
 import type { Document } from '../driver.ts'
 
-/** BSON's Timestamp: seconds, and the tick within that second. */
+/** BSON's Timestamp, in signed halves. Those of the drivers 5 and early 6 have no `t` and `i`. */
 export interface Stamp {
+  readonly high: number
+  readonly low: number
+}
+
+/** Seconds, and the tick within that second. */
+export interface StampParts {
   readonly t: number
   readonly i: number
 }
@@ -27,11 +33,15 @@ export const TICKS_MAX: number = 2 ** 23
  */
 export const SEQ_FITS: Document = { $expr: { $lt: [{ $tsIncrement: '$seq' }, TICKS_MAX] } }
 
-export function seqOf({ t, i }: Stamp): number {
-  return (t - EPOCH_S) * TICKS_MAX + i
+export function seqOf({ high, low }: Stamp): number {
+  return ((high >>> 0) - EPOCH_S) * TICKS_MAX + (low >>> 0)
 }
 
-export function stampParts(seq: number): Stamp {
+export function isAfter(one: Stamp, other: Stamp): boolean {
+  return ((one.high >>> 0) - (other.high >>> 0) || (one.low >>> 0) - (other.low >>> 0)) > 0
+}
+
+export function stampParts(seq: number): StampParts {
   const seconds = Math.floor(seq / TICKS_MAX)
   return { t: seconds + EPOCH_S, i: seq - seconds * TICKS_MAX }
 }
