@@ -4,6 +4,9 @@
  * @module
  */
 
+/** Older drivers have no `db.client`. */
+export const VERSIONS = 'the store needs the driver 5.9 or newer, which Mongoose has from 7.6'
+
 /** A filter, an update, a stage of a pipeline, or a command. */
 export type Document = Readonly<Record<string, unknown>>
 

@@ -6,7 +6,7 @@
 
 import { integer, OptionTable } from '../../../shared/option-table.ts'
 import { processWide } from '../../../shared/process-wide.ts'
-import type { DriverDb, MongoDb, MongooseConnection, MongoTx } from './driver.ts'
+import { type DriverDb, type MongoDb, type MongooseConnection, type MongoTx, VERSIONS } from './driver.ts'
 import { type MongoStore, storeOn } from './store.ts'
 
 export { outside } from '../../../domain/transaction/outside.ts'
@@ -40,7 +40,7 @@ export function mongodb<D extends MongoDb>(
     storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs) as MongoStore<MongoTx<D>>
   if (typeof given?.getClient === 'function') return on(() => given.db, given)
   if (typeof given?.collection !== 'function' || typeof given.client?.startSession !== 'function') {
-    throw new TypeError("mongodb() takes a database, such as client.db('shop'), or mongoose.connection")
+    throw new TypeError(`mongodb() takes a database, such as client.db('shop'), or mongoose.connection; ${VERSIONS}`)
   }
   return on(() => db, identityOf(db as D))
 }

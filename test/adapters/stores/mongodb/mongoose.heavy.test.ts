@@ -111,6 +111,56 @@ describe.skipIf(sharedMongo === undefined)('Mongoose', () => {
     expect(await Stock.findOne()).toMatchObject({ sold: 2 })
   })
 
+  test("a connection's bulkWrite and withSession join, as do a callback and a query for a secondary", async () => {
+    const { mongoose, once, Order, notes } = await application()
+    const work = async () => {
+      await mongoose.connection.bulkWrite([{ model: 'Order', name: 'insertOne', document: { note: 'a' } }])
+      await mongoose.connection.withSession((session) =>
+        session.withTransaction(() => Order.create([{ note: 'b' }], { session })),
+      )
+      // As Mongoose 7 calls it.
+      const { collection } = Order as unknown as { collection: { bulkWrite(...given: unknown[]): void } }
+      await new Promise((resolve) => collection.bulkWrite([{ insertOne: { document: { note: 'c' } } }], {}, resolve))
+      expect(await Order.find().read('secondaryPreferred')).toHaveLength(3)
+      throw FAILURE
+    }
+    await expect(once.transaction(ORDER, work)).rejects.toBe(FAILURE)
+    expect(await notes()).toEqual([])
+  })
+
+  test.each(['save', 'bulkSave'])(
+    '%s in a second run inserts a new document again, and refuses one that was loaded before the first',
+    async (method) => {
+      const { once, Order, Stock, notes } = await application()
+      const twice = (key: string, order: InstanceType<typeof Order>) => {
+        let runs = 0
+        return once.transaction({ ...ORDER, key }, async () => {
+          runs += 1
+          order.note = key
+          await (method === 'save' ? order.save() : Order.bulkSave([order]))
+          if (runs === 1) await outside(() => Stock.updateOne({}, { $inc: { sold: 1 } }))
+          await Stock.updateOne({}, { $inc: { sold: 1 } })
+        })
+      }
+      const order = new Order()
+      await twice('new', order)
+      await expect(twice('changed', order)).rejects.toThrow('Load the document inside the callback')
+      expect(await notes()).toEqual(['new'])
+    },
+  )
+
+  test('Mongoose 6 is refused by name, with and without joinMongoose', async () => {
+    const { db } = await application()
+    expect(() => joinMongoose(Object.create(new Mongoose(), { version: { value: '6.13.0' } }))).toThrow(
+      'Mongoose 6.13.0 is too old',
+    )
+    const connection = {
+      db: Object.create(db, { client: { value: undefined } }) as typeof db,
+      getClient: () => db.client,
+    }
+    await expect(mongodb(connection).check()).rejects.toThrow('needs the driver 5.9 or newer')
+  })
+
   test('once.in takes the session of connection.transaction', async () => {
     const { mongoose, once, Order, notes } = await application()
     const call = () =>

@@ -8,7 +8,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { classify, codeOf } from '../connection/classify.ts'
 import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
 import { placeOf } from '../connection/errors.ts'
-import type { Document } from '../driver.ts'
+import { type Document, VERSIONS } from '../driver.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
 
 /** Raise it with each new collection or index. */
@@ -63,6 +63,7 @@ export async function readDeployment(
   collections: readonly CollectionDeclaration[],
 ): Promise<Deployment> {
   const db = await database.connected()
+  if (db.client === undefined) throw new TypeError(`This Mongoose is too old: ${VERSIONS}`)
   const place = placeOf(db.databaseName)
   const hello = await database.answer('connecting', () => db.command({ hello: 1 }, { readPreference: 'primary' }))
   const isSharded = hello['msg'] === 'isdbgrid'

@@ -12,12 +12,22 @@ import { type WorkInTransaction, workInTransaction } from '../../../../domain/tr
 import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import { failureOf } from '../connection/classify.ts'
-import type { MongooseConnection, MongoSession } from '../driver.ts'
+import { type MongooseConnection, type MongoSession, VERSIONS } from '../driver.ts'
 import { BUILDERS, CALLS, type Method, withSession } from './bound-collection.ts'
 import { type Handle, handleBehind } from './handle.ts'
+import { beforeSave, type MongooseDocument } from './mongoose-documents.ts'
+
+interface Classes extends Record<'Collection' | 'Connection' | 'Model', { readonly prototype: object }> {
+  readonly version: string
+}
 
 interface MongooseCollection {
   readonly conn: MongooseConnection
+  countDocuments(...given: unknown[]): unknown
+}
+
+interface MongooseModel {
+  readonly db: MongooseConnection
 }
 
 interface Joined {
@@ -34,42 +44,108 @@ const joinedClasses = /* @__PURE__ */ processWide('joined mongoose', () => new W
  * that the code starts there join it too. Elsewhere, in `outside` and on other clients, Mongoose works as before.
  *
  * @returns `mongoose.connection`, which may connect later.
- * @throws {TypeError} `mongoose` is not Mongoose's default export.
+ * @throws {TypeError} `mongoose` is not Mongoose's default export, or is older than version 7.
  * @example
  * const store = mongodb(joinMongoose(mongoose))
  */
 export function joinMongoose<C extends MongooseConnection>(mongoose: { readonly connection: C }): C {
-  const classes = mongoose as { Collection?: { prototype: object }; Connection?: { prototype: object } } | undefined
-  const [collection, connection] = [classes?.Collection?.prototype, classes?.Connection?.prototype]
-  if (collection === undefined || connection === undefined) {
+  const { Collection, Connection, Model, version } = (mongoose ?? {}) as Partial<Classes>
+  if (Collection === undefined || Connection === undefined || Model === undefined) {
     throw new TypeError("joinMongoose() takes the default export of 'mongoose'")
   }
-  if (joinedClasses.has(collection)) return mongoose.connection
-  joinedClasses.add(collection)
-  for (const [name, at] of CALLS) join(collection, name, at, READS.includes(name) ? read : write)
-  for (const [name, at] of BUILDERS) join(collection, name, at, build)
-  const startSession = Reflect.get(connection, 'startSession') as Method
-  Reflect.set(connection, 'startSession', function (this: MongooseConnection, ...given: unknown[]) {
-    const joined = joinedOn(this)
-    if (joined === undefined) return Reflect.apply(startSession, this, given)
-    if (!joined.handle.isClosed) return Promise.resolve(joined.handle.lend())
-    return admitLate(joined).then(() => Reflect.apply(startSession, this, given))
-  })
+  if (Number.parseInt(String(version), 10) < 7) throw new TypeError(`Mongoose ${version} is too old: ${VERSIONS}`)
+  if (joinedClasses.has(Collection.prototype)) return mongoose.connection
+  joinedClasses.add(Collection.prototype)
+  joinCollections(Collection.prototype)
+  joinConnections(Connection.prototype)
+  watchSaves(Model)
   return mongoose.connection
+}
+
+function joinCollections(prototype: object): void {
+  const connectionOf = (collection: MongooseCollection) => collection.conn
+  for (const [name, at] of CALLS) join(prototype, connectionOf, name, at, READS.includes(name) ? read : write)
+  for (const [name, at] of BUILDERS) join(prototype, connectionOf, name, at, build)
+  // `Model.count` of Mongoose 7 sends a command that no transaction takes.
+  replace<MongooseCollection>(prototype, 'count', connectionOf, (_joined, self, given) => self.countDocuments(...given))
+}
+
+function joinConnections(prototype: object): void {
+  const itself = (connection: MongooseConnection) => connection
+  replace(prototype, 'startSession', itself, (joined, self, given, plain) => {
+    if (!joined.handle.isClosed) return Promise.resolve(joined.handle.lend())
+    return admitLate(joined).then(() => Reflect.apply(plain, self, given))
+  })
+  replace(prototype, 'withSession', itself, async (joined, self, given, plain) => {
+    if (joined.handle.isClosed) return await admitLate(joined).then(() => Reflect.apply(plain, self, given))
+    const session = joined.handle.lend()
+    try {
+      return await (given[0] as Method)(session)
+    } finally {
+      await session.endSession()
+    }
+  })
+  join(prototype, itself, 'bulkWrite', 1, write)
+}
+
+function watchSaves(Model: Classes['Model']): void {
+  for (const name of ['save', '$save']) {
+    replace<MongooseDocument>(
+      Model.prototype,
+      name,
+      (self) => (self.constructor as unknown as MongooseModel).db,
+      async ({ handle }, self, given, plain) => {
+        if (!handle.isClosed) beforeSave(self, handle)
+        return await Reflect.apply(plain, self, given)
+      },
+    )
+  }
+  replace<MongooseModel>(
+    Model,
+    'bulkSave',
+    ({ db }) => db,
+    async ({ handle }, self, given, plain) => {
+      if (!handle.isClosed) for (const document of given[0] as MongooseDocument[]) beforeSave(document, handle)
+      return await Reflect.apply(plain, self, given)
+    },
+  )
+}
+
+/** Calls `inside` instead of the method while a guarded transaction is around it, if this version of Mongoose has the method. */
+function replace<Self>(
+  owner: object,
+  name: PropertyKey,
+  connectionOf: (self: Self) => MongooseConnection,
+  inside: (joined: Joined, self: Self, given: unknown[], plain: Method) => unknown,
+): void {
+  const plain = Reflect.get(owner, name) as Method | undefined
+  if (plain === undefined) return
+  Reflect.set(owner, name, function (this: Self, ...given: unknown[]) {
+    const joined = joinedOn(connectionOf(this))
+    return joined === undefined ? Reflect.apply(plain, this, given) : inside(joined, this, given, plain)
+  })
 }
 
 type Send = (session?: MongoSession) => unknown
 
-function join(prototype: object, name: PropertyKey, at: number, how: (joined: Joined, send: Send) => unknown): void {
-  const plain = Reflect.get(prototype, name) as Method
-  Reflect.set(prototype, name, function (this: MongooseCollection, ...given: unknown[]) {
-    const joined = joinedOn(this.conn)
-    const session = (given[at] as { session?: unknown } | undefined)?.session ?? undefined
+function join<Self>(
+  prototype: object,
+  connectionOf: (self: Self) => MongooseConnection,
+  name: PropertyKey,
+  at: number,
+  how: (joined: Joined, send: Send) => unknown,
+): void {
+  replace(prototype, name, connectionOf, (joined, self, given, plain) => {
+    const options = given[at] as { readonly session?: unknown; readonly readPreference?: unknown } | undefined
+    const session = options?.session ?? undefined
     // The application has chosen a session from elsewhere.
-    if (joined === undefined || (session !== undefined && handleBehind(session) !== joined.handle)) {
-      return Reflect.apply(plain, this, given)
-    }
-    return how(joined, (own) => Reflect.apply(plain, this, withSession(given, at, own)))
+    if (session !== undefined && handleBehind(session) !== joined.handle) return Reflect.apply(plain, self, given)
+    // Mongoose 7 passes a callback to some methods.
+    const respond = typeof given.at(-1) === 'function' ? (given.pop() as Method) : undefined
+    // A transaction reads only from the primary, and the driver refuses a query that prefers another member.
+    if (options?.readPreference !== undefined) given[at] = { ...options, readPreference: 'primary' }
+    const answer = how(joined, (own) => Reflect.apply(plain, self, withSession(given, at, own)))
+    return respond === undefined ? answer : Promise.resolve(answer).then((result) => respond(null, result), respond)
   })
 }
 
