@@ -10,7 +10,8 @@ export function overlaid<T extends object>(original: T, members: Partial<T>): T 
     get(own, name) {
       if (Object.hasOwn(own, name)) return Reflect.get(own, name)
       const member: unknown = Reflect.get(original, name)
-      return typeof member === 'function' ? member.bind(original) : member
+      // On postgres.js `tx` is a function, whose members a bound copy would lack.
+      return typeof member === 'function' && name !== 'tx' ? member.bind(original) : member
     },
   })
 }

@@ -5,7 +5,7 @@
  * With encryption each customer's process writes with a key whose id is the marker. Every encrypted value has that id in its head, so
  * the same search finds it.
  */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type EraseReference, found, isOnceError, type NotErased, notApplied } from '../../../src/index.ts'
@@ -55,6 +55,24 @@ let count = 0
 test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
   await checkAll(placeOf, sized(8, 32, 300))
 }, 1_200_000)
+
+if (sized(false, true)) {
+  test.for(['3', '4'] as const)(
+    'T7: nothing is left after an erasure through postgres.js %s, with transforms and own types',
+    { timeout: 1_200_000 },
+    async (major) => {
+      const { DRIVERS, unusual } = await import('../../support/postgres-js.ts')
+      const { postgresJs } = await import('../../../src/adapters/stores/postgres-js/index.ts')
+      const sql = DRIVERS[major](shop.url, unusual(DRIVERS[major]))
+      onTestFinished(() => sql.end())
+      const open = async (drawn: Case) => ({
+        ...(await placeOf({ ...drawn, isInMemory: false })),
+        store: postgresJs(sql),
+      })
+      await checkAll(open, sized(0, 6, 100))
+    },
+  )
+}
 
 // The quick run does not load the driver.
 const mongo = sized(false, true) ? await import('../../support/mongodb.ts') : undefined

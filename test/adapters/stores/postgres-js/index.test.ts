@@ -1,8 +1,10 @@
 /** The common use, and the refusals at the start. */
+import { randomUUID } from 'node:crypto'
 import postgres3 from 'postgres3'
 import { afterAll, describe, expect, expectTypeOf, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { guardedSql, type PostgresJsTx, postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
+import { createOnce } from '../../../../src/index.ts'
 import { DRIVERS } from '../../../support/postgres-js.ts'
 import { add, failure, notesDatabase, sceneOn } from './scene.ts'
 
@@ -35,6 +37,16 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     await expect(inWork(work)).rejects.toBe(failure)
     await add(sql, 'outside')
     expect(await names()).toEqual(['outside'])
+  })
+
+  test('with encryption, tx keeps the members of a sql', async () => {
+    const encryption = { current: 'k', keys: { k: new Uint8Array(32).fill(1) } }
+    const encrypted = createOnce({ store: postgresJs(sql), encryption, quiet: true })
+    await encrypted.transaction({ scope: 'encrypted', key: randomUUID(), payload: null }, async ({ tx }) => {
+      await tx.savepoint((inner) => add(inner, 'a'))
+      await tx.query({ text: "insert into notes values ('b')" })
+    })
+    expect(await names()).toEqual(['a', 'b'])
   })
 
   test('wrapping twice gives the same sql, with the options of the plain one', () => {
