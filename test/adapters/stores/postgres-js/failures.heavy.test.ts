@@ -160,6 +160,18 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     await closed()
   })
 
+  test('a work commits if sql.end() is called during it, and a later call names the cause', async () => {
+    const { sql, inWork } = await open()
+    await inWork(async () => {
+      await add(sql, 'before')
+      void sql.end()
+      await add(sql, 'after')
+    })
+    await sql.end()
+    await expect(inWork(() => add(sql, 'late'))).rejects.toThrow('Call `sql.end()` last')
+    expect(await names()).toEqual(['after', 'before'])
+  })
+
   test('an outdated prepared query that is in flight at a rollback is not sent again after it', async () => {
     const { sql, inWork } = await open()
     const insert = (on: Parameters<typeof add>[0], name: string) =>

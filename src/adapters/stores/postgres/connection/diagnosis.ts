@@ -53,6 +53,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [/SSL|TLS|CERT/, 'Check that the port is that of PostgreSQL, and the TLS settings of both sides.'],
   [/^Cannot use a pool after/, 'Call `pool.end()` last, after all calls and each `stop()` have finished.'],
+  [/\(CONNECTION_ENDED\)/, 'Call `sql.end()` last, after all calls and each `stop()` have finished.'],
   [/^no answer within|^Query read timeout/, SLOW_SERVER],
   [
     /^Connection terminated|\((ECONNRESET|EPIPE|CONNECTION_CLOSED)\)/,
@@ -72,6 +73,7 @@ const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ETIMEDOUT: 'no answer',
   // Of postgres.js.
   CONNECTION_CLOSED: 'the connection was closed',
+  CONNECTION_ENDED: 'sql.end() was called',
   CONNECT_TIMEOUT: 'no answer',
 }
 
