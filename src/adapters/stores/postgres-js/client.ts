@@ -34,6 +34,8 @@ export class Client implements PgClient, Wire {
   readonly #link: Link
   #isReleased = false
   #hasCommitFailed = false
+  #unanswered = 0
+  #hasFailed = false
   #notified: ((detail: unknown) => void) | undefined
   #listening: ReturnType<Sql['listen']> | undefined
 
@@ -44,6 +46,10 @@ export class Client implements PgClient, Wire {
 
   get status(): unknown {
     return this.#link.status
+  }
+
+  get isSound(): boolean {
+    return this.#unanswered === 0 && !this.#hasFailed
   }
 
   asTx(handle: PgClient): PgClient {
@@ -91,9 +97,11 @@ export class Client implements PgClient, Wire {
       return
     }
     const answered = (error: Error | null, answers: readonly unknown[] = []) => {
+      this.#answered(error)
       this.#hasCommitFailed = error !== null && statements.at(-1)?.text === 'commit'
       end(error, error === null ? answers.map((answer) => ownResult(answer as Rows, this.#source.names)) : [])
     }
+    this.#unanswered += 1
     if (queries.length > 1) this.#link.sendAll(queries, answered)
     else this.#link.send(queries[0] as Query, (error, answer) => answered(error, [answer]))
   }
@@ -110,6 +118,11 @@ export class Client implements PgClient, Wire {
       this.send(statements.slice(1), prepare, (error, gate) => end(begun.error ?? error, [...begun.results, ...gate]))
     }
     return { answer: observed(this.query(...(args as [PgStatement])), observe) }
+  }
+
+  #answered(error: Error | null): void {
+    this.#unanswered -= 1
+    this.#hasFailed = error !== null
   }
 
   #own({ text, values = [], name }: PgStatement, prepare: boolean): Query {
@@ -135,7 +148,14 @@ export class Client implements PgClient, Wire {
     twin.forEachFn = query.forEachFn && AsyncResource.bind(query.forEachFn)
     query.cancel = () => twin.cancel()
     const rows = await new Promise<Rows>((resolve, reject) => {
-      this.#link.send(twin, (error, answer) => (error === null ? resolve(answer as never) : reject(error)))
+      this.#unanswered += 1
+      this.#link.send(twin, (error, answer) => {
+        this.#answered(error)
+        // COPY can still fail, and a description also succeeds in a failed transaction.
+        this.#hasFailed ||= twin.streaming === true || twin.onlyDescribe === true
+        if (error === null) resolve(answer as never)
+        else reject(error)
+      })
     })
     if (rows instanceof Stream) {
       // COPY keeps its turn until the stream has ended.

@@ -27,6 +27,14 @@ const FLUSH_BYTES = 1_024
 const ignored = () => {}
 /** Otherwise the driver would spend a round trip on asking for the types of the values. */
 const OWN: PropertyDescriptorMap = { describeFirst: { get: () => false, set: ignored } }
+/** One getter for all twins: a closure would give each a hidden class of its own. */
+const TWIN: PropertyDescriptorMap = {
+  origin: {
+    get(this: object) {
+      return memberOf(this, 'of', 'origin')
+    },
+  },
+}
 /** The driver sends an outdated prepared statement again after those that follow it, so possibly after ROLLBACK. */
 const NEVER_AGAIN: PropertyDescriptorMap = {
   retried: {
@@ -50,9 +58,7 @@ export const version3: Version = {
     const text = stringify(query, values, types, sql)
     const typed = () => values.map((value, at) => (types[at] === undefined ? value : sql.typed(value, types[at])))
     const twin = (on: Sql, sent: string) =>
-      Object.defineProperty(on.unsafe(sent, query.tagged ? typed() : query.args), 'origin', {
-        get: () => memberOf(query, 'origin'),
-      })
+      Object.defineProperties(Object.assign(on.unsafe(sent, query.tagged ? typed() : query.args), { of: query }), TWIN)
     return { query, text, values: query.tagged ? values : query.args, twin }
   },
   own(on, text, values, isPrepared) {
@@ -121,8 +127,8 @@ class Link3 implements Link {
   #isIdle = false
   #isFull = false
   #isReleased = false
-  /** Set when the connection is no longer ours. */
-  #lostBy: Error | undefined
+  /** Set when the connection is no longer ours. An error for each release would cost its stack trace. */
+  #lostBy: Error | 'returned' | undefined
 
   constructor(sql: Sql, connection: Connection) {
     this.sql = sql
@@ -142,7 +148,7 @@ class Link3 implements Link {
   }
 
   send(query: Query, end: End<Rows>): void {
-    if (this.#lostBy !== undefined || this.#isReleased) return end(this.#lostBy ?? givenUp())
+    if (this.#lostBy !== undefined || this.#isReleased) return end(this.#refusal)
     this.status = query.strings[0] === 'commit' ? 'I' : undefined
     this.#unanswered.add(query)
     let copying: { destroy(error: Error): void } | undefined
@@ -186,6 +192,10 @@ class Link3 implements Link {
     this.#connection.terminate()
   }
 
+  get #refusal(): Error {
+    return this.#lostBy instanceof Error ? this.#lostBy : givenUp()
+  }
+
   #next(): void {
     while (this.#lostBy === undefined && !this.#isFull) {
       const query = this.#queued.shift()
@@ -195,7 +205,7 @@ class Link3 implements Link {
       this.#isFull = !this.#connection.execute(query)
     }
     if (this.#lostBy !== undefined || !this.#isReleased || this.#queued.length > 0) return
-    this.#lostBy = givenUp()
+    this.#lostBy = 'returned'
     this.#connection.reserved = null
     this.#connection.onclose = null
     // Only an answer makes the driver return a connection to its pool.

@@ -22,6 +22,8 @@ const DEFINITION = /^\s*(?:create|alter)\b[\s\S]*\b(?:deferred|function|procedur
 
 export class Catalog {
   hasDeferred = false
+  /** False while there is no answer that still counts. */
+  isKnown = false
   setters: Setters = new Map()
   #freshUntilMs = 0
 
@@ -37,6 +39,7 @@ export class Catalog {
   learn(row: PgResult['rows'][number] | undefined, askedAtMs: number): void {
     const nowMs = performance.now()
     this.#freshUntilMs = nowMs + Math.max(FRESH_MS, REST_FACTOR * (nowMs - askedAtMs))
+    this.isKnown = row !== undefined
     if (row === undefined) return
     const setters = new Map<string, readonly SettingChange[]>()
     for (const [source, names] of row['setters'] as [string, string[]][]) {
@@ -51,6 +54,7 @@ export class Catalog {
   note(text: string): boolean {
     if (!DEFINITION.test(text)) return false
     this.#freshUntilMs = 0
+    this.isKnown = false
     return true
   }
 }

@@ -21,15 +21,24 @@ export class Deferred {
   #hasOwn = false
   #mayBeQueued = false
   #hasSetModes = false
+  /** The catalog leaves out the ledger's triggers. */
+  #usesLedger = false
 
   constructor(catalog: Catalog) {
     this.#catalog = catalog
+  }
+
+  /** If false, the end of the application's transaction has nothing to check. */
+  get mayBeAny(): boolean {
+    const { isKnown, hasDeferred } = this.#catalog
+    return !isKnown || hasDeferred || this.#hasOwn || this.#hasSetModes || this.#usesLedger
   }
 
   /** Called for each statement of the application. */
   note(text: string): void {
     if (this.#catalog.note(text)) this.#hasOwn ||= /\bdeferred\b/i.test(text)
     this.#hasSetModes ||= SETS_MODES.test(text)
+    this.#usesLedger ||= text.includes('ledger')
     this.#mayBeQueued ||= (this.#catalog.hasDeferred || this.#hasOwn) && mayWrite(text)
   }
 

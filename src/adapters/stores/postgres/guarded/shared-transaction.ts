@@ -238,9 +238,12 @@ export class SharedTransaction {
   /** Commits the innermost transaction, as far as the application can see. Rolls it back if a constraint fails. */
   async commit(open: NestedTransaction): Promise<void> {
     try {
-      // The triggers of another client's open transaction are not due yet, so those of this one wait with them.
-      const due = this.turns.open.length > 1 ? '' : `${this.#deferred.take()}${CHECK_DEFERRED}; `
-      await this.#send(`${due}release savepoint ${open.savepoint}`)
+      const release = `release savepoint ${open.savepoint}`
+      if (this.#deferred.mayBeAny || !this.#transaction.holdBack([release])) {
+        // The triggers of another client's open transaction are not due yet, so those of this one wait with them.
+        const due = this.turns.open.length > 1 ? '' : `${this.#deferred.take()}${CHECK_DEFERRED}; `
+        await this.#send(`${due}${release}`)
+      }
     } catch (error) {
       await this.rollback(open).catch(() => {})
       throw error
@@ -312,10 +315,14 @@ export class SharedTransaction {
 
   async #save(savepoint: string, isReadOnly = false): Promise<void> {
     this.#before = this.keptWrites
-    const release = this.#last === 'none' ? '' : `release savepoint ${SAVEPOINT}; `
+    const texts = [`savepoint ${savepoint}`]
+    if (this.#last !== 'none') texts.unshift(`release savepoint ${SAVEPOINT}`)
+    const asks = this.#catalog.takeQuestion()
+    // BEGIN waits for the gate, so that the code after it does not run for a duplicate.
+    if (!asks && !isReadOnly && this.#transaction.holdBack(texts, savepoint === SAVEPOINT)) return
     const mode = isReadOnly ? '; set transaction read only' : ''
-    const text = `${release}savepoint ${savepoint}${mode}`
-    if (!this.#catalog.takeQuestion()) return await this.#send(text)
+    const text = `${texts.join('; ')}${mode}`
+    if (!asks) return await this.#send(text)
     const askedAtMs = performance.now()
     try {
       const answers = await this.query(owned({ text: `${text}; ${catalogSql.catalog().text}` }))

@@ -42,7 +42,8 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
   #client: C
   readonly #connections: Connections<C>
   #tenure: Tenure
-  readonly #opening: readonly PgStatement[]
+  #opening: readonly PgStatement[]
+  #heldBack: readonly PgStatement[] = []
   readonly #settings: PostgresSettings
   /** Undefined until the opening is sent. */
   #gate: GateAnswer | undefined
@@ -103,10 +104,20 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
 
   /** A statement of the work. */
   send(args: readonly unknown[]): unknown {
+    this.#sendHeldBack()
     if (this.passed !== undefined && this.#deferred === 0) return this.handle.run(args)
     if (this.#gate !== undefined) return this.#afterGate(this.#gate.wait(), args)
     this.#gate = new GateAnswer()
     return this.#openWith(this.#gate, args, this.#tenure.isShared)
+  }
+
+  holdBack(texts: readonly string[], mayOpen = false): boolean {
+    if (this.#tenure.wire.isSound !== true || this.isClosed) return false
+    if (this.isAsked ? this.passed === undefined || this.#deferred > 0 : !mayOpen) return false
+    const statements = texts.map((text) => ({ text }))
+    if (this.isAsked) this.#heldBack = [...this.#heldBack, ...statements]
+    else this.#opening = [...this.#opening, ...statements]
+    return true
   }
 
   /** One of our own statements. */
@@ -114,6 +125,7 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
     this.handle.statements += 1
     if (this.passed === undefined) await (this.#gate?.wait() ?? this.begin())
     if (this.#isEnded) throw endedBefore()
+    this.#sendHeldBack()
     const { prepare, answerTimeoutMs } = this.#settings
     const answer = await bounded(
       this.#client.query(owned(prepare ? statement : withoutName(statement))),
@@ -183,6 +195,14 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
     this.#first?.fail?.(error)
   }
 
+  /** After a failed SAVEPOINT, a rollback would reach an older one of that name, and undo writes that were reported as done. */
+  #sendHeldBack(): void {
+    if (this.#heldBack.length === 0) return
+    const text = this.#heldBack.map((statement) => statement.text).join('; ')
+    this.#heldBack = []
+    this.#tenure.wire.send([{ text }], false, (error) => error !== null && this.abort(error))
+  }
+
   /** The gate's answer comes with that of the first statement, so only the work's own time limit applies. */
   #openWith(gate: GateAnswer, args: readonly unknown[], followsCommit: boolean): unknown {
     const lead = {
@@ -250,7 +270,7 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
     // A pooler may give the server's connection to another client at COMMIT, so each connection is checked once.
     const asksPid = pipeline !== undefined && pipeline.isDirect === undefined
     const passesOn = pipeline?.isDirect === true
-    const before = this.isAsked ? [] : [...this.#opening]
+    const before = [...(this.isAsked ? this.#heldBack : this.#opening)]
     if (asksPid) before.push(sqlOf(schema).backend())
     const all = [...before, ...last, COMMIT]
     const end = this.#inTime((error, results) => {

@@ -42,6 +42,13 @@ export interface HandledTransaction {
   underOwnRole: ((send: () => unknown) => Promise<unknown>) | undefined
   /** As `tx.query`, for the statements of the pool. */
   query(args: unknown[]): unknown
+  /**
+   * Lets SAVEPOINT or RELEASE leave with the next statement, in place of a round trip of their own. If one fails, the whole
+   * transaction fails. Returns false if the caller must send them itself.
+   *
+   * @param mayOpen - The caller need not wait for the gate, so they may also leave with it.
+   */
+  holdBack(texts: readonly string[], mayOpen?: boolean): boolean
   /** Set if the work has used a pool that is not part of it (../guarded/unguarded-use.ts). */
   usedBeside: 'unguarded' | 'second' | undefined
   /** If the last statement met a deadlock or a serialization failure, a rollback to a savepoint no longer clears that. */
@@ -78,6 +85,7 @@ export interface Sender {
   readonly isCutOff: boolean
   /** Takes the arguments of `query`, and answers as `query` does. */
   send(args: readonly unknown[]): unknown
+  holdBack: HandledTransaction['holdBack']
 }
 
 /**
@@ -147,6 +155,11 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
 
   keepConflict(): void {
     this.#keptConflict ??= this.#conflict
+  }
+
+  /** The application's own savepoints on `tx` may have removed ours, and it may recover from the error. */
+  holdBack(texts: readonly string[], mayOpen?: boolean): boolean {
+    return !this.isUsedDirectly && this.#sender.holdBack(texts, mayOpen)
   }
 
   doom(reason: OnceError): void {

@@ -23,6 +23,8 @@ export interface Wire {
   readonly isIdle: boolean
   /** Counts answers that may have begun or ended a transaction. Stays 0 if the driver does not show them. */
   readonly boundaries: number
+  /** Every statement is answered, the last one without an error. Present if a statement may be held back to leave with the next. */
+  readonly isSound?: boolean
   /** Present if the client can send before earlier statements are answered. */
   readonly pipeline?: Pipeline
   /** Sends our statements in one round trip. The server skips the rest after an error. Never throws. */
