@@ -15,6 +15,9 @@ import { codeOf } from './sql-code.ts'
  */
 const MAYBE = /;|^\s*(?:begin|start|commit|end|rollback|abort|prepare|--|\/\*)/i
 
+/** Spares the savepoints of a guarded pool, which have a semicolon, the search for words. */
+const MENTIONS = /begin|start|commit|end|rollback|abort|prepare/i
+
 const WORD = /;|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*/g
 
 const ROUTINE = /^create (?:or replace )?(?:function|procedure) /
@@ -24,7 +27,7 @@ const WORDS_MAX = 16
 
 /** The first statement of `text` that begins or ends a transaction, by its first word (`commit`); undefined = none does. */
 export function transactionControl(text: string): string | undefined {
-  return MAYBE.test(text) ? statementsOf(text).find(isControl)?.[0] : undefined
+  return MAYBE.test(text) && MENTIONS.test(text) ? statementsOf(text).find(isControl)?.[0] : undefined
 }
 
 /**
