@@ -13,6 +13,7 @@ import { listenerMutants } from './listeners.ts'
 import { messageMutants } from './messages.ts'
 import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
+import { postgresJsMutants } from './postgres-js.ts'
 import { probeMutants } from './probe.ts'
 import { repairMutants } from './repairs.ts'
 import { serviceBusMutants } from './service-bus.ts'
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...tenureMutants,
   ...leasedMutants,
   ...joinedMutants,
+  ...postgresJsMutants,
   ...messageMutants,
   ...brokerKitMutants,
   ...serviceBusMutants,

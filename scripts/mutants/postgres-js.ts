@@ -1,0 +1,45 @@
+/** Mutants of the adapter for postgres.js. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const SOURCE = 'src/adapters/stores/postgres-js'
+const INDEX = 'test/adapters/stores/postgres-js/index.test.ts'
+const FAILURES = 'test/adapters/stores/postgres-js/failures.heavy.test.ts'
+
+export const postgresJsMutants: readonly Mutant[] = [
+  ...inFile(`${SOURCE}/guard.ts`, {
+    'postgres-js-begin-beside-the-work': [
+      'if (!this.#isInWork) return version.major',
+      'if (true) return version.major',
+      INDEX,
+      'postgres.js 4 a failed work undoes a transaction that the application has committed in it',
+    ],
+  }),
+  ...inFile(`${SOURCE}/version-3.ts`, {
+    'postgres-js-query-on-the-next-session': [
+      'this.#lose(error)',
+      '',
+      FAILURES,
+      'postgres.js 3 after its connection died, a query on tx does not commit on the next session',
+    ],
+    'postgres-js-loss-noticed-late': [
+      'if (error !== null) this.#noticeLoss(error)',
+      '',
+      FAILURES,
+      'postgres.js 3 a session that is ended during its COMMIT costs no connection',
+    ],
+    'postgres-js-query-again-after-rollback': [
+      'Object.defineProperties(query, NEVER_AGAIN)',
+      'query',
+      FAILURES,
+      'postgres.js 3 an outdated prepared query that is in flight at a rollback is not sent again after it',
+    ],
+  }),
+  ...inFile('src/shared/overlaid.ts', {
+    'postgres-js-tx-bound-like-a-method': [
+      " && name !== 'tx'",
+      '',
+      INDEX,
+      'postgres.js 4 with encryption, tx keeps the members of a sql',
+    ],
+  }),
+]
