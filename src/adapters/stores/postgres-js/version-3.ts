@@ -100,7 +100,7 @@ function take(sql: Sql): Promise<Link> {
     let isGiven = false
     const probe = emptyQuery(sql, '', (error) => {
       if (link !== undefined && error === null) return resolve(link)
-      if (link !== undefined && !isGiven) link.cut()
+      if (link !== undefined && !isGiven) link.cut(error ?? undefined)
       // The driver skips `onexecute` on a crowded connection, and reports the last error of a closed session to the next one.
       const isOld = sqlState(error) !== undefined && Boolean(memberOf(error, 'query'))
       if (link === undefined && (error === null || isOld)) resolve(take(sql))
@@ -187,6 +187,8 @@ class Link3 implements Link {
   cut(reason = givenUp()): void {
     if (this.#lostBy !== undefined) return
     this.#lose(reason)
+    // The socket is gone already, so a write would throw.
+    if (memberOf(reason, 'code') === 'CONNECTION_CLOSED') return
     // Unwritten bytes would stay in the driver, and break the next session of this object.
     this.#connection.execute(emptyQuery(this.sql, ' '.repeat(FLUSH_BYTES), ignored))
     this.#connection.terminate()
@@ -214,10 +216,7 @@ class Link3 implements Link {
 
   /** The driver rejects queries before it calls `onclose`, and would keep a query that is sent in between for the next session. */
   #noticeLoss(error: Error): void {
-    if (sqlState(error) !== undefined || !isConnectionLoss(error)) return
-    // Its socket is gone already, so a write would throw.
-    if (memberOf(error, 'code') === 'CONNECTION_CLOSED') this.#lostBy ??= error
-    else this.cut(error)
+    if (sqlState(error) === undefined && isConnectionLoss(error)) this.cut(error)
   }
 
   #lose(error: Error): void {

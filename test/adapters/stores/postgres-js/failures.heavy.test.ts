@@ -1,6 +1,7 @@
 /** Connections that die under postgres.js. */
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { poolOf } from '../../../../src/adapters/stores/postgres-js/index.ts'
 import { tcpProxy } from '../../../../tools/services/tcp-proxy.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { DRIVERS, type Options } from '../../../support/postgres-js.ts'
@@ -11,6 +12,7 @@ await observer.query(`
   create function sleep() returns trigger language plpgsql as 'begin perform pg_sleep(60); return null; end';
   create constraint trigger slow after insert on notes initially deferred
     for each row when (new.note_name = 'slow commit') execute function sleep()`)
+const SLEEPS = "select from pg_stat_activity where wait_event = 'PgSleep' and datname = current_database()"
 const operation = () => ({ scope: 'notes', key: randomUUID(), payload: null })
 
 /** Ends the sessions of postgres.js that match, as soon as there is one. */
@@ -130,6 +132,20 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     const work = inWork((tx) => add(tx, ++runs === 1 ? 'slow commit' : 'second run'))
     await Promise.all([work, kill("wait_event = 'PgSleep'")])
     expect(await names()).toEqual(['second run'])
+  })
+
+  test('a caller that waits behind a plain query whose session is ended costs no connection', async () => {
+    const { sql, plain, inWork } = await open()
+    await plain`select 1`
+    const slow = plain`select pg_sleep(60)`.catch(() => {})
+    await eventually('the query runs', async () => (await observer.query(SLEEPS)).rowCount === 1)
+    // Version 3 has put the caller on that connection, and version 4 gives it the next one.
+    const waiting = poolOf(sql)
+      .query({ text: 'select 1' })
+      .catch(() => {})
+    await Promise.all([slow, waiting, kill("wait_event = 'PgSleep'")])
+    await inWork(() => add(sql, 'a'))
+    expect(await names()).toEqual(['a'])
   })
 
   test('a work beyond its time limit loses its connection, and its later query is refused', async () => {
