@@ -11,6 +11,7 @@ import { withoutWork } from '../../../domain/transaction/running.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../postgres/connection/handle.ts'
 import { memberOf } from '../postgres/connection/members.ts'
+import { catalogOf } from '../postgres/guarded/catalog.ts'
 import { currentTransaction } from '../postgres/guarded/current.ts'
 import { guardedPool } from '../postgres/guarded/guarded-pool.ts'
 import { type PlainPool, plainPool } from '../postgres/guarded/plain-pool.ts'
@@ -79,8 +80,9 @@ export class Guard implements Source, Viewer {
 
   #send(query: Query): void {
     try {
-      if (this.#isInWork) settle(query, query.parts === undefined ? this.#alone(query) : this.#batch(query))
-      else this.#handler(query)
+      if (this.#isInWork) return settle(query, query.parts === undefined ? this.#alone(query) : this.#batch(query))
+      catalogOf(this.#plain).note(query.strings[0] ?? '')
+      this.#handler(query)
     } catch (error) {
       query.reject(error)
     }

@@ -98,4 +98,16 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     }
     await expect(inWork(work)).rejects.toBe(failure)
   })
+
+  test('a deferred constraint that the same sql has just made fails the next sql.begin', async () => {
+    const { sql, inWork } = await open()
+    await sql`create table rooms (room int unique deferrable initially deferred)`
+    onTestFinished(async () => void (await observer.query('drop table rooms')))
+    await inWork(async () => {
+      const twice = sql.begin((inner) => inner`insert into rooms values (1), (1)`)
+      await expect(twice).rejects.toMatchObject({ code: '23505' })
+      await add(sql, 'a')
+    })
+    expect(await names()).toEqual(['a'])
+  })
 })
