@@ -19,7 +19,7 @@ import type { CallOptions, Document } from '../driver.ts'
 import type { OutboxCalls } from './calls.ts'
 import { BY, type MessageDocument } from './documents.ts'
 import { type HeldLane, type MongoLanes, workingOn } from './lanes.ts'
-import { fetchMessages, pageOf, rowOf } from './page.ts'
+import { fetchRows, pageOf } from './page.ts'
 import type { PendingMessages } from './pending.ts'
 import { seqOf } from './seq.ts'
 
@@ -123,13 +123,8 @@ export class AsideMessages {
         const heads = new Set((await this.#headsOf(lane, candidates, options)).map(({ seq }) => seq))
         const ready = candidates.filter(({ seq, orderingKey }) => orderingKey === null || heads.has(seq))
         if (ready.length < limit && nextInMs === null && soonest.length === count && count < CANDIDATES_MAX) continue
-        const found = await fetchMessages(
-          this.#calls,
-          { lane, state: 'parked' },
-          pageOf(ready, limit, bytesMax).seqs,
-          options,
-        )
-        return { rows: found.map((message) => ({ ...rowOf(message), attempts: message.attempts ?? 0 })), nextInMs }
+        const { seqs } = pageOf(ready, limit, bytesMax)
+        return { rows: await fetchRows(this.#calls, { lane, state: 'parked' }, seqs, options), nextInMs }
       }
     })
   }

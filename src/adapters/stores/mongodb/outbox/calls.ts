@@ -8,7 +8,7 @@
  */
 
 import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
-import type { CallOptions, Collection, MongoSession } from '../driver.ts'
+import type { CallOptions, Collection, Document, MongoSession } from '../driver.ts'
 import { LANES, type LaneDocument, MESSAGES, type MessageDocument } from './documents.ts'
 import { isAfter, type Stamp, type StampParts, stampParts } from './seq.ts'
 
@@ -71,6 +71,16 @@ export class OutboxCalls {
       if (this.#writtenAt !== undefined) session.advanceOperationTime(this.#writtenAt)
       return act({ session, readConcern: { level: 'snapshot' }, maxTimeMS: this.database.answerTimeoutMs })
     })
+  }
+
+  /**
+   * The first 16 MB that `find` returns, inside `read`. The driver decodes the answer of a command in one pass, and that of a
+   * cursor for twice the CPU. It does not repeat a command after a lost connection.
+   */
+  async firstBatch<T>(find: Document, { session, ...options }: CallOptions): Promise<readonly T[]> {
+    const command = { find: MESSAGES.name, ...find, ...options, singleBatch: true }
+    const { cursor } = await this.database.db.command(command, { ...OWN_OPTIONS, readConcern: undefined, session })
+    return (cursor as { readonly firstBatch: readonly T[] }).firstBatch
   }
 
   /** Writes without a transaction, so a process that dies leaves nothing locked. */

@@ -5,11 +5,19 @@
  * @module
  */
 
-import type { PendingRow } from '../../../../contracts/store/outbox.ts'
+import type { ParkedRow, PendingRow } from '../../../../contracts/store/outbox.ts'
 import type { CallOptions } from '../driver.ts'
 import type { OutboxCalls } from './calls.ts'
 import { BY, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import { seqOf } from './seq.ts'
+
+/** Each field costs the driver time. */
+const NOT_SENT = { _id: 0, lane: 0, state: 0, bytes: 0 }
+
+interface Rows {
+  readonly pending: PendingRow
+  readonly parked: ParkedRow
+}
 
 export interface Place {
   readonly seq: number
@@ -35,29 +43,44 @@ export function pageOf(places: Iterable<Place>, limit: number, bytesMax: number)
 }
 
 /**
- * Lowest seq first. Throws the driver's errors.
+ * Lowest seq first, without the messages that are gone. Throws the driver's errors.
  *
  * @param isRun - The index had no other message between these, so one range finds them.
  */
-export async function fetchMessages(
+export async function fetchRows<State extends keyof Rows>(
   calls: OutboxCalls,
-  where: Pick<MessageDocument, 'lane' | 'state'>,
+  { lane, state }: { readonly lane: number; readonly state: State },
   seqs: readonly number[],
   options: CallOptions,
   isRun = false,
-): Promise<MessageDocument[]> {
-  const [first, last] = [seqs[0], seqs.at(-1)]
-  if (first === undefined || last === undefined) return []
-  const seq = isRun ? { $gte: calls.stamp(first), $lte: calls.stamp(last) } : calls.among(seqs)
-  const reading = { ...options, hint: BY.place, sort: { seq: 1 }, batchSize: seqs.length + 1 }
-  const found = await calls.messages.find({ ...where, seq }, reading).toArray()
-  // A transaction that has committed since may have only its later messages in the range.
+): Promise<Rows[State][]> {
   const chosen = new Set(seqs)
-  return found.filter((message) => chosen.has(seqOf(message.seq)))
+  const rows: (PendingRow | ParkedRow)[] = []
+  for (let left = seqs; left.length > 0; ) {
+    const seq = isRun
+      ? { $gte: calls.stamp(left[0] as number), $lte: calls.stamp(left.at(-1) as number) }
+      : calls.among(left)
+    const find = {
+      filter: { lane, state, seq },
+      hint: BY.place,
+      sort: { seq: 1 },
+      projection: NOT_SENT,
+      batchSize: left.length,
+    }
+    let last = Infinity
+    for (const message of await calls.firstBatch<MessageDocument>(find, options)) {
+      const row = rowOf(lane, message)
+      last = row.seq
+      // A transaction that has committed since may have only its later messages in the range.
+      if (chosen.has(last)) rows.push(state === 'parked' ? { ...row, attempts: message.attempts ?? 0 } : row)
+    }
+    left = left.filter((one) => one > last)
+  }
+  return rows as Rows[State][]
 }
 
-export function rowOf(message: MessageDocument): PendingRow {
-  const { format, lane, id, topic, orderingKey, payload, contentType, headers } = message
+function rowOf(lane: number, message: MessageDocument): PendingRow {
+  const { format, id, topic, orderingKey, payload, contentType, headers } = message
   // The relay quarantines an encoding that it does not know, and goes on with the other messages.
   const encoding = format > MESSAGE_FORMAT ? `format ${format}` : message.encoding
   const createdAtMs = Number(message.createdAt)

@@ -9,13 +9,14 @@
  */
 
 import type { LaneLease, LaneStep, NextRead, ReadResult } from '../../../../contracts/store/outbox.ts'
+import { unavailable } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
-import type { CallOptions } from '../driver.ts'
+import type { CallOptions, Document } from '../driver.ts'
 import type { OutboxCalls } from './calls.ts'
 import { BY, type MessageDocument } from './documents.ts'
 import { type MongoLanes, workingOn } from './lanes.ts'
-import { fetchMessages, type Page, type Place, pageOf, rowOf } from './page.ts'
-import { seqOf } from './seq.ts'
+import { fetchRows, type Page, type Place, pageOf } from './page.ts'
+import { SEQ_NUMBER, seqOf } from './seq.ts'
 
 /** A scan finds this many pages, but at most so many places beyond those in flight. */
 const SCAN = { pages: 20, placesMax: 50_000 }
@@ -23,9 +24,16 @@ const SCAN = { pages: 20, placesMax: 50_000 }
 const PAST_MAX = 100_000
 /** It passes so many later messages of their keys. */
 const FOLLOWERS_MAX = 10_000
+/** Tries of a read whose messages another process removes meanwhile. */
+const READS_MAX = 10
 
 /** The places of a lane's last scan that were not settled since, by seq and in that order. */
 type Scanned = Map<number, Place>
+
+interface Lists {
+  readonly seqs: readonly number[]
+  readonly sizes: readonly number[]
+}
 
 interface Settling {
   readonly history: boolean
@@ -51,13 +59,17 @@ export class PendingMessages {
   read(lane: number, next: NextRead): Promise<ReadResult> {
     const held = new Set(next.inFlight)
     return this.#calls.read(`reading outbox lane ${lane}`, async (options) => {
-      const { seqs, isFull, isRun } = await (next.pastTopics === undefined
-        ? this.#lowest(lane, held, next, options)
-        : this.#past(lane, held, next, options))
-      const found = await fetchMessages(this.#calls, { lane, state: 'pending' }, seqs, options, isRun)
-      const isOutdated = found.length < seqs.length
-      if (isOutdated) this.forget(lane)
-      return { rows: found.map(rowOf), durable: true, more: isFull || isOutdated }
+      for (let tries = 0; tries < READS_MAX; tries += 1) {
+        const { seqs, isFull, isRun } = await (next.pastTopics === undefined
+          ? this.#lowest(lane, held, next, options)
+          : this.#past(lane, held, next, options))
+        const rows = await fetchRows(this.#calls, { lane, state: 'pending' }, seqs, options, isRun)
+        if (rows.length === seqs.length) return { rows, durable: true, more: isFull }
+        // A former owner may have settled the others. To a relay, no row means that no earlier message waits (I8).
+        this.forget(lane)
+        if (rows.length > 0) return { rows, durable: true, more: true }
+      }
+      throw unavailable(`The first messages of outbox lane ${lane} were gone ${READS_MAX} times in a row`)
     })
   }
 
@@ -125,13 +137,11 @@ export class PendingMessages {
     const scanned: Scanned = new Map()
     this.#scanned.set(lane, scanned)
     const count = held.size + Math.min(SCAN.pages * limit, SCAN.placesMax)
-    const projection = { _id: 0, seq: 1, bytes: 1 }
-    const scanning = { ...options, hint: BY.place, sort: { seq: 1 }, projection, limit: count, batchSize: count + 1 }
-    for (const { seq: stamp, bytes } of await this.#calls.messages
-      .find({ lane, state: 'pending' }, scanning)
-      .toArray()) {
-      const seq = seqOf(stamp)
-      scanned.set(seq, { seq, bytes })
+    // Two lists in one document cost the driver a fifth of a document for each place.
+    const lists = { $group: { _id: null, seqs: { $push: SEQ_NUMBER }, sizes: { $push: '$bytes' } } }
+    const scan = this.#calls.messages.aggregate<Lists>([...lowest(lane, count), lists], { ...options, hint: BY.place })
+    for (const { seqs, sizes } of await scan.toArray()) {
+      for (const [index, seq] of seqs.entries()) scanned.set(seq, { seq, bytes: sizes[index] as number })
     }
     return pageFrom(scanned, held, limit, bytesMax)
   }
@@ -143,12 +153,11 @@ export class PendingMessages {
     options: CallOptions,
   ): Promise<Page & { readonly isRun: boolean }> {
     const { messages } = this.#calls
-    const lowest = [{ $match: { lane, state: 'pending' } }, { $sort: { seq: 1 } }, { $limit: PAST_MAX }]
     const reading = { ...options, hint: BY.place }
     const others = await messages
       .aggregate(
         [
-          ...lowest,
+          ...lowest(lane, PAST_MAX),
           { $match: { topic: { $nin: topics } } },
           { $limit: held.size + limit + FOLLOWERS_MAX },
           { $project: { _id: 0, seq: 1, bytes: 1, orderingKey: 1 } },
@@ -172,6 +181,10 @@ export class PendingMessages {
       .filter(({ seq, orderingKey }) => !held.has(seq) && seq < (blockers.get(orderingKey) ?? Infinity))
     return { ...pageOf(free, limit, bytesMax), isRun: false }
   }
+}
+
+function lowest(lane: number, count: number): Document[] {
+  return [{ $match: { lane, state: 'pending' } }, { $sort: { seq: 1 } }, { $limit: count }]
 }
 
 function pageFrom(scanned: Scanned, held: ReadonlySet<number>, limit: number, bytesMax: number) {

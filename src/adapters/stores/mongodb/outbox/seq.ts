@@ -41,6 +41,11 @@ export function isAfter(one: Stamp, other: Stamp): boolean {
   return ((one.high >>> 0) - (other.high >>> 0) || (one.low >>> 0) - (other.low >>> 0)) > 0
 }
 
+/** `seqOf` in a pipeline. */
+export const SEQ_NUMBER: Document = {
+  $add: [{ $multiply: [{ $subtract: [{ $tsSecond: '$seq' }, EPOCH_S] }, TICKS_MAX] }, { $tsIncrement: '$seq' }],
+}
+
 export function stampParts(seq: number): StampParts {
   const seconds = Math.floor(seq / TICKS_MAX)
   return { t: seconds + EPOCH_S, i: seq - seconds * TICKS_MAX }

@@ -13,7 +13,7 @@ const EXAMINED_MAX = 30 * PAGE
 describe.skipIf(sharedMongo === undefined)('plans of the outbox on MongoDB', () => {
   test('no call of a relay, a health check or an operator walks the pending, parked, quarantined or published messages', async () => {
     const { db } = await freshDatabase(sharedMongo)
-    const { outbox, messages, commit, own } = outboxOn(db)
+    const { outbox, commit, own } = outboxOn(db)
     const lease = await own()
     const fill = async (key: string | null) => {
       await commit(Array.from({ length: BACKLOG }, () => rowOf(key)))
@@ -60,9 +60,7 @@ describe.skipIf(sharedMongo === undefined)('plans of the outbox on MongoDB', () 
       .filter(({ keysExamined = 0, docsExamined = 0 }) => Math.max(keysExamined, docsExamined) > EXAMINED_MAX)
       .map(({ command, planSummary, keysExamined }) => JSON.stringify({ command, planSummary, keysExamined }))
     expect(walking).toEqual([])
-    const { command: scan } = present(calls.find(({ command }) => command.projection?.bytes === 1))
-    const { filter, sort, projection, hint, limit } = scan
-    const { executionStats } = await messages.find(filter, { sort, projection, hint, limit }).explain('executionStats')
-    expect(executionStats).toMatchObject({ totalKeysExamined: limit, totalDocsExamined: 0 })
+    const scan = calls.find(({ command }) => command.pipeline?.at(-1).$group?.seqs !== undefined)
+    expect(scan).toMatchObject({ keysExamined: 1 + 20 * PAGE, docsExamined: 0 })
   })
 })

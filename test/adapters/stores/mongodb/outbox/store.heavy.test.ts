@@ -53,6 +53,23 @@ describe.skipIf(sharedMongo === undefined)('the outbox on MongoDB', () => {
     expect(idsOf((await outbox.read(0, [], 1, BYTES)).rows)).toEqual([written[1]?.id])
   })
 
+  test('I8: a read is not empty because the messages that it chose from an earlier scan are gone', async () => {
+    const { outbox, messages, commit } = outboxOn((await database()).db)
+    const written = rowsOf(3)
+    await commit(written)
+    await outbox.read(0, [], 1, BYTES)
+    await messages.deleteOne({ id: present(written[0]).id }, { writeConcern: { w: 'majority' } })
+    expect(idsOf((await outbox.read(0, [], 1, BYTES)).rows)).toEqual([written[1]?.id])
+  })
+
+  test('a page that needs more than one answer of the server is read whole', async () => {
+    const { outbox, commit } = outboxOn((await database()).db)
+    const written = [9, 9, 0].map((mib) => rowOf(null, { payload: 'x'.repeat(mib * 2 ** 20) }))
+    for (const row of written) await commit([row])
+    const { rows, more } = await outbox.read(0, [], 10, BYTES)
+    expect([idsOf(rows), more]).toEqual([idsOf(written), false])
+  })
+
   test('I8: a read past a topic leaves out its messages and the later ones of their keys', async () => {
     const { outbox, commit } = outboxOn((await database()).db)
     const slow = { topic: 'slow.v1' }
