@@ -4,6 +4,8 @@
  * @module
  */
 
+import { ADVICE_ON_MONGO } from '../../src/adapters/stores/mongodb/outbox/advice.ts'
+import { ADVICE_ON_POSTGRES } from '../../src/adapters/stores/postgres/outbox/advice.ts'
 import type { OnceAdmin } from '../../src/admin.ts'
 import type { Broker } from '../../src/contracts/broker/contract.ts'
 import type { RelayEvent } from '../../src/domain/relay/events.ts'
@@ -14,8 +16,7 @@ import { LIST } from '../../src/shared/command.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import type { CliIo } from './io.ts'
 import { groupTables } from './list/groups.ts'
-import { COPY_ON_MONGO } from './list/next-steps.ts'
-import { actCommand, flattened, paragraphs, tableText } from './table.ts'
+import { flattened, paragraphs, tableText } from './table.ts'
 
 /** Failures that repeat are summed up, as they are in an application. */
 export function relayLog(io: CliIo, broker: Broker, isOnMongo: boolean): (event: RelayEvent) => void {
@@ -28,10 +29,8 @@ export function relayLog(io: CliIo, broker: Broker, isOnMongo: boolean): (event:
       case 'waiting':
       case 'quarantined':
       case 'dropped':
-        return reportUnpublished(reporter, event, broker, RELAY)
       case 'laneForeign':
-        if (isOnMongo) return reporter.trouble(RELAY.copyCode, `${COPY_ON_MONGO}, run ${actCommand('adopt')}`)
-        return reportUnpublished(reporter, event, broker, RELAY)
+        return reportUnpublished(reporter, event, broker, RELAY, isOnMongo ? ADVICE_ON_MONGO : ADVICE_ON_POSTGRES)
       case 'disconnected':
         step = adviceOf(broker, event.reason)
         return reporter.trouble(RELAY.brokerCode, `no connection to the broker: ${event.reason}. ${step}`, step)
@@ -50,10 +49,10 @@ export function relayLog(io: CliIo, broker: Broker, isOnMongo: boolean): (event:
         return io.err(`lane ${event.lane}: another relay took it over`)
       case 'laneReleased':
         return io.err(`lane ${event.lane}: released for other relays`)
-      case 'slowRead':
-        return io.err(
-          `lane ${event.lane}: reading messages took ${event.ms} ms. Look for long transactions in the database`,
-        )
+      case 'slowRead': {
+        const next = isOnMongo ? 'Check the load of the server' : 'Look for long transactions in the database'
+        return io.err(`lane ${event.lane}: reading messages took ${event.ms} ms. ${next}`)
+      }
       case 'bell':
         if (event.hearing) return io.err('listening for database notifications')
         return io.err(`no database notifications, polling instead: ${event.reason ?? 'unknown reason'}`)

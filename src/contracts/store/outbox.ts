@@ -214,8 +214,17 @@ export interface BellListener {
   close(): Promise<void>
 }
 
+/** The next steps in a relay's warnings that depend on the store. */
+export interface OutboxAdvice {
+  /** Follows "The relay publishes nothing, because": why a lane can be `foreign`, and what to do. */
+  readonly foreign: string
+  /** The package's command does not take this store, so warnings name `once.admin`. */
+  readonly lacksCommand?: true | undefined
+}
+
 export interface OutboxStore {
   readonly bell: OutboxBell
+  readonly advice?: OutboxAdvice | undefined
 
   /**
    * Called before a relay works. Repairs what a move of the database has left behind.

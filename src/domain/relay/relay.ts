@@ -22,7 +22,7 @@ import type { RelayReport } from './events.ts'
 import type { Flight } from './flight.ts'
 import { Lane } from './lane.ts'
 import type { RelaySettings } from './options.ts'
-import { OTHER_CLUSTER, RELAY, type RelayPart, RelayTrouble } from './trouble.ts'
+import { ANY_STORE, RELAY, type RelayPart, RelayTrouble } from './trouble.ts'
 
 /** The state of a relay. */
 export interface RelayHealth {
@@ -104,7 +104,8 @@ export class RunningRelay implements Relay {
 
   constructor(settings: RelaySettings, reporter: Reporter, routing: Routing = DIRECT, part: RelayPart = RELAY) {
     this.#onEventFailed = failureOf('onEvent of the relay', reporter)
-    this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker)
+    const { advice = ANY_STORE } = settings.store
+    this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker, advice)
     this.#routing = routing
     this.#settings = { ...settings, trouble: this.#trouble, emit: (event) => this.#emit(event, settings.emit) }
   }
@@ -161,7 +162,8 @@ export class RunningRelay implements Relay {
     if (this.#storeFailure !== undefined) return { state: 'storeUnavailable', ...this.#storeFailure }
     const { code, message } = this.#keyMissing?.error ?? {}
     if (code !== undefined) return { state: 'storeUnavailable', reason: code, cause: message }
-    if (this.#isForeign) return { state: 'storeUnavailable', reason: OTHER_CLUSTER, cause: OTHER_CLUSTER }
+    const { foreign } = this.#settings.store.advice ?? ANY_STORE
+    if (this.#isForeign) return { state: 'storeUnavailable', reason: foreign, cause: foreign }
     if (this.#connection.kind !== 'open') return { state: 'disconnected', reason: this.#connection.reason }
     return { state: 'running', reason: undefined }
   }

@@ -5,6 +5,7 @@
  */
 
 import type { Broker, ConnectionState, PublishResult } from '../../contracts/broker/contract.ts'
+import type { OutboxAdvice } from '../../contracts/store/outbox.ts'
 import { LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { ConnectionTrouble, type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
@@ -31,8 +32,10 @@ export const RELAY: RelayPart = {
   unconfirmedStep: 'Check the queues of this topic and the log of the broker',
 }
 
-export const OTHER_CLUSTER =
-  'this database is a copy of another one, or was moved or upgraded (pg_upgrade). If it replaces the original, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead'
+/** For a store without advice of its own. */
+export const ANY_STORE: OutboxAdvice = {
+  foreign: 'this database is a copy of another one, or was moved. If it replaces the original, call once.admin.adopt',
+}
 
 const CANNOT_PUBLISH = 'cannot publish and keeps trying'
 const WAIT = 'Its messages, and later ones with their ordering keys, wait'
@@ -53,16 +56,18 @@ export class RelayTrouble {
   readonly #reporter: Reporter
   readonly #part: RelayPart
   readonly #broker: Broker
+  readonly #advice: OutboxAdvice
   /** Undefined until the first attempt to connect has ended. */
   #connection: ConnectionState['kind'] | undefined
   /** A broker may accept every connection and close it at the first message, so only an answer ends this outage. */
   #needsAnswer = false
 
-  constructor(reporters: Reporters, part: RelayPart, broker: Broker) {
+  constructor(reporters: Reporters, part: RelayPart, broker: Broker, advice: OutboxAdvice) {
     this.connections = new ConnectionTrouble(reporters, part, broker)
     this.#reporter = reporters.unlessHeard
     this.#part = part
     this.#broker = broker
+    this.#advice = advice
   }
 
   started(): void {
@@ -105,7 +110,7 @@ export class RelayTrouble {
   }
 
   onEvent(event: RelayReport): void {
-    reportUnpublished(this.#reporter, event, this.#broker, this.#part)
+    reportUnpublished(this.#reporter, event, this.#broker, this.#part, this.#advice)
     if (!this.#needsAnswer) return
     const isAnswer = event.event === 'published' || (event.event === 'waiting' && event.reason !== 'unconfirmed')
     if (!isAnswer && event.event !== 'laneReleased') return
@@ -115,9 +120,15 @@ export class RelayTrouble {
 }
 
 /** Reports the events that leave messages in the outbox although database and broker are available. */
-export function reportUnpublished(reporter: Reporter, event: RelayReport, broker: Broker, part: RelayPart): void {
+export function reportUnpublished(
+  reporter: Reporter,
+  event: RelayReport,
+  broker: Broker,
+  part: RelayPart,
+  advice: OutboxAdvice,
+): void {
   if (event.event === 'laneForeign') {
-    reporter.trouble(part.copyCode, `${part.subject} publishes nothing, because ${OTHER_CLUSTER}`)
+    reporter.trouble(part.copyCode, `${part.subject} publishes nothing, because ${advice.foreign}`)
   }
   if (event.event === 'dropped') {
     const message = `A message of topic ${quoted(event.topic)} is sent at most once and may be lost: ${event.cause}`
@@ -130,11 +141,13 @@ export function reportUnpublished(reporter: Reporter, event: RelayReport, broker
   const topic = quoted(event.topic)
   if (event.event === 'quarantined') {
     const message = `A message of topic ${topic} cannot be published and is in quarantine: ${cause}`
-    const step = `${broker.advise?.(cause) ?? 'Fix the cause'}. Find it with ${LIST}, then redrive or discard it`
+    const list = advice.lacksCommand ? 'once.admin.quarantined()' : LIST
+    const step = `${broker.advise?.(cause) ?? 'Fix the cause'}. Find it with ${list}, then redrive or discard it`
     reporter.trouble(part.quarantineCode, `${message}. ${step}`, topic + reason)
   } else if (reason === 'returned') {
     const { code, taker, step } = part.notTaken
-    reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}. ${LIST} shows them`, topic)
+    const list = advice.lacksCommand ? '' : `. ${LIST} shows them`
+    reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}${list}`, topic)
   } else if (cause !== AFTER_UNTAKEN && !cause.startsWith(CANNOT_STORE)) {
     const step = broker.advise?.(cause) ?? part.unconfirmedStep
     const message = `The broker does not accept the topic ${topic}: ${cause}. ${WAIT} and are tried again. ${step}`

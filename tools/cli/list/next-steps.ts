@@ -81,7 +81,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
   ],
 }
 
-export const COPY_ON_MONGO =
+const COPY_ON_MONGO =
   'This database was restored or copied. If the original still publishes, run no relay here. If this one replaces it'
 
 export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {

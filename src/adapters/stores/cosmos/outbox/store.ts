@@ -19,6 +19,7 @@ import { inGroups } from '../../documents/in-groups.ts'
 import type { CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'
 import { OwnPartition } from '../connection/own.ts'
+import { ADVICE_ON_COSMOS } from './advice.ts'
 import { type Entry, messageId, moved } from './documents.ts'
 import { Feed } from './feed.ts'
 import { Lanes, mustWin, RACED, untilWon } from './lanes.ts'
@@ -90,6 +91,7 @@ export function cosmosOutbox(account: Account, start: CosmosFeedStart): OutboxSt
 
   const store: OutboxStore = {
     bell,
+    advice: ADVICE_ON_COSMOS,
     read,
     lanes: () => lanes.views(),
     acquire: (lane, owner, leaseMs) => lanes.acquire(lane, owner, leaseMs),

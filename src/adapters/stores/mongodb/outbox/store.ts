@@ -9,6 +9,7 @@
 
 import type { OutboxStore } from '../../../../contracts/store/outbox.ts'
 import { LocalBell } from '../../../../domain/outbox/bell.ts'
+import { ADVICE_ON_MONGO } from './advice.ts'
 import { AsideMessages } from './aside.ts'
 import type { OutboxCalls } from './calls.ts'
 import { MongoLanes } from './lanes.ts'
@@ -22,6 +23,7 @@ export function mongoOutbox(calls: OutboxCalls): OutboxStore {
   const operator = new OutboxOperator(calls, lanes)
   return {
     bell: new LocalBell(),
+    advice: ADVICE_ON_MONGO,
 
     lanes: () => lanes.list(),
     acquire: (lane, owner, leaseMs) => lanes.acquire(lane, owner, leaseMs).finally(() => pending.forget(lane)),

@@ -11,6 +11,7 @@ import type {
   LaneStep,
   LaneView,
   NextRead,
+  OutboxAdvice,
   OutboxBell,
   OutboxStore,
   ParkedRow,
@@ -35,6 +36,7 @@ import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import type { PostgresMoves } from '../move/store.ts'
 import { PostgresRetention } from '../retention/batch.ts'
+import { ADVICE_ON_POSTGRES } from './advice.ts'
 import * as asideSql from './aside.sql.ts'
 import { PostgresBell } from './bell.ts'
 import { captureGap } from './capture-gap.ts'
@@ -57,6 +59,7 @@ const LARGE_READS = 50
 
 export class PostgresOutbox implements OutboxStore {
   readonly bell: OutboxBell
+  readonly advice: OutboxAdvice = ADVICE_ON_POSTGRES
   readonly #runner: StatementRunner<PgClient>
   readonly #sql: lanesSql.Statements & rowsSql.Statements & asideSql.Statements & operatorSql.Statements
   readonly #floorSql: { readonly era: PgStatement; readonly writers: PgStatement }

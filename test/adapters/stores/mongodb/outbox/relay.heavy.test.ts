@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
+import { LANES as LANES_COLLECTION } from '../../../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import { createOnce } from '../../../../../src/index.ts'
 import { rowOf } from '../../../../../tools/conformance/store/outbox-setup.ts'
 import { reusedDatabase, sharedMongo, sharedShards } from '../../../../support/mongodb.ts'
@@ -80,6 +81,20 @@ describe.skipIf(sharedMongo === undefined)('relays on MongoDB', () => {
       }
     },
   )
+
+  test('a relay on a restored database publishes nothing, and names the steps that exist on MongoDB', async () => {
+    const { db } = await replicaSet()
+    const { outbox, own } = outboxOn(db)
+    await outbox.release(await own())
+    await db.collection(LANES_COLLECTION.name).updateMany({}, { $set: { cluster: 'another' } })
+    const once = createOnce({ store: mongodb(db, { answerTimeoutMs: 60_000 }) })
+    const relay = once.relay({ ...RELAY, broker: recordingBroker().broker, onEvent: () => {} })
+    onTestFinished(() => relay.stop())
+    await relay.start()
+    await expect
+      .poll(async () => (await relay.health()).reason, { timeout: 60_000 })
+      .toMatch(/^this database was restored or copied.* adopt\. .*run no relay here$/)
+  })
 
   test('R52: a refused message that is sent at most once is gone, and another is sent again and kept as history', async () => {
     const { db, client } = await replicaSet()

@@ -1,0 +1,12 @@
+/**
+ * Advice: the next steps that a relay's warnings name on this store.
+ *
+ * @module
+ */
+
+import type { OutboxAdvice } from '../../../../contracts/store/outbox.ts'
+
+export const ADVICE_ON_POSTGRES: OutboxAdvice = {
+  foreign:
+    'this database is a copy of another one, or was moved or upgraded (pg_upgrade). If it replaces the original, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead',
+}
