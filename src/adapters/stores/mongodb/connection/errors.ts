@@ -43,6 +43,11 @@ export function unavailable(message: string, cause?: unknown): OnceError {
   return new OnceError('STORE_UNAVAILABLE', message, { cause })
 }
 
+export function refusedAcrossShards(cause: unknown): OnceError {
+  const message = 'MongoDB rolled the transaction back: across shards it cannot create a collection or an index'
+  return new OnceError('NOT_A_TRANSACTION', message, { cause, hint: 'Create your collections before the first write.' })
+}
+
 export function placeOf(database: string): string {
   return `MongoDB (database ${database})`
 }

@@ -6,9 +6,12 @@
 
 import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
 import type { DriverDb, MongoSession } from '../driver.ts'
-import { classify, hasLabel } from './classify.ts'
+import { classify, codeOf, hasLabel } from './classify.ts'
+import { refusedAcrossShards } from './errors.ts'
 
 const COMMIT_AGAIN = { minMs: 20, maxMs: 500 }
+/** As the answer to a commit: a shard refused to prepare it, and the coordinator has decided to roll back. */
+const NOT_SUPPORTED_IN_TRANSACTION = 263
 
 /** One transaction in a session of its own. Nothing is sent before the first call in `session`. */
 export class Session {
@@ -47,6 +50,7 @@ export class Session {
         const isLoss = classify(error) === 'connection'
         // The server gives this label to a commit only if a majority agrees that the transaction is gone.
         if (hasLabel(error, 'TransientTransactionError') && !isLoss) throw error
+        if (codeOf(error) === NOT_SUPPORTED_IN_TRANSACTION) throw refusedAcrossShards(error)
         // Any other error proves nothing, because the driver may have sent the commit twice.
         const mayPass = isLoss || hasLabel(error, 'UnknownTransactionCommitResult')
         const pauseMs = backoffMs(sends, COMMIT_AGAIN)

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { QUARANTINE } from '../../../../../src/adapters/stores/mongodb/inbox/documents.ts'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { LANES as LANES_COLLECTION } from '../../../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import { createOnce } from '../../../../../src/index.ts'
@@ -81,6 +82,34 @@ describe.skipIf(sharedMongo === undefined)('relays on MongoDB', () => {
       }
     },
   )
+
+  test('behind mongos, a listener that writes to a missing collection fails with that cause, and drain ends', async () => {
+    const { db } = await sharded()
+    const once = createOnce({ store: mongodb(db, { answerTimeoutMs: 60_000 }), outbox: { lanes: 16 }, quiet: true })
+    const listeners = await once.listen(
+      {
+        mail: {
+          topics: ['a.v1'],
+          attemptsMax: 1,
+          async handle({ tx, outbox }) {
+            await tx.collection('missing').insertOne({})
+            // Whichever shard has the mark, these reach both.
+            await outbox.add(
+              Array.from({ length: 64 }, (_, n) => ({ topic: 'b.v1', orderingKey: `k${n}`, payload: n })),
+            )
+          },
+        },
+      },
+      { relay: RELAY },
+    )
+    onTestFinished(() => listeners.stop())
+    await once.transaction({ scope: 'shop', key: 'k', payload: null }, async ({ outbox }) => {
+      await outbox.add({ topic: 'a.v1', payload: 1 })
+    })
+    await listeners.drain({ timeoutMs: 110_000 })
+    const quarantined = await db.collection(QUARANTINE.name).find().toArray()
+    expect(quarantined).toMatchObject([{ lastError: expect.stringContaining('NOT_A_TRANSACTION') }])
+  })
 
   test('a relay on a restored database publishes nothing, and names the steps that exist on MongoDB', async () => {
     const { db } = await replicaSet()
