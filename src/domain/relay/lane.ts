@@ -1,13 +1,14 @@
 /**
- * Lane: one ownership of one lane. It reads rows, has them sent, and deletes ("settles") those that the broker confirmed.
+ * Lane: one ownership of one lane. It decides when rows are read, sent, and deleted ("settled") after the broker's confirm.
  * `Lane.TURN` is the protocol.
  *
  * The loop runs one statement at a time, so a read never overlaps a move of parked rows. Confirms arrive meanwhile. Sender
  * and aside never call the lane or each other. They record their results in the window, which the next turn examines.
  *
  * ```text
- * lane -> sender (to the broker)   -> window (rows in memory)
- *      -> aside (rows that failed) -> window
+ * lane -> pending (read and settle) -> window (rows in memory)
+ *      -> sender (to the broker)    -> window
+ *      -> aside (rows that failed)  -> window
  *      -> at most once (rows that are deleted first, and never enter the window)
  * ```
  *
@@ -15,11 +16,10 @@
  */
 
 import type { Publisher } from '../../contracts/broker/contract.ts'
-import type { LaneLease, NextRead, ReadResult } from '../../contracts/store/outbox.ts'
+import type { LaneLease } from '../../contracts/store/outbox.ts'
 import { isOnceError, type OnceError } from '../../shared/errors.ts'
 import { idlePollMs } from '../../shared/poll.ts'
 import { Wake } from '../../shared/wake.ts'
-import { refuseLocked } from '../encrypted/message.ts'
 import { AsideRows } from './aside.ts'
 import { AtMostOnceRows } from './at-most-once.ts'
 import type { Flight } from './flight.ts'
@@ -27,15 +27,9 @@ import { Floor } from './floor.ts'
 import type { RelaySettings } from './options.ts'
 import { Outage } from './outage.ts'
 import { OwnLease } from './own-lease.ts'
-import { Passing } from './passing.ts'
-import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
+import { PendingRows } from './pending.ts'
 import { Sender } from './sender.ts'
 import { Window } from './window.ts'
-
-/** Rows of one settling statement. */
-const SETTLE_MAX = 5_000
-/** A confirmed row waits this long for others to share its statement. Milliseconds. */
-const SETTLE_DELAY_MS = 50
 
 /** Normally the next turn begins at once. `pass`: the step found nothing to do, so this turn goes on. */
 type StepEnd = void | 'pass' | 'sleep'
@@ -64,13 +58,13 @@ export class Lane {
       // An unsettled row is sent again after a crash. It would reset the claims of the row that causes the crashes (I15).
       name: 'settle before the next claim',
       due: (lane) => lane.#own.aloneLeft > 0 && lane.#window.confirmed > 0,
-      act: (lane) => lane.#settle(),
+      act: (lane) => lane.#pending.settle(),
     },
     {
       // While the lane stops or the broker is away, no step below runs.
       name: 'pause',
       due: (lane) => !lane.#mayWork,
-      act: (lane, now) => (lane.#window.confirmed > 0 ? lane.#settle() : lane.#pause(now)),
+      act: (lane, now) => (lane.#window.confirmed > 0 ? lane.#pending.settle() : lane.#pause(now)),
     },
     {
       name: 'refresh stopped keys',
@@ -81,7 +75,7 @@ export class Lane {
       // A row must be on disk before it is sent. Any statement with the lease flushes the log.
       name: 'make durable',
       due: (lane) => lane.#own.isUndurable,
-      act: (lane) => (lane.#window.confirmed > 0 ? lane.#settle() : lane.#renew()),
+      act: (lane) => (lane.#window.confirmed > 0 ? lane.#pending.settle() : lane.#renew()),
     },
     {
       name: 'retry parked',
@@ -108,18 +102,18 @@ export class Lane {
     },
     {
       name: 'settle and read',
-      due: (lane) => lane.#shouldRead && lane.#window.confirmed > 0 && !lane.#readsSlowly && lane.#own.aloneLeft === 0,
-      act: (lane) => lane.#settleAndRead(),
+      due: (lane) => lane.#pending.shouldSettleAndRead,
+      act: (lane) => lane.#pending.settleAndRead(),
     },
     {
       name: 'read',
-      due: (lane) => lane.#shouldRead,
+      due: (lane) => lane.#pending.shouldRead,
       act: (lane) => lane.#read(),
     },
     {
       name: 'settle',
-      due: (lane, now) => lane.#shouldSettle(now),
-      act: (lane) => lane.#settle(),
+      due: (lane, now) => lane.#pending.shouldSettle(now),
+      act: (lane) => lane.#pending.settle(),
     },
   ]
 
@@ -132,16 +126,12 @@ export class Lane {
   readonly #sender: Sender
   readonly #aside: AsideRows
   readonly #atMostOnce: AtMostOnceRows
-  readonly #readLimit: ReadLimit
-  readonly #passing: Passing
+  readonly #pending: PendingRows
   readonly #wake = new Wake()
   #stopAt: number | undefined
   #keyMissing: OnceError | undefined
   #hasRetried = false
-  /** The last read may have been slow, so the next one is timed by itself. */
-  #readsSlowly = false
   #pollAt = 0
-  #idlePolls = 0
 
   constructor(settings: RelaySettings, publisher: Publisher, lease: LaneLease, deaths: number, acquiredAt: number) {
     this.lease = lease
@@ -159,14 +149,13 @@ export class Lane {
     })
     this.#aside = new AsideRows(settings, this.#own, this.#window, this.#floor)
     this.#atMostOnce = new AtMostOnceRows(settings, this.#own, publisher, this.#wake)
-    this.#readLimit = new ReadLimit(settings.batchMax)
-    this.#passing = new Passing(this.#window)
+    this.#pending = new PendingRows(settings, this.#own, this.#window, this.#floor, this.#atMostOnce)
   }
 
   /** Call after a commit, or after a change of the broker connection. */
   ring(): void {
     this.#window.mayHaveMore = true
-    this.#idlePolls = 0
+    this.#pending.idlePolls = 0
     this.#wake.ring()
   }
 
@@ -242,58 +231,16 @@ export class Lane {
 
   /** A parked row may be the cause of a flapping connection, so new rows go first and show that it holds. */
   get #mayRetry(): boolean {
-    return !this.#outage.isFlapping || (this.#window.ahead === 0 && !this.#shouldRead)
-  }
-
-  get #shouldRead(): boolean {
-    const { mayHaveMore, ahead, flights, bytes } = this.#window
-    if (!mayHaveMore || !this.#passing.mayRead || !this.#atMostOnce.hasRoom) return false
-    if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
-    return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
-  }
-
-  #shouldSettle(now: number): boolean {
-    const { confirmed, confirmedAt, flights } = this.#window
-    if (confirmed === 0) return false
-    return flights === 0 || confirmed >= this.#settings.batchMax || now >= confirmedAt + SETTLE_DELAY_MS
+    return !this.#outage.isFlapping || (this.#window.ahead === 0 && !this.#pending.shouldRead)
   }
 
   async #read(): Promise<void> {
-    const { emit } = this.#settings
-    const started = performance.now()
-    const reading = this.#beginRead()
-    const result = await this.#floor.read(reading)
-    const ms = Math.round(performance.now() - started)
-    const isPlain = reading.pastTopics === undefined
-    if (isPlain && this.#readLimit.took(ms, this.#floor.span)) emit({ event: 'slowRead', lane: this.lease.lane, ms })
-    this.#readsSlowly = false
-    this.#take(result, reading)
-    if (isPlain && result.rows.length === 0 && this.#own.aloneLeft > 0 && this.#window.isEmpty) {
+    const isEmpty = (await this.#pending.read()) === 'empty'
+    if (isEmpty && this.#own.aloneLeft > 0 && this.#window.isEmpty) {
       // No row is left that could have crashed an owner.
       this.#own.aloneLeft = 0
       await this.#renew(true)
     }
-  }
-
-  #beginRead(): NextRead {
-    // Cleared before the read, so that a ring during the read is not lost.
-    this.#window.mayHaveMore = false
-    const room = Math.max(1, this.#settings.bytesMax - this.#window.bytes)
-    const inFlight = this.#atMostOnce.heldWith(this.#window.held())
-    const pastTopics = this.#passing.topics
-    // Other topics wait while a page is parked, so it does not grow.
-    const mayBeParked = pastTopics === undefined && this.#window.heldUpTopics.length > 0
-    return { inFlight, limit: mayBeParked ? this.#settings.batchMax : this.#readLimit.rows, bytesMax: room, pastTopics }
-  }
-
-  #take({ rows, durable, more }: ReadResult, { limit, pastTopics }: NextRead): void {
-    const isCut = rows.length >= limit || more === true
-    if (this.#passing.hasRead(pastTopics !== undefined, isCut)) this.#window.mayHaveMore = true
-    if (rows.length === 0) return
-    refuseLocked(rows)
-    this.#idlePolls = 0
-    this.#own.hasRead(durable)
-    this.#window.take(this.#atMostOnce.take(rows))
   }
 
   async #send(): Promise<StepEnd> {
@@ -301,37 +248,6 @@ export class Lane {
     const rows = this.#window.sendable(this.#sender.room, now)
     if (rows.length === 0 && !this.#window.hasAside) return 'pass'
     return await this.#sender.send(rows, now)
-  }
-
-  async #settle(): Promise<void> {
-    const { store, leaseMs, history } = this.#settings
-    const batch = this.#window.toSettle(SETTLE_MAX)
-    const at = performance.now()
-    const progress = this.#own.aloneLeft <= batch.length
-    const kind = await store.settle(this.lease, leaseMs, batch, { history, progress })
-    if (this.#own.answered(kind, at)) this.#settled(batch)
-  }
-
-  /** One round trip and one flush, which also makes the rows that it reads durable. */
-  async #settleAndRead(): Promise<void> {
-    const { store, leaseMs, history } = this.#settings
-    const batch = this.#window.toSettle(SETTLE_MAX)
-    const at = performance.now()
-    const reading = this.#beginRead()
-    const result = await this.#floor.readAfter(
-      (next) => store.settleAndRead(this.lease, leaseMs, batch, { history, progress: true }, next),
-      reading,
-    )
-    if (!this.#own.answered(result.kind, at)) return
-    this.#settled(batch)
-    this.#take(result, reading)
-    this.#readsSlowly = performance.now() - at > SLOW_READ_MS || this.#readLimit.isRaised
-  }
-
-  #settled(batch: readonly number[]): void {
-    this.#own.aloneLeft = Math.max(0, this.#own.aloneLeft - batch.length)
-    this.#window.settled(batch)
-    this.#settings.emit({ event: 'published', lane: this.lease.lane, count: batch.length })
   }
 
   async #renew(settled = false): Promise<void> {
@@ -386,9 +302,9 @@ export class Lane {
     const { resumeAt, closedAt } = this.#outage
     const now = performance.now()
     if (this.#pollAt <= now)
-      this.#pollAt = now + (this.#window.isEmpty ? idlePollMs(pollMs, this.#idlePolls++) : pollMs)
+      this.#pollAt = now + (this.#window.isEmpty ? idlePollMs(pollMs, this.#pending.idlePolls++) : pollMs)
     const times = [this.#pollAt, this.#own.renewAt + 1]
-    if (this.#window.confirmed > 0) times.push(this.#window.confirmedAt + SETTLE_DELAY_MS)
+    if (this.#window.confirmed > 0) times.push(this.#pending.settleAt)
     if (this.#stopAt !== undefined) times.push(this.#stopAt + 1)
     else if (resumeAt !== undefined) times.push(resumeAt)
     else if (this.#mayWork) times.push(this.#aside.keysAt, this.#sender.awaitsSingle ? this.#pollAt : this.#aside.dueAt)
