@@ -48,11 +48,16 @@ export class MongoSteps {
     this.#records = records
   }
 
-  async steps(id: string): Promise<readonly StepRecord[]> {
+  /**
+   * Steps may be on another shard than the lease. There the level `majority` passes over a step that is only prepared, and a
+   * new primary may have an older majority. A snapshot has everything up to the takeover, because mongos has seen its time.
+   */
+  async steps(id: string, mayBeStale = false): Promise<readonly StepRecord[]> {
     const { database } = this.#host
+    const options = mayBeStale ? {} : { readConcern: { level: 'snapshot' } }
     const pipeline = [{ $match: { operation: id } }, { $sort: { position: 1 } }, { $set: { now: NOW } }]
     const found = await database.run('reading the steps of an operation', () =>
-      database.collection(STEPS).aggregate<Read<StepDocument>>(pipeline).toArray(),
+      database.collection(STEPS).aggregate<Read<StepDocument>>(pipeline, options).toArray(),
     )
     return found.map((step) => stepRecordOf(stepRowOf(step), step.now.getTime()))
   }

@@ -56,7 +56,7 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     claimDue: (kinds, limit) => due.claimDue(kinds, limit),
     overdue: () => due.overdue(),
 
-    steps: (id) => steps.steps(id),
+    steps: (id, options) => steps.steps(id, options?.mayBeStale),
     openGuarded: (lease) => steps.openGuarded(lease),
     writeStep: (lease, step) => steps.writeStep(lease, step),
     changeEffect: (lease, name, change) => steps.changeEffect(lease, name, change),

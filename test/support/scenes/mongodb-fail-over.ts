@@ -1,0 +1,36 @@
+/** A primary of three members that has writes which the others lack, and then dies. */
+import { isOnceError } from '../../../src/shared/errors.ts'
+import { pause } from '../../../src/shared/waiting.ts'
+import type { MongoDeployment, MongoMember } from '../services/mongodb.ts'
+
+const TRIES_MAX = 100
+const AGAIN_MS = 200
+
+/** Stops replication. The returned function kills the primary, and lets the others elect a new one. */
+export async function isolate(deployment: MongoDeployment): Promise<() => Promise<void>> {
+  const primary = await deployment.primary()
+  const others = deployment.members.filter((member) => member !== primary)
+  const replicate = (member: MongoMember, mode: string) =>
+    member.admin({ configureFailPoint: 'stopReplProducer', mode })
+  for (const member of others) {
+    const { count } = await replicate(member, 'alwaysOn')
+    await member.admin({ waitForFailPoint: 'stopReplProducer', timesEntered: count + 1, maxTimeMS: 60_000 })
+  }
+  return async () => {
+    await primary.kill()
+    for (const member of others) await replicate(member, 'off')
+    await deployment.primary()
+  }
+}
+
+/** Repeats the call as a client does after a 503. */
+export async function retried<T>(call: () => Promise<T>): Promise<T> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await call()
+    } catch (error) {
+      if (!isOnceError(error, 'STORE_UNAVAILABLE') || tries === TRIES_MAX) throw error
+      await pause(AGAIN_MS)
+    }
+  }
+}
