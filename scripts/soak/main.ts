@@ -35,7 +35,7 @@ import { STORES } from './stores/all.ts'
 const CALLERS = 6
 /** Mean pause between disturbances, milliseconds. */
 const BETWEEN_MS = 800
-/** How long everything may take to settle after the last disturbance, milliseconds. */
+/** After the last disturbance: how long callers keep asking, and how long the rest may make no progress. Milliseconds. */
 const SETTLE_MS = 60_000
 const FOLDER = '.tmp/soak'
 /** How often the operator redrives the job that kills its process. */
@@ -141,8 +141,10 @@ async function soak(): Promise<readonly string[]> {
       }
     }),
   )
-  for (;;) {
+  for (let fewest = Number.POSITIVE_INFINITY; ; ) {
     const left = await server.left()
+    if (left.length < fewest) giveUpAt = performance.now() + SETTLE_MS
+    fewest = Math.min(fewest, left.length)
     if (left.length === 0 || performance.now() > giveUpAt) break
     await pause(500)
   }

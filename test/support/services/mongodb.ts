@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Document, MongoClient } from 'mongodb'
 import { folderOf } from '../../../scripts/servers/programs.ts'
-import { freePort } from '../../../tools/services/postgres.ts'
+import { type NodePorts, reservePorts } from '../../../tools/services/rabbitmq-ports.ts'
 
 /** `one` and `three` are replica sets. `sharded` is mongos with two shards. `standalone` has no transactions. */
 export type MongoShape = 'one' | 'three' | 'sharded' | 'standalone'
@@ -32,8 +32,8 @@ export interface MongoDeployment {
   stop(): Promise<void>
 }
 
-/** The server is killed when the pipe from this process closes. */
-const SCRIPT = '"$@" & read -r _; kill -KILL $!; wait'
+/** The server is killed when the pipe from this process closes. The shell ends with the server. */
+const SCRIPT = 'exec 3<&0; "$@" & server=$!; (read -r _ <&3; kill -KILL $server) & wait $server; kill $!'
 const START_MS = 180_000
 
 /** @param parameters - Server parameters of each mongod, such as `transactionLifetimeLimitSeconds`. */
@@ -43,12 +43,17 @@ export async function startMongo(
 ): Promise<MongoDeployment> {
   const folder = await mkdtemp(join(tmpdir(), 'effectively-once-mongodb-'))
   const all: Server[] = []
+  const reserved: NodePorts[] = []
   const stop = async () => {
     await Promise.all(all.map((server) => server.kill()))
+    for (const ports of reserved) ports.release()
     await rm(folder, { recursive: true, force: true })
   }
   const start = async (program: string, ...options: string[]) => {
-    const server = new Server(program, await freePort(), folder, options)
+    // A port that the system hands out could go to another socket while a killed member is down.
+    const ports = await reservePorts()
+    reserved.push(ports)
+    const server = new Server(program, ports.port, folder, options)
     all.push(server)
     await server.restart()
     return server
@@ -118,7 +123,7 @@ class Server implements MongoMember {
   }
 
   get isAlive(): boolean {
-    return this.#shell !== undefined
+    return this.#shell?.exitCode === null && this.#shell.signalCode === null
   }
 
   async admin(command: Document): Promise<Document> {
@@ -131,9 +136,9 @@ class Server implements MongoMember {
   }
 
   async kill(): Promise<void> {
-    const shell = this.#shell
+    const shell = this.isAlive ? this.#shell : undefined
     this.#shell = undefined
-    if (shell === undefined || shell.exitCode !== null) return
+    if (shell === undefined) return
     shell.stdin?.end()
     await once(shell, 'exit')
   }
@@ -141,11 +146,15 @@ class Server implements MongoMember {
   async restart(): Promise<void> {
     await mkdir(this.#folder, { recursive: true })
     this.#shell = spawn('/bin/sh', ['-c', SCRIPT, 'mongodb', ...this.#command], { stdio: ['pipe', 'ignore', 'ignore'] })
-    for (const deadlineMs = performance.now() + START_MS; performance.now() < deadlineMs; await sleep(100)) {
+    const deadlineMs = performance.now() + START_MS
+    for (; this.isAlive && performance.now() < deadlineMs; await sleep(100)) {
       if (await this.admin({ ping: 1 }).catch(() => undefined)) return
     }
     const log = await readFile(`${this.#folder}/log`, 'utf8').catch(() => '')
-    throw new Error(`MongoDB did not start on port ${this.port}: ${log.slice(-2_000)}`)
+    // After a fatal error the log goes on with a long stack trace or a shutdown.
+    const errors = log.match(/^.*"s":"[EF]".*$/gm)?.join('\n')
+    const how = this.isAlive ? 'did not start in time' : 'ended at its start'
+    throw new Error(`MongoDB ${how} on port ${this.port}: ${errors?.slice(0, 2_000) ?? log.slice(-2_000)}`)
   }
 }
 
