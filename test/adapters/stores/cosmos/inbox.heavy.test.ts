@@ -116,6 +116,45 @@ describe.for(KINDS)('%s', ([, markInDocument]) => {
   )
 })
 
+describe.skipIf(isRealAccount)('answers that the service may give', () => {
+  test('I8: a message waits behind one that another process has stored, also on a replica without it', async (context) => {
+    const { once, another, database, stored } = await cosmosScene(context)
+    database.standIn.container(database.own).replicaLsn = 0
+    const receive = async (on: CosmosOnce, id: string, handle: Handle) => {
+      const inbox = on.inbox({ name: 'orders', partition: () => 'o-1', orderBy: true, whenFailed: 'store', handle })
+      return (await inbox.receive({ id, orderingKey: 'o-1', body: {} })).outcome
+    }
+    expect(await receive(once, 'placed', () => expect.unreachable())).toBe('waiting')
+    expect(await receive(another(), 'paid', create)).toBe('waiting')
+    expect(await stored('o-1')).toEqual([])
+  })
+
+  test('I9: a batch of one write that fails with 409 instead of 207 is a duplicate too', async (context) => {
+    const { once, database } = await inDocument(context)
+    const receive = inboxOf(once)
+    await receive('o-1')
+    database.standIn.next(isCommit, () => failure(409))
+    expect(await receive('o-1')).toEqual(['duplicate'])
+    expect(database.standIn.log.filter(isCommit)).toHaveLength(1)
+  })
+
+  test('ifNewer refuses an older version, also on a replica without the newer one', async (context) => {
+    const { once, another, database, stored } = await cosmosScene(context)
+    const orders = database.standIn.container(database.orders)
+    orders.replicaLsn = 0
+    const receive = (on: CosmosOnce, version: bigint) => {
+      const handle: Handle = async ({ tx, ifNewer }) => {
+        if (await ifNewer('price', version)) tx.upsert({ id: 'price', version: String(version) })
+      }
+      return on.inbox({ name: 'prices', partition: () => 'o-1', handle }).receive({ id: `m-${version}`, body: {} })
+    }
+    await receive(once, 2n ** 53n + 1n)
+    expect(await receive(another(), 2n ** 53n)).toMatchObject({ outcome: 'applied' })
+    orders.replicaLsn = undefined
+    expect(await stored('o-1')).toMatchObject([{ version: '9007199254740993' }])
+  })
+})
+
 test('an order keeps its mark through tx, and one that lost it is never created again', async (context) => {
   const { once, database } = await inDocument(context)
   const receive = inboxOf(once, (given) => {

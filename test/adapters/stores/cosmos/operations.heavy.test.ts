@@ -113,6 +113,18 @@ test('a replace keeps the etag of a document that was read through the container
   expect(await stored('o-1')).toEqual(counter(8))
 })
 
+test('a replace from an older read conflicts, although tx.read has seen the newest version', async (context) => {
+  const { once, database, stored } = await cosmosScene(context)
+  await counting(once)
+  await run(once, 'k', async (tx) => {
+    const [old] = await database.documents('o-1')
+    if (old?.['count'] === 0) await database.orders.items.upsert({ id: 'counter', orderId: 'o-1', count: 7 })
+    await tx.read('counter')
+    tx.replace({ ...old, id: 'counter', count: Number(old?.['count']) + 1 })
+  })
+  expect(await stored('o-1')).toEqual(counter(8))
+})
+
 test('tx shows its own writes, copies its arguments, and fails after the end', async (context) => {
   const { once, stored } = await cosmosScene(context)
   let kept: CosmosTx | undefined
@@ -168,6 +180,9 @@ test('input beyond a limit is refused by name, and input at the limit commits', 
   await expect(once.transaction({ ...PAY, partition: 'é'.repeat(1_025) }, () => {})).rejects.toThrow(
     'at most 2048 bytes',
   )
+  await expect(
+    once.transaction(PAY, ({ tx, outbox }) => (many(99)(tx), outbox.add({ topic: 'order.paid', payload: null }))),
+  ).rejects.toThrow('at most 100 writes')
   await expect(once.transaction(PAY, () => {}, { isolation: 'serializable' })).rejects.toThrow('no isolation')
   expect([await database.documents('o-1', 'ours'), await stored('o-1')]).toEqual([[], []])
   await run(once, 'k', many(99))

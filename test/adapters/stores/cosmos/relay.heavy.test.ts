@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { Account } from '../../../../src/adapters/stores/cosmos/connection/account.ts'
+import { OwnPartition } from '../../../../src/adapters/stores/cosmos/connection/own.ts'
 import type { Broker, OutgoingMessage, PublishResult, RelayEvent } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/testing/index.ts'
 import { isRealAccount } from '../../../support/azure/cosmos/account.ts'
@@ -179,6 +181,18 @@ describe.skipIf(isRealAccount)('faults', () => {
       keys.map(() => [0, 1, 2]),
     )
     expect(database.standIn.log.some(({ reply }) => reply.status === 410)).toBe(true)
+  })
+
+  test('I5: after a response without etags the next write is still a compare-and-set', async (context) => {
+    const { database } = await cosmosScene(context)
+    const own = new OwnPartition(new Account(database.orders, database.own), 'outbox')
+    database.standIn.next(
+      ({ kind }) => kind === 'batch',
+      (apply) => ({ ...apply(), body: [{ statusCode: 201 }] }),
+    )
+    const [etag] = (await own.swap([own.put('lane.0', 'lane', {})])) as string[]
+    expect(etag).toMatch(/^".+"$/)
+    expect(await own.swap([own.put('lane.0', 'lane', {}, etag)])).toBe(0)
   })
 
   test('I5: a step that arrives after a takeover changes nothing', async (context) => {

@@ -1,4 +1,4 @@
-import { ChangeFeedStartFrom } from '@azure/cosmos'
+import { ChangeFeedStartFrom, CosmosClient } from '@azure/cosmos'
 import { describe, expect, type TestContext, test } from 'vitest'
 import { cosmos } from '../../../../src/adapters/stores/cosmos/index.ts'
 import { memoryBroker } from '../../../../tools/testing/index.ts'
@@ -90,12 +90,17 @@ describe.skipIf(isRealAccount)('accounts', () => {
     await expect(once.relay({ broker }).start()).rejects.toThrow(words)
   })
 
-  test('reads of a strong account stay strong', async (context) => {
+  test('reads of a strong account stay strong, also through a client that asks for less', async (context) => {
     const { database, another } = await cosmosScene(context)
+    const { connectionString, orders } = database
+    const connectionPolicy = { enableEndpointDiscovery: false }
+    const client = new CosmosClient({ connectionString, connectionPolicy, consistencyLevel: 'Eventual' })
+    const weak = client.database(orders.database.id)
+    const reader = onceOn(cosmos(weak.container('orders'), { own: weak.container('once'), ChangeFeedStartFrom }))
     database.standIn.account.consistency = 'Strong'
     database.standIn.container(database.orders).replicaLsn = 0
     await another().transaction(PAY, ({ tx }) => tx.create({ id: 'a' }))
-    const seen = await another().transaction({ ...PAY, key: 'k-2' }, async ({ tx }) => (await tx.read('a'))?.id ?? null)
+    const seen = await reader.transaction({ ...PAY, key: 'k-2' }, async ({ tx }) => (await tx.read('a'))?.id ?? null)
     expect(seen).toMatchObject({ value: 'a' })
   })
 

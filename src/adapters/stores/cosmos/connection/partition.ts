@@ -7,6 +7,7 @@
 
 import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { CosmosContainer, CosmosQuery } from '../client.ts'
+import { ID_PREFIX } from '../documents.ts'
 import type { Account } from './account.ts'
 import { errorOf, isCertain, NO_CONTAINER, SESSION_BEHIND, type Status, statusOf } from './classify.ts'
 
@@ -36,6 +37,8 @@ export const AGAIN: Backoff = { minMs: 10, maxMs: 500 }
 /** Stands for the writes of a failed batch that are not to blame. */
 const FAILED_DEPENDENCY = 424
 const PAGE_ITEMS = 1_000
+/** No document has this etag, so a write with it fails. An empty one would be no condition. */
+export const NO_ETAG = '"none"'
 
 export class Partition {
   readonly key: string
@@ -89,6 +92,12 @@ export class Partition {
     }
   }
 
+  /** Makes later reads see the writes of other processes. The response to a failed write has the newest session token. */
+  async catchUp(): Promise<void> {
+    if ((await this.#account.layout()).reading.consistencyLevel === 'Strong') return
+    await this.swap([{ operationType: 'Delete', id: `${ID_PREFIX}none` }])
+  }
+
   /** Compare-and-set. @returns The new etags, or the index of the write that met another state. @throws after a lost answer. */
   async swap(writes: readonly Write[]): Promise<readonly string[] | number> {
     const end = await this.batch(writes)
@@ -107,14 +116,18 @@ export class Partition {
         }),
       )
       if (result.length === writes.length && result.every(({ statusCode }) => statusCode < 300)) {
-        return { kind: 'done', etags: result.map(({ eTag = '' }) => eTag) }
+        return { kind: 'done', etags: result.map(({ eTag = NO_ETAG }) => eTag) }
       }
       const index = result.findIndex(({ statusCode }) => statusCode >= 400 && statusCode !== FAILED_DEPENDENCY)
       const code = result[index]?.statusCode
       if (code !== undefined && (isRace(code) || code === 400 || code === 413)) return { kind: 'refused', index, code }
       return { status: { code } }
     } catch (cause) {
-      return { status: statusOf(cause), cause }
+      const status = statusOf(cause)
+      // The documentation does not say whether a batch of one write fails with 207 or with the status of that write.
+      const { code = 0, substatus } = status
+      if (writes.length === 1 && isRace(code) && !substatus) return { kind: 'refused', index: 0, code }
+      return { status, cause }
     }
   }
 }

@@ -16,8 +16,11 @@ export interface Layout {
   readonly partitionBytesMax: number
   /** A container that was created again has another. */
   readonly resourceId: string
-  /** Options of every read. The client sends its session token only if a request names the level `Session`. */
-  readonly reading: { readonly consistencyLevel?: 'Session' }
+  /**
+   * Options of every read. The client sends its session token only if a request names the level `Session`, and its own
+   * default level may be weaker than the account's.
+   */
+  readonly reading: { readonly consistencyLevel: 'Session' | 'Strong' }
 }
 
 export const OWN_SETTINGS: object = {
@@ -59,7 +62,7 @@ export function layoutOf(
     member: path.slice(1),
     partitionBytesMax: PARTITION_BYTES_MAX[settings.partitionKey?.version === 2 ? 'large' : 'small'],
     resourceId: settings._rid,
-    reading: level === 'Strong' ? {} : { consistencyLevel: 'Session' },
+    reading: { consistencyLevel: level === 'Strong' ? 'Strong' : 'Session' },
   }
 }
 

@@ -14,6 +14,7 @@ import { Holding } from '../../documents/holding.ts'
 import { inGroups } from '../../documents/in-groups.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
+import { OwnPartition } from '../connection/own.ts'
 import {
   bytesOf,
   type EntityVersion,
@@ -37,12 +38,14 @@ const GRACE_MS = 7 * 86_400_000
 export class CosmosInbox extends Holding implements InboxPart<CosmosTx> {
   readonly #account: Account
   readonly #marks: Marks
+  readonly #held: OwnPartition
 
   constructor(account: Account, markInDocument: readonly string[]) {
     const marks = new Marks(account, markInDocument)
     super(new CosmosHoldingDocuments(account), (mark) => marks.verdictOn(mark))
     this.#account = account
     this.#marks = marks
+    this.#held = new OwnPartition(account, 'inbox')
   }
 
   async admit(): Promise<void> {
@@ -63,8 +66,11 @@ export class CosmosInbox extends Holding implements InboxPart<CosmosTx> {
       presumed: isInDocument && claim === undefined && stopKey === undefined ? ['new'] : undefined,
       busy: ['busy'],
       ask: async () => {
+        // Another process may just have stored an earlier message of the key. A claim has caught up by its own write. (I8)
+        const catchingUp = stopKey !== undefined && claim === undefined ? this.#held.catchUp() : undefined
+        const [found] = await Promise.all([marks.read(mark), catchingUp])
         if ((await this.behind(runs))[0] === true) return ['behind']
-        old = await marks.read(mark)
+        old = found
         const verdict = marks.judge(mark, old)
         return [verdict === 'expired' && override === true ? 'new' : verdict]
       },

@@ -6,7 +6,7 @@
  */
 
 import { handled } from '../../../../shared/forgotten.ts'
-import { type Partition, put, type Write } from '../connection/partition.ts'
+import { NO_ETAG, type Partition, put, type Write } from '../connection/partition.ts'
 import { ID_PREFIX, type Stored } from '../documents.ts'
 import { idFault, PATCHES_MAX, refusal, WRITES_MAX } from '../limits.ts'
 
@@ -95,7 +95,9 @@ export class Handle {
     if (this.writes.length >= WRITES_MAX) throw tooManyWrites()
     if (!this.#seen.has(write.id) || this.#lastWrite(write.id) !== undefined) return void this.writes.push(write)
     const ifMatch = this.#seen.get(write.id)?._etag
-    if (write.operationType === 'Upsert') this.writes.push(put({ ...write.resourceBody, id: write.id }, ifMatch))
+    // The work has seen two versions, so one of them is stale.
+    if (write.ifMatch !== undefined && write.ifMatch !== ifMatch) this.writes.push({ ...write, ifMatch: NO_ETAG })
+    else if (write.operationType === 'Upsert') this.writes.push(put({ ...write.resourceBody, id: write.id }, ifMatch))
     else this.writes.push(write.operationType === 'Create' ? write : { ...write, ifMatch })
   }
 
