@@ -192,6 +192,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const chosen = outboxLimits(outbox)
   if (chosen.readBy === 'debezium') requirePart(parts, 'outbox.readBy', 'outbox')
   if (encryption !== undefined) refuseWithDebezium(chosen, 'encryption')
+  if (traits.partitioned === true) refuseWithDebezium(chosen, 'A partitioned store')
   // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
   const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
   const reporter = new Reporter({ onEvent: listener, quiet }, () => given.shortage?.())

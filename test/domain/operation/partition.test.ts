@@ -2,6 +2,9 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { idempotency, operationStatus, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
+import { task } from '../../../src/adapters/runners/graphile-worker/index.ts'
+import { workHandler } from '../../../src/adapters/runners/pg-boss/index.ts'
 import { custom } from '../../../src/adapters/webhooks/index.ts'
 import type { InboxPart } from '../../../src/contracts/store/partial.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
@@ -148,6 +151,20 @@ test('a partitioned store refuses callers without a partition, and what cannot h
     'statusPath',
   )
   expect(seen).toEqual([])
+})
+
+test('a partitioned store refuses job runners, Debezium, and an erasure by key, which would find nothing', async () => {
+  const whole = memory()
+  const store = { ...whole, traits: { partitioned: true } }
+  const once = createOnce({ store })
+  const options = { scope: 'invoices', key: () => 'k', onPoison: handle }
+  const boss = { complete: handle, cancel: handle, getDb: handle } as never
+  const sentence = 'cannot be used with a partitioned store'
+  expect(() => processor(once, options, handle)).toThrow(`BullMQ processor ${sentence}`)
+  expect(() => workHandler(once, boss, options, handle)).toThrow(`pg-boss handler ${sentence}`)
+  expect(() => task(once, options, handle)).toThrow(`Graphile Worker task ${sentence}`)
+  expect(() => createOnce({ store, outbox: { readBy: 'debezium' } })).toThrow('A partitioned store cannot be used with')
+  await expect(once.admin.erase({ scope: 'orders', key: ORDER.key }, ACT)).rejects.toThrow('cannot erase by key')
 })
 
 test('other stores refuse a partition, so that keys of two partitions are never merged', async () => {
