@@ -131,7 +131,7 @@ describe.skipIf(isRealAccount)('faults', () => {
     ['a lost answer to the first batch of copies', isCopy, [(apply) => (apply(), 'cut')]],
     ['a lost answer to the last batch of copies', isCopy, [(apply) => apply(), (apply) => (apply(), failure(503))]],
     ['a failed batch of copies', isCopy, [(apply) => apply(), () => failure(408)]],
-    ['a failed delete of the original', isCommit, [() => failure(503)]],
+    ['a failed delete of the original', isCommit, Array<Fault>(3).fill(() => failure(503))],
     ['a failed read of the feed', ({ kind }) => kind === 'feed', [(apply) => apply(), () => failure(500)]],
     ['a failed read of the ranges', ({ kind }) => kind === 'ranges', [() => failure(500)]],
   ])('I7: after %s each message is sent once', async ([, matches, faults], context) => {
@@ -145,6 +145,27 @@ describe.skipIf(isRealAccount)('faults', () => {
     await relay.drain(AbortSignal.timeout(WAIT_MS))
     expect([sent.map(({ n }) => n), database.standIn.armed]).toEqual([range(120), 0])
     expect(await database.documents('o-1', 'ours')).toHaveLength(1)
+  })
+
+  test('I7: a copy that has failed halfway goes on with the next message, in another process', async (context) => {
+    const { once, database } = await cosmosScene(context)
+    await add(once, 'o-1', 0, 120)
+    database.standIn.next(isCopy, (apply) => (apply(), 'cut'))
+    await expect(database.store().outbox.read(0, [], 1_000, 1e9)).rejects.toThrow('STORE_UNAVAILABLE')
+    const { rows } = await database.store().outbox.read(0, [], 1_000, 1e9)
+    expect(rows.map(({ payload }) => (JSON.parse(payload) as Sent).n)).toEqual(range(120))
+  })
+
+  test('I7: a read of the feed ends although the first answer to each delete of an original is lost', async (context) => {
+    const { once, database } = await cosmosScene(context)
+    const keys = range(12).map((index) => `o-${index}`)
+    await Promise.all(keys.map((key) => add(once, key, 0, 1)))
+    for (const key of keys) {
+      const isIts = (request: Request) => request.headers['x-ms-documentdb-partitionkey'] === `["${key}"]`
+      database.standIn.next(isIts, (apply) => (apply(), 'cut'))
+    }
+    const { rows } = await database.store().outbox.read(0, [], 100, 1e9)
+    expect([rows.length, database.standIn.armed]).toEqual([12, 0])
   })
 
   test('processes that read the feed at once copy each message once, also from a replica that still has the originals', async (context) => {

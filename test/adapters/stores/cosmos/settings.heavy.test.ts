@@ -1,6 +1,6 @@
 import { ChangeFeedStartFrom, CosmosClient } from '@azure/cosmos'
 import { describe, expect, type TestContext, test } from 'vitest'
-import { cosmos } from '../../../../src/adapters/stores/cosmos/index.ts'
+import { type CosmosTx, cosmos } from '../../../../src/adapters/stores/cosmos/index.ts'
 import { memoryBroker } from '../../../../tools/testing/index.ts'
 import { isRealAccount, openDatabase } from '../../../support/azure/cosmos/account.ts'
 import { failure } from '../../../support/azure/cosmos/stand-in.ts'
@@ -63,11 +63,13 @@ test('jobs, listeners, batches and once.in do not compile, or fail with one sent
   broker.queue('orders', { topics: [] })
   const calls = [
     // @ts-expect-error The store has no jobs.
-    async () => once.run(),
+    async () => once.run({ scope: 'a', key: 'k', payload: null }, () => {}),
+    // @ts-expect-error The store has no jobs.
+    async () => once.worker({ kinds: [] }),
     // @ts-expect-error The store has no progress.
-    async () => once.listen(),
+    async () => once.listen({}),
     // @ts-expect-error The store cannot join a transaction.
-    async () => once.in(),
+    async () => once.in({} as CosmosTx),
     async () => once.consumer({ name: 'a', source: broker.source('orders'), partition: () => 'a', handleBatch() {} }),
   ]
   for (const call of calls) await expect(call()).rejects.toThrow('needs a store')

@@ -12,6 +12,7 @@ import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
 import { inGroups } from '../../documents/in-groups.ts'
 import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'
+import { errorOf } from '../connection/classify.ts'
 import type { OwnPartition } from '../connection/own.ts'
 import { Partition, type Write } from '../connection/partition.ts'
 import { idOf, type Messages, readable, type Stored } from '../documents.ts'
@@ -25,6 +26,8 @@ const PAGES_MAX = 10
 const COPIES_BYTES_MAX = 1_000_000
 /** A position that has only passed the application's documents is stored this often. */
 const SAVE_EVERY_MS = 30_000
+/** Sends of one delete whose answer is lost. */
+const DELETES_MAX = 3
 const NOT_MODIFIED = 304
 
 interface Known {
@@ -177,9 +180,16 @@ export class Feed {
     return this.#own.put(messageId(seq), 'message', { entry, content: { payload, encoding, contentType, headers } })
   }
 
+  /** After a failure the next pull starts the list again, so a long list would never end if one lost answer failed it. */
   async #deleteSpent({ spent }: FeedProgress): Promise<void> {
-    await inGroups(spent, ([id, partition]) =>
-      new Partition(this.#account, this.#account.container, partition).swap([{ operationType: 'Delete', id }]),
-    )
+    await inGroups(spent, async ([id, key]) => {
+      const partition = new Partition(this.#account, this.#account.container, key)
+      for (let sends = 1; ; sends += 1) {
+        const end = await partition.batch([{ operationType: 'Delete', id }])
+        if (end.kind === 'done' || (end.kind === 'refused' && end.code === 404)) return
+        if (end.kind === 'refused') throw errorOf(end)
+        if (sends === DELETES_MAX) throw end.error
+      }
+    })
   }
 }
