@@ -1,5 +1,6 @@
 import { brokerKitMutants } from './broker-kit.ts'
 import { consumerMutants } from './consumers.ts'
+import { cosmosMutants } from './cosmos.ts'
 import { drillResultMutants } from './drill-results.ts'
 import { drillServiceMutants } from './drill-services.ts'
 import { finishMutants } from './finish.ts'
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...brokerKitMutants,
   ...serviceBusMutants,
   ...kafkaMutants,
+  ...cosmosMutants,
   ...consumerMutants,
   ...listenerMutants,
   ...sqsMutants,
