@@ -6,12 +6,14 @@
 
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import type { Broker } from '../src/index.ts'
+import type { Broker, Delivery, Source } from '../src/contracts/broker/contract.ts'
 import { core, stores } from './subject.ts'
 
-export type Order = { readonly kind: 'transact' | 'fill'; readonly count: number } | { readonly kind: 'publish' }
+export type Order =
+  | { readonly kind: 'transact' | 'fill' | 'consume'; readonly count: number }
+  | { readonly kind: 'publish' }
 
-const [, , connectionString, size] = process.argv
+const [, , connectionString, size, index] = process.argv
 /** As in ./database.ts, whose import would load the code that starts servers. */
 const INSERT = {
   name: 'order_insert',
@@ -23,6 +25,9 @@ const MESSAGES_AT_ONCE = 1_000
 // Seven processes stay within PostgreSQL's 100 connections.
 const pool = new pg.Pool({ connectionString, max: 12, pipeline: true })
 const store = stores.postgres(pool, { schema: `scale_${size}` })
+// Relays take up to a third of a lease to share the lanes out, so each starts with the one that it would get.
+const allLanes = store.outbox.lanes.bind(store.outbox)
+store.outbox.lanes = async () => (await allLanes()).filter(({ lane }) => lane === Number(index))
 const once = core.createOnce({ store, outbox: { lanes: Number(size) }, quiet: true })
 const operation = () => ({ scope: ['acme', 'orders.create'], key: randomUUID(), payload: { amountCents: 4_200 } })
 
@@ -57,14 +62,75 @@ async function fill(count: number): Promise<void> {
 }
 
 async function publish(): Promise<void> {
-  const relay = once.relay({ broker, pollMs: 10 })
+  const relay = once.relay({ broker })
   await relay.start()
   await relay.drain()
   await relay.stop()
 }
 
+/** A partition that has the next message as soon as one is acknowledged. */
+function partition(count: number, done: () => void): Source {
+  const body = Buffer.from(JSON.stringify({ customer: 'c-7', amountCents: 4_200 }))
+  const unknown = { deliveryCount: undefined, sentAtMs: undefined, orderingKey: undefined }
+  const named = {
+    type: 'order.created.v1',
+    topic: 'order.created.v1',
+    source: 'orders',
+    contentType: 'application/json',
+  }
+  const next = (): Delivery => ({
+    body,
+    headers: {},
+    messageId: randomUUID(),
+    redelivered: false,
+    ...named,
+    ...unknown,
+  })
+  let [unsent, unacknowledged] = [count, count]
+  const nothing = async () => {}
+  return {
+    name: 'partition',
+    async subscribe({ prefetch, onDelivery }) {
+      const deliver = (room: number) => {
+        for (let left = room; left > 0 && unsent-- > 0; left--) onDelivery(next())
+      }
+      setImmediate(deliver, prefetch)
+      const ack = ({ length }: readonly Delivery[]) => {
+        unacknowledged -= length
+        if (unacknowledged === 0) done()
+        else setImmediate(deliver, length)
+        return length
+      }
+      return {
+        state: { kind: 'open' },
+        ack,
+        release: () => 0,
+        pause: nothing,
+        resume: nothing,
+        stop: nothing,
+        close: nothing,
+      }
+    },
+  }
+}
+
+async function consume(count: number): Promise<void> {
+  let done: () => void = () => {}
+  const all = new Promise<void>((resolve) => {
+    done = resolve
+  })
+  const consumer = once.consumer({
+    name: 'orders',
+    source: partition(count, done),
+    handle: async ({ tx }) => void (await tx.query(INSERT, ['c-7', 4_200])),
+  })
+  await consumer.start()
+  await all
+  await consumer.stop()
+}
+
 process.on('message', (order: Order) => {
-  const work = order.kind === 'publish' ? publish() : (order.kind === 'fill' ? fill : transact)(order.count)
+  const work = order.kind === 'publish' ? publish() : { transact, fill, consume }[order.kind](order.count)
   work.then(
     () => process.send?.('done'),
     (error: unknown) => process.send?.(String(error)),
