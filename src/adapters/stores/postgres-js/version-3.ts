@@ -23,6 +23,11 @@ interface Connection {
 
 /** The driver writes at once when it has this many bytes. */
 const FLUSH_BYTES = 1_024
+/**
+ * A work ends in an immediate, and the driver would write in the next one. If the socket closes in between, the driver keeps the
+ * bytes, and cannot open this connection again for minutes. So these texts are padded.
+ */
+const AT_ONCE = new Map(['commit', 'rollback'].map((text) => [text, text.padEnd(FLUSH_BYTES)]))
 
 const ignored = () => {}
 /** Otherwise the driver would spend a round trip on asking for the types of the values. */
@@ -64,7 +69,7 @@ export const version3: Version = {
   own(on, text, values, isPrepared) {
     const typed = values.map((value) => on.typed(value, UNKNOWN))
     // BEGIN and COMMIT must not fail because a pooler has lost their names.
-    const query = on.unsafe(text, typed, { prepare: isPrepared, simple: values.length === 0 })
+    const query = on.unsafe(AT_ONCE.get(text) ?? text, typed, { prepare: isPrepared, simple: values.length === 0 })
     return Object.defineProperties(query, OWN)
   },
   /** The driver would wait for the answer to a query that was in flight when its connection closed. */
@@ -149,7 +154,7 @@ class Link3 implements Link {
 
   send(query: Query, end: End<Rows>): void {
     if (this.#lostBy !== undefined || this.#isReleased) return end(this.#refusal)
-    this.status = query.strings[0] === 'commit' ? 'I' : undefined
+    this.status = query.strings[0] === AT_ONCE.get('commit') ? 'I' : undefined
     this.#unanswered.add(query)
     let copying: { destroy(error: Error): void } | undefined
     void settleBy(Object.defineProperties(query, NEVER_AGAIN), (error, answer) => {

@@ -99,7 +99,7 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
       runs += 1
       await add(sql, `run ${runs}`)
       if (runs > 1) return
-      const armed = proxy[fault]('commit\0')
+      const armed = proxy[fault]((packet) => /commit *\0/.test(packet.toString('latin1')))
       void armed.met.then(() => armed.disarm())
     })
     expect({ runs, outcome }).toMatchObject({ runs: expectedRuns, outcome: { state: 'succeeded' } })
@@ -132,6 +132,19 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     const work = inWork((tx) => add(tx, ++runs === 1 ? 'slow commit' : 'second run'))
     await Promise.all([work, kill("wait_event = 'PgSleep'")])
     expect(await names()).toEqual(['second run'])
+  })
+
+  test('a connection that is reset as its work returns can be opened again', async () => {
+    const { sql, inWork, proxy } = await open()
+    let runs = 0
+    await inWork(async () => {
+      runs += 1
+      await add(sql, `run ${runs}`)
+      // The next turn of the event loop reads the reset, and then sends the COMMIT.
+      await new Promise(setImmediate)
+      if (runs === 1) proxy.cut()
+    })
+    expect(await names()).toEqual(['run 2'])
   })
 
   test('a caller that waits behind a plain query whose session is ended costs no connection', async () => {
