@@ -88,6 +88,8 @@ export interface OpenOptions {
   readonly isolation?: Isolation | undefined
   /** Milliseconds after which the store ends a transaction whose owner is silent. */
   readonly idleTimeoutMs: number
+  /** The name of a route, whose handler cannot run again after a conflict. Set for a store with `conflictsAtOnce`. */
+  readonly route?: string | undefined
 }
 
 /** Without a record it commits the work and the messages alone. */

@@ -20,6 +20,7 @@ export interface AttemptOptions extends FlowOptions {
   readonly gated: boolean
   readonly isolation: Isolation | undefined
   readonly retentionMs: number
+  readonly route?: string | undefined
 }
 
 export type AttemptEnd = End<OperationVerdict, NewRecord>
@@ -53,11 +54,12 @@ class OperationGuard<Tx> implements Guard<Tx, OperationVerdict, NewRecord> {
   }
 
   open(): Promise<GuardedTransaction<Tx, OperationVerdict, NewRecord>> {
-    const { gated, isolation, timeoutMs } = this.#options
+    const { gated, isolation, timeoutMs, route } = this.#options
     return openOperation(this.#engine.store.operations, this.#attempt, {
       gated: gated || this.#rejection !== undefined,
       isolation,
       idleTimeoutMs: serverLimitMs(timeoutMs),
+      route,
     })
   }
 

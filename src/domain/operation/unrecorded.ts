@@ -24,13 +24,13 @@ import { newAttempt } from './operation.ts'
 export async function runUnrecorded<Tx>(
   engine: Engine<Tx>,
   work: (context: Required<WorkContext<Tx>>) => Promise<boolean>,
-  { isolation, timeoutMs }: Pick<AttemptOptions, 'isolation' | 'timeoutMs'>,
+  { isolation, timeoutMs, route }: Pick<AttemptOptions, 'isolation' | 'timeoutMs' | 'route'>,
   partition?: string,
 ): Promise<void> {
   refuseNesting()
   // Without the gate nothing is locked or looked up; the identity only satisfies the contract.
   const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null, partition })
-  const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs) }
+  const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs), route }
   const guard: Guard<Tx, OperationVerdict, undefined> = {
     open: () => openOperation(engine.store.operations, attempt, options),
     work,

@@ -9,7 +9,7 @@
 
 import { type Attempt, type FoundRecord, isFinished } from '../../contracts/store/operation.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { settle } from '../../domain/operation/transaction.ts'
+import { settle, type TransactionSettings } from '../../domain/operation/transaction.ts'
 import { keyTimeMs } from '../../domain/retention/age.ts'
 import type { WorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
@@ -62,7 +62,7 @@ export class AtomicFlow<Tx, Req> {
         this.#engine,
         attempt,
         this.#workOf(exchange, attempt, key, references),
-        this.#policy.transaction,
+        settingsOf(this.#engine, this.#policy, exchange),
       )
       if (found.replayed) this.#lookFirst = LOOK_FIRST
       return found.replayed
@@ -138,6 +138,16 @@ export class AtomicFlow<Tx, Req> {
       return ending
     }
   }
+}
+
+/** A store without locks learns from a route's name which of its reads must wait. */
+export function settingsOf<Tx, Req>(
+  engine: Engine<Tx>,
+  policy: Policy<Req>,
+  exchange: Exchange<Tx, Req>,
+): TransactionSettings {
+  const { transaction } = policy
+  return engine.traits.conflictsAtOnce === true ? { ...transaction, route: routeOf(policy, exchange) } : transaction
 }
 
 /** Above this share of the key's lifetime the process clock is not trusted to say that a key is young enough. */

@@ -24,7 +24,7 @@ import { type Shares, sharesOf } from '../request/share.ts'
 import { fateOf } from '../response/outcome.ts'
 import { unresolvedWithoutKey } from '../response/problem.ts'
 import { headOf } from '../response/response.ts'
-import { AtomicFlow } from './atomic.ts'
+import { AtomicFlow, settingsOf } from './atomic.ts'
 import { newRouteAttempt, refuseGuardInWork } from './attempt.ts'
 
 export class KeylessFlow<Tx, Req> {
@@ -96,7 +96,7 @@ export class KeylessFlow<Tx, Req> {
       reportUnprotectedWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, status)
       return true
     }
-    await runUnrecorded(this.#engine, work, this.#policy.transaction, partition)
+    await runUnrecorded(this.#engine, work, settingsOf(this.#engine, this.#policy, exchange), partition)
     return UNRECORDED
   }
 }

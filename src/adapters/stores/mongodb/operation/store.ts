@@ -33,6 +33,7 @@ import { finishedFields, type LeasedParts, OPERATION_FORMAT, OPERATIONS } from '
 import { lookup } from './lookup.ts'
 import { overdueMs, purge } from './purge.ts'
 import { claimFields, takeKey } from './take-key.ts'
+import { type Habits, RouteTurns } from './turns.ts'
 
 type OperationGuard = MongoGuard<OperationVerdict, NewRecord | undefined>
 
@@ -48,6 +49,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   readonly #host: TransactionHost
   readonly #database: MongoDatabase
   readonly #leased: LeasedParts | undefined
+  readonly #habits: Habits = new Map()
 
   constructor(host: TransactionHost, leased: LeasedParts | undefined) {
     this.#host = host
@@ -56,12 +58,16 @@ export class MongoOperations implements OperationPart<MongoTx> {
   }
 
   /** Every transaction of MongoDB has snapshot isolation, and its time limit is the server's. */
-  async openGuarded(attempt: Attempt, { gated, isolation }: OpenOptions): Promise<OperationTransaction<MongoTx>> {
+  async openGuarded(
+    attempt: Attempt,
+    { gated, isolation, route }: OpenOptions,
+  ): Promise<OperationTransaction<MongoTx>> {
     if (isolation === 'serializable') {
       throw new TypeError("MongoDB has no isolation 'serializable'; write to each document that the work depends on")
     }
     await this.#database.checked()
-    return new MongoTransaction(this.#host, gated ? this.#gated(attempt) : this.#ungated(attempt))
+    const turns = route === undefined ? undefined : new RouteTurns(this.#database, this.#habits, route)
+    return new MongoTransaction(this.#host, gated ? this.#gated(attempt) : this.#ungated(attempt), turns)
   }
 
   lookup(id: string): Promise<FoundRecord | undefined> {

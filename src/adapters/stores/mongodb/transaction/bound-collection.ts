@@ -6,10 +6,24 @@
 
 import type { MongoSession } from '../driver.ts'
 
+/** One call of the work on a collection. */
+export interface Call {
+  readonly database: string
+  readonly collection: string
+  readonly method: string
+  readonly given: readonly unknown[]
+  /** The position of the options. */
+  readonly at: number
+  /** Calls the driver. */
+  apply(given: readonly unknown[]): unknown
+}
+
 export interface Binding {
-  readonly lent: MongoSession
   assertOpen(): void
-  call<T>(act: (session: MongoSession) => Promise<T>, mayRepeat: boolean): Promise<T>
+  /** For `CALLS`. */
+  send(call: Call): Promise<unknown>
+  /** For `BUILDERS`. */
+  build(call: Call): unknown
 }
 
 /** The position of the options, for methods that return a promise. */
@@ -45,21 +59,19 @@ export function boundCollection(collection: object, binding: Binding): object {
     get(target, member) {
       const value: unknown = Reflect.get(target, member)
       if (typeof value !== 'function' || member in Object.prototype) return value
-      const send = (given: unknown[], at: number, session: MongoSession) =>
-        Reflect.apply(value as Method, target, withSession(given, at, session))
-      const callAt = CALLS.get(member)
-      if (callAt !== undefined) {
-        return (...given: unknown[]) =>
-          binding.call((session) => send(given, callAt, session) as Promise<unknown>, true)
-      }
-      const builderAt = BUILDERS.get(member)
+      const { dbName: database, collectionName } = target as { dbName: string; collectionName: string }
+      const method = String(member)
+      const apply = (given: readonly unknown[]) => Reflect.apply(value as Method, target, given)
       return (...given: unknown[]) => {
+        const at = CALLS.get(member) ?? BUILDERS.get(member)
         // An unknown method must not run outside the transaction unnoticed.
-        if (builderAt === undefined) {
-          throw new TypeError(`${String(member)} cannot run in a transaction of MongoDB; call it on db.collection()`)
+        if (at === undefined) {
+          throw new TypeError(`${method} cannot run in a transaction of MongoDB; call it on db.collection()`)
         }
+        const call = { database, collection: collectionName, method, given, at, apply }
+        if (CALLS.has(member)) return binding.send(call)
         binding.assertOpen()
-        return send(given, builderAt, binding.lent)
+        return binding.build(call)
       }
     },
   })

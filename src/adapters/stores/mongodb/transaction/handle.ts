@@ -9,7 +9,8 @@ import { processWide } from '../../../../shared/process-wide.ts'
 import { usedLate } from '../../../../shared/used-late.ts'
 import { classify, isDriverError } from '../connection/classify.ts'
 import type { Document, DriverDb, MongoSession, MongoTx } from '../driver.ts'
-import { boundCollection } from './bound-collection.ts'
+import { boundCollection, type Call, withSession } from './bound-collection.ts'
+import { type Copy, JOURNAL_CALLS_MAX, Journal, type Send } from './journal.ts'
 import { lentSession } from './lent-session.ts'
 
 /** By `tx` and by each lent session. */
@@ -23,7 +24,21 @@ export interface Handled {
   restart(): Promise<boolean>
 }
 
+/** Makes the reads of a route wait for documents that it will change (../operation/turns.ts). */
+export interface Turns {
+  /** Called before the work gets the result. Throws the driver's `conflict` if another transaction has the turn. */
+  after(call: Call, result: unknown, session: MongoSession): Promise<void>
+  committed(): void
+}
+
 type Act<T> = (session: MongoSession) => Promise<T>
+
+interface Cursor {
+  /** The callback of `map`. */
+  readonly transform?: unknown
+  toArray?(): Promise<unknown>
+  rewind(): void
+}
 
 export class Handle {
   readonly tx: MongoTx
@@ -39,20 +54,23 @@ export class Handle {
   failure: unknown
   readonly #session: MongoSession
   readonly #transaction: Handled
+  readonly #journal: Journal
+  readonly #turns: Turns | undefined
   readonly #pending: Set<Promise<unknown>> = new Set()
   readonly #awaitingEnd: (() => void)[] = []
   #lent: MongoSession | undefined
   #state: 'unasked' | 'open' | 'closed' | 'ended' = 'unasked'
-  /** The work's first call, while it may still be repeated. Other calls wait for it. */
-  #first: Promise<unknown> | undefined
-  /** Commands in a lent session do not wait for the first call, and cannot be repeated. */
-  #hasLentSent = false
-  /** The conflict after which the transaction is being started again. */
+  /** While calls may be repeated, each waits for the one before, so that they have one order. */
+  #last: Promise<unknown> | undefined
+  /** The conflict after which the transaction is being started again, or could not be. */
   #restartsAfter: Error | undefined
   /** The failure is known only by its kind, until the error itself is seen. */
   #isFailureVague = false
 
-  constructor(db: DriverDb, session: MongoSession, transaction: Handled) {
+  /** @param turns - Set for a route. Other works run again after a conflict, so they need no journal either. */
+  constructor(db: DriverDb, session: MongoSession, transaction: Handled, turns: Turns | undefined) {
+    this.#turns = turns
+    this.#journal = new Journal(turns === undefined ? 0 : JOURNAL_CALLS_MAX)
     this.client = db.client
     this.#session = session
     this.#transaction = transaction
@@ -97,6 +115,8 @@ export class Handle {
   end(isCommitted: boolean): void {
     this.#state = 'ended'
     this.isCommitted = isCommitted
+    this.#journal.giveUp()
+    if (isCommitted) this.#turns?.committed()
     for (const resolve of this.#awaitingEnd.splice(0)) resolve()
   }
 
@@ -117,34 +137,60 @@ export class Handle {
   beforeSend(): void {
     this.assertOpen()
     this.uses += 1
-    this.#hasLentSent = true
+    // Such a command does not wait for other calls, and its result is not seen here.
+    this.#journal.giveUp()
     if (this.#restartsAfter === undefined) return
     this.failed(this.#restartsAfter)
     throw this.#restartsAfter
   }
 
-  /**
-   * Runs calls of the driver in the transaction, and notes their failure.
-   *
-   * @param mayRepeat - `act` is one call. If it is the work's first and meets a conflict, the work has seen nothing of the
-   *   transaction yet, so the call is sent again in a fresh one. That lets a route wait, whose handler cannot run twice.
-   */
-  call<T>(act: Act<T>, mayRepeat = false): Promise<T> {
-    if (!this.isOpen) return this.opened().then(() => this.call(act, mayRepeat))
-    const isFirst = mayRepeat && this.uses === 0
-    this.uses += 1
-    const calling = this.#call(act, isFirst)
-    const settled = this.awaitAtEnd(calling)
-    if (isFirst) this.#first = settled
-    // A promise of its own, so that Node.js still reports a rejection that the work ignores.
-    return calling.then((result) => result)
+  /** Runs calls of the driver that cannot be repeated, and notes their failure. */
+  call<T>(act: Act<T>): Promise<T> {
+    return this.#inOrder(() => {
+      this.#journal.giveUp()
+      return act(this.#session)
+    }, false)
+  }
+
+  /** Sends one call of the work. After a conflict it waits, and goes on in a fresh transaction if the journal allows that. */
+  send(call: Call): Promise<unknown> {
+    const send: Send = (given, session) => call.apply(withSession(given, call.at, session)) as Promise<unknown>
+    return this.#inOrder(() => this.#repeating(call, send, this.#journal.copy(call.given, call.at)))
+  }
+
+  /** Makes a cursor or a bulk operation. Only a cursor that is read with `toArray` can be repeated. */
+  build(call: Call): unknown {
+    const { lent } = this
+    let isInOrder = false
+    const get = (_: unknown, member: PropertyKey): unknown => Reflect.get(isInOrder ? this.#session : lent, member)
+    const copy = this.#journal.copy(call.given, call.at)
+    const made = call.apply(
+      withSession(copy?.given ?? call.given, call.at, new Proxy<MongoSession>(lent, { get })),
+    ) as Cursor
+    const toArray = made.toArray?.bind(made)
+    if (toArray === undefined) return made
+    let isRead = false
+    const read = async () => {
+      if (isRead) made.rewind()
+      isRead = isInOrder = true
+      try {
+        return await toArray()
+      } finally {
+        isInOrder = false
+      }
+    }
+    made.toArray = () => {
+      made.toArray = toArray
+      return made.transform == null ? this.#inOrder(() => this.#repeating(call, read, copy)) : this.call(toArray)
+    }
+    return made
   }
 
   /** The commit or rollback waits for this, so a call that the work has not awaited is still a part of it. */
   awaitAtEnd(promise: Promise<unknown>): Promise<unknown> {
     const forget = () => {
       this.#pending.delete(settled)
-      if (this.#first === settled) this.#first = undefined
+      if (this.#last === settled) this.#last = undefined
     }
     const settled = promise.then(forget, forget)
     this.#pending.add(settled)
@@ -176,26 +222,63 @@ export class Handle {
     this.#isFailureVague = true
   }
 
-  async #call<T>(act: Act<T>, isFirst: boolean): Promise<T> {
-    if (this.#first !== undefined) await this.#first
+  #inOrder<T>(act: () => Promise<T>, mayRepeat = true): Promise<T> {
+    if (!this.isOpen) return this.opened().then(() => this.#inOrder(act, mayRepeat))
+    this.uses += 1
+    const calling = this.#after(this.#last, act)
+    const settled = this.awaitAtEnd(calling)
+    if (mayRepeat && this.#journal.isWhole && (this.uses === 1 || this.#turns !== undefined)) this.#last = settled
+    // A promise of its own, so that Node.js still reports a rejection that the work ignores.
+    return calling.then((result) => result)
+  }
+
+  async #after<T>(last: Promise<unknown> | undefined, act: () => Promise<T>): Promise<T> {
+    if (last !== undefined) await last
+    try {
+      this.assertOpen()
+      // The fresh transaction has only a part of the work's calls.
+      if (this.#restartsAfter !== undefined) throw this.#restartsAfter
+      return await act()
+    } catch (error) {
+      this.#journal.giveUp()
+      this.failed(error instanceof OnceError ? error.cause : error)
+      throw error
+    }
+  }
+
+  async #repeating(call: Call, plain: Send, copy: Copy | undefined): Promise<unknown> {
+    const turns = this.#turns
+    const inTurn: Send = async (given, session) => {
+      const result = await plain(given, session)
+      await turns?.after(call, result, session)
+      return result
+    }
+    const send = turns === undefined ? plain : inTurn
     for (;;) {
       try {
-        this.assertOpen()
-        return await act(this.#session)
+        const result = await send(call.given, this.#session)
+        this.#journal.add(send, copy, result)
+        return result
       } catch (error) {
-        if (isFirst && (await this.#restart(error))) continue
-        this.failed(error instanceof OnceError ? error.cause : error)
-        throw error
+        if (!(await this.#restart(error))) throw error
       }
     }
   }
 
-  async #restart(error: unknown): Promise<boolean> {
-    if (classify(error) !== 'conflict' || this.#hasLentSent || !this.isOpen) return false
-    this.#restartsAfter = error as Error
-    const hasRestarted = await this.#transaction.restart()
-    this.#restartsAfter = undefined
-    return hasRestarted && this.failure === undefined
+  /** True if a fresh transaction has all earlier calls, with the same results. The work's time limit ends the tries. */
+  async #restart(conflict: unknown): Promise<boolean> {
+    if (classify(conflict) !== 'conflict') return false
+    this.#restartsAfter = conflict as Error
+    while (this.#journal.isWhole && this.isOpen && (await this.#transaction.restart())) {
+      try {
+        if (!(await this.#journal.replay(this.#session)) || !this.isOpen) return false
+        this.#restartsAfter = undefined
+        return true
+      } catch (error) {
+        if (classify(error) !== 'conflict') return false
+      }
+    }
+    return false
   }
 }
 

@@ -13,7 +13,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import { failureOf } from '../connection/classify.ts'
 import { type MongooseConnection, type MongoSession, VERSIONS } from '../driver.ts'
-import { BUILDERS, CALLS, type Method, withSession } from './bound-collection.ts'
+import { BUILDERS, CALLS, type Call, type Method, withSession } from './bound-collection.ts'
 import { type Handle, handleBehind } from './handle.ts'
 import { beforeSave, type MongooseDocument } from './mongoose-documents.ts'
 
@@ -126,14 +126,12 @@ function replace<Self>(
   })
 }
 
-type Send = (session?: MongoSession) => unknown
-
 function join<Self>(
   prototype: object,
   connectionOf: (self: Self) => MongooseConnection,
   name: PropertyKey,
   at: number,
-  how: (joined: Joined, send: Send) => unknown,
+  how: (joined: Joined, call: Call) => unknown,
 ): void {
   replace(prototype, name, connectionOf, (joined, self, given, plain) => {
     const options = given[at] as { readonly session?: unknown; readonly readPreference?: unknown } | undefined
@@ -144,7 +142,14 @@ function join<Self>(
     const respond = typeof given.at(-1) === 'function' ? (given.pop() as Method) : undefined
     // A transaction reads only from the primary, and the driver refuses a query that prefers another member.
     if (options?.readPreference !== undefined) given[at] = { ...options, readPreference: 'primary' }
-    const answer = how(joined, (own) => Reflect.apply(plain, self, withSession(given, at, own)))
+    const answer = how(joined, {
+      database: connectionOf(self).db?.databaseName ?? '',
+      collection: (self as { collectionName?: string }).collectionName ?? '',
+      method: String(name),
+      given,
+      at,
+      apply: (all) => Reflect.apply(plain, self, all),
+    })
     return respond === undefined ? answer : Promise.resolve(answer).then((result) => respond(null, result), respond)
   })
 }
@@ -156,33 +161,42 @@ function joinedOn(connection: MongooseConnection): Joined | undefined {
   return handle.client === connection.getClient() ? { work, handle } : undefined
 }
 
-function read({ handle }: Joined, send: Send): unknown {
-  return handle.isClosed ? handle.ended().then(() => send()) : handle.call(async (session) => await send(session), true)
+function read({ handle }: Joined, call: Call): unknown {
+  if (handle.isClosed) return handle.ended().then(() => sendIn(undefined, call))
+  // The `bulkWrite` of a connection makes ids and runs validators, so it cannot be repeated.
+  return call.collection === '' ? handle.call(async (session) => await sendIn(session, call)) : handle.send(call)
 }
 
-function write(joined: Joined, send: Send): unknown {
-  if (!joined.handle.isClosed) return read(joined, send)
+function write(joined: Joined, call: Call): unknown {
+  if (!joined.handle.isClosed) return read(joined, call)
   return admitLate(joined).then(() => {
     joined.work.reportLateWrite?.()
-    return send()
+    return sendIn(undefined, call)
   })
 }
 
 /** Mongoose reads a cursor with `toArray`, a moment after it has made it. */
-function build(joined: Joined, send: Send): unknown {
+function build(joined: Joined, call: Call): unknown {
   const { handle } = joined
   const isLate = handle.isClosed
-  const made = send(isLate ? undefined : handle.lent) as Partial<Record<'toArray' | 'execute', () => Promise<unknown>>>
+  const made = (isLate ? sendIn(undefined, call) : handle.build(call)) as Partial<
+    Record<'toArray' | 'execute', () => Promise<unknown>>
+  >
   const finish = made.toArray === undefined ? 'execute' : 'toArray'
   const plain = made[finish]
   if (plain === undefined) return made
   if (!isLate) void handle.awaitAtEnd(new Promise((resolve) => setImmediate(resolve)))
+  if (!isLate && finish === 'toArray') return made
   made[finish] = (...given) => {
     const run = () => Reflect.apply(plain, made, given)
     if (!isLate) return handle.call(run)
     return (finish === 'toArray' ? handle.ended() : admitLate(joined)).then(run)
   }
   return made
+}
+
+function sendIn(session: MongoSession | undefined, call: Call): unknown {
+  return call.apply(withSession(call.given, call.at, session))
 }
 
 /**

@@ -22,7 +22,7 @@ import type { MongoDatabase } from '../connection/database.ts'
 import { placeOf, toOnceError, unavailable } from '../connection/errors.ts'
 import { Session } from '../connection/session.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
-import { Handle } from './handle.ts'
+import { Handle, type Turns } from './handle.ts'
 
 const RESTART = { minMs: 4, maxMs: 200 }
 
@@ -70,15 +70,13 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   #ending: Promise<boolean> | undefined
   #restarts = 0
 
-  constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>) {
+  constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>, turns?: Turns) {
     const { database } = host
     this.#host = host
     this.#guard = guard
     this.#own = new Session(database.db, database.answerTimeoutMs)
-    this.#handle = new Handle(database.db, this.#own.session, {
-      ask: () => this.ask(),
-      restart: () => this.#restart().catch(() => false),
-    })
+    const handled = { ask: () => this.ask(), restart: () => this.#restart().catch(() => false) }
+    this.#handle = new Handle(database.db, this.#own.session, handled, turns)
     this.tx = this.#handle.tx
   }
 
