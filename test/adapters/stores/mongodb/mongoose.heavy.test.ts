@@ -195,6 +195,7 @@ describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
     const post = route(async (_, res) => {
       try {
         await Order.create({ note: 'a' })
+        await Stock.findOne()
         if (isContended) await outside(() => Stock.updateOne({}, { $inc: { sold: 1 } }))
         await Stock.updateOne({}, { $inc: { sold: 1 } })
         res.status(201).end()
