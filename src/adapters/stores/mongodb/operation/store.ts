@@ -201,10 +201,11 @@ export class MongoOperations implements OperationPart<MongoTx> {
 
   /** Turns this transaction's claim into the record. */
   async #fill(session: MongoSession, record: NewRecord): Promise<boolean> {
-    const { matchedCount } = await this.#database
-      .collection(OPERATIONS)
-      .updateOne({ _id: record.id, state: null }, [{ $set: finishedFields(record) }], { session })
-    return matchedCount === 1
+    const filled = { _id: '$_id', ...finishedFields(record) }
+    // A filter with more than `_id` would pass the server's query planner.
+    const update = [{ $replaceWith: { $cond: [{ $gt: ['$state', null] }, '$$ROOT', filled] } }]
+    const records = this.#database.collection(OPERATIONS)
+    return (await records.updateOne({ _id: record.id }, update, { session })).modifiedCount === 1
   }
 
   /** Conflicts while the attempt's transaction is open. It commits, so that a deposed primary proves nothing. */
