@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { once as eventOf } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import express, { type RequestHandler } from 'express'
-import { Mongoose } from 'mongoose'
+import { Connection, Mongoose, version } from 'mongoose'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency, onceOf, webhook } from '../../../../src/adapters/frameworks/express/index.ts'
 import { joinMongoose, mongodb, outside } from '../../../../src/adapters/stores/mongodb/index.ts'
@@ -106,22 +106,33 @@ describe.skipIf(sharedMongo === undefined)('Mongoose', () => {
     }
     await once.transaction(ORDER, (context) => load(context).then(() => Promise.reject(FAILURE))).catch(() => {})
     await once.transaction(ORDER, load)
-    await expect(kept[0]?.set('sold', 1).save()).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+    await expect(kept[0]?.set('sold', 1).save()).rejects.toThrow(
+      version.startsWith('7.') ? 'Unable to acquire server session' : 'NOT_A_TRANSACTION',
+    )
     await kept[1]?.set('sold', 2).save()
     expect(await Stock.findOne()).toMatchObject({ sold: 2 })
   })
 
-  test("a connection's bulkWrite and withSession join, as do a callback and a query for a secondary", async () => {
+  test.runIf('withSession' in Connection.prototype)("a connection's bulkWrite and withSession join", async () => {
     const { mongoose, once, Order, notes } = await application()
     const work = async () => {
       await mongoose.connection.bulkWrite([{ model: 'Order', name: 'insertOne', document: { note: 'a' } }])
       await mongoose.connection.withSession((session) =>
         session.withTransaction(() => Order.create([{ note: 'b' }], { session })),
       )
-      // As Mongoose 7 calls it.
+      expect(await Order.find()).toHaveLength(2)
+      throw FAILURE
+    }
+    await expect(once.transaction(ORDER, work)).rejects.toBe(FAILURE)
+    expect(await notes()).toEqual([])
+  })
+
+  test('a call with a callback, as Mongoose 7 makes it, and a query for a secondary join', async () => {
+    const { once, Order, notes } = await application()
+    const work = async () => {
       const { collection } = Order as unknown as { collection: { bulkWrite(...given: unknown[]): void } }
       await new Promise((resolve) => collection.bulkWrite([{ insertOne: { document: { note: 'c' } } }], {}, resolve))
-      expect(await Order.find().read('secondaryPreferred')).toHaveLength(3)
+      expect(await Order.find().read('secondaryPreferred')).toHaveLength(1)
       throw FAILURE
     }
     await expect(once.transaction(ORDER, work)).rejects.toBe(FAILURE)
@@ -163,14 +174,17 @@ describe.skipIf(sharedMongo === undefined)('Mongoose', () => {
 
   test('once.in takes the session of connection.transaction', async () => {
     const { mongoose, once, Order, notes } = await application()
+    const answers: unknown[] = []
     const call = () =>
       mongoose.connection.transaction(async (session) => {
         const answer = await once.in(session).claim(ORDER)
-        if (answer.kind !== 'claimed') return answer.kind
+        if (answer.kind !== 'claimed') return answers.push(answer.kind)
         await Order.create([{ note: 'a' }], { session })
-        return (await once.in(session).succeed(answer.claim, 'placed')).value
+        return answers.push((await once.in(session).succeed(answer.claim, 'placed')).value)
       })
-    expect([await call(), await call(), await notes()]).toEqual(['placed', 'replay', ['a']])
+    await call()
+    await call()
+    expect([answers.slice(-2), await notes()]).toEqual([['placed', 'replay'], ['a']])
   })
 })
 

@@ -22,6 +22,7 @@ export interface Lender {
 /** Members of the driver's session that its types hide. */
 interface Internals {
   readonly serverSession?: { readonly isDirty?: boolean }
+  readonly client?: { readonly options?: { readonly metadata?: { readonly driver?: { readonly version?: string } } } }
   unpin?(options?: object): void
 }
 
@@ -70,7 +71,7 @@ export function lentSession(session: MongoSession & Internals, lender: Lender): 
       if (member === 'hasEnded') return lender.isCommitted
       if (member === 'isPinned') return lender.isOpen
       // The driver reads this when it builds a command, and sends that without waiting for anything.
-      if (member === 'serverSession') lender.beforeSend()
+      if (member === 'serverSession' && !maySend(target, lender)) return undefined
       return own[member] ?? (Reflect.get(target, member) as unknown)
     },
     // Mongoose keeps the documents of one transaction under a symbol of its session.
@@ -78,4 +79,15 @@ export function lentSession(session: MongoSession & Internals, lender: Lender): 
     deleteProperty: (target, member) => Reflect.deleteProperty(typeof member === 'symbol' ? own : target, member),
   })
   return lent
+}
+
+/** Older drivers build a command in a callback, where a throw would end the process. Without a server session they fail the call. */
+function maySend({ client }: Internals, lender: Lender): boolean {
+  try {
+    lender.beforeSend()
+    return true
+  } catch (error) {
+    if (/^(5|6\.[0-4])\./.test(client?.options?.metadata?.driver?.version ?? '')) return false
+    throw error
+  }
 }
