@@ -36,6 +36,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
     project: 'heavy',
     runs: (file) => /\/(conformance\/(inbox|job|operation)|frozen-step)\./.test(file) || OF_PROCESSES.test(file),
   },
+  'oldest-mongodb': {
+    needs: ['mongoose7'],
+    project: 'heavy',
+    runs: (file) =>
+      /\/(conformance\/mongodb-|mongodb\/(mongoose\.|inbox-conformance\.|admin\/conformance\.))/.test(file),
+  },
   newest: {
     needs: ['node24', 'newestPackages'],
     project: 'quick',
