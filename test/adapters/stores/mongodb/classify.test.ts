@@ -5,6 +5,7 @@ import { classify, failureOf, nameOf } from '../../../../src/adapters/stores/mon
 const error = (name: string, code?: number, ...labels: string[]) =>
   Object.assign(new Error('secret'), { name, code, hasErrorLabel: (label: string) => labels.includes(label) })
 const TRANSIENT = 'TransientTransactionError'
+const NO_MAJORITY = { result: { getWriteConcernError: () => ({ code: 64 }) } }
 
 test.each([
   [error('MongoServerError', 112, TRANSIENT), 'conflict', 'retry'],
@@ -14,6 +15,7 @@ test.each([
   [error('MongoNetworkError', undefined, TRANSIENT), 'connection', 'connectionLost'],
   [error('MongoServerSelectionError'), 'connection', 'connectionLost'],
   [error('MongoWriteConcernError', 64), 'connection', 'connectionLost'],
+  [Object.assign(error('MongoBulkWriteError'), NO_MAJORITY), 'connection', 'connectionLost'],
   [error('MongoBulkWriteError', 11000), 'duplicate', 'other'],
   [error('MongoServerError', 13), 'privilege', 'other'],
   [error('MongoServerError', 10334), 'tooLarge', 'other'],

@@ -62,7 +62,10 @@ export function failureOf(error: unknown): WorkFailure {
 }
 
 export function codeOf(error: unknown): number | undefined {
-  return isDriverError(error) && typeof error.code === 'number' ? error.code : undefined
+  if (!isDriverError(error)) return undefined
+  // In a bulk write, older drivers leave the code of a missing majority in the result.
+  const code = error.code ?? error.result?.getWriteConcernError?.()?.code
+  return typeof code === 'number' ? code : undefined
 }
 
 export function hasLabel(error: unknown, label: string): boolean {
@@ -80,6 +83,7 @@ interface DriverError {
   readonly name: string
   readonly code?: unknown
   readonly codeName?: string
+  readonly result?: { getWriteConcernError?(): { readonly code?: unknown } | undefined }
   hasErrorLabel?(label: string): boolean
 }
 
