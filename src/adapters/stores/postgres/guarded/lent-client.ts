@@ -271,7 +271,8 @@ class Lent extends EventEmitter {
     const isAlone = this.#open === undefined
     const whole = async () => {
       const answer = await (this.#shared.expect(args, this.#session, !isAlone)?.then(send) ?? send())
-      if (isAlone) await this.#shared.commitStatement(isCursor)
+      const triggers = isAlone ? this.#shared.commitStatement(isCursor) : undefined
+      if (triggers !== undefined) await triggers
       return answer
     }
     try {

@@ -189,13 +189,13 @@ export class SharedTransaction {
     return changes.length === 0 ? undefined : session.remember(this, changes)
   }
 
-  /** Runs the deferred triggers of a statement outside the application's transactions. */
-  async commitStatement(isCursor: boolean): Promise<void> {
+  /** Runs the deferred triggers of a statement outside the application's transactions. Undefined if none is due. */
+  commitStatement(isCursor: boolean): Promise<void> | undefined {
     // Those of another client's open transaction are not due yet, and neither are those of statements on `tx`.
-    if (this.turns.open.length > 0) return
+    if (this.turns.open.length > 0) return undefined
     const due = this.#deferred.take()
-    if (due === '' || this.#transaction.isUsedDirectly) return
-    await this.#send(due).catch((error: unknown) => {
+    if (due === '' || this.#transaction.isUsedDirectly) return undefined
+    return this.#send(due).catch((error: unknown) => {
       // The driver has reported the success of a query object already.
       if (isCursor)
         this.doom('A deferred constraint failed after a COPY or a cursor', 'Use BEGIN and COMMIT around it.')
@@ -218,9 +218,9 @@ export class SharedTransaction {
   }
 
   /** A statement in the application's innermost transaction. */
-  async within<T>(send: () => Promise<T>): Promise<T> {
+  within<T>(send: () => Promise<T>): Promise<T> {
     this.#last = 'none'
-    return await send()
+    return send()
   }
 
   async begin(owner: object, isReadOnly: boolean): Promise<NestedTransaction> {
@@ -322,7 +322,7 @@ export class SharedTransaction {
     if (!asks && !isReadOnly && this.#transaction.holdBack(texts, savepoint === SAVEPOINT)) return
     const mode = isReadOnly ? '; set transaction read only' : ''
     const text = `${texts.join('; ')}${mode}`
-    if (!asks) return await this.#send(text)
+    if (!asks) return void (await this.query(text))
     const askedAtMs = performance.now()
     try {
       const answers = await this.query(owned({ text: `${text}; ${catalogSql.catalog().text}` }))
