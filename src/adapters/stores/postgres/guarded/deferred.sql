@@ -45,20 +45,26 @@ end';
 
 -- name: guarded.default_modes
 -- prepared: no
--- Ends a SET CONSTRAINTS of the application.
+-- Ends a SET CONSTRAINTS of the application. Triggers run first, as above.
 do '
 declare
+  triggers text;
   names text;
 begin
-  set constraints all immediate;
-  select pg_catalog.string_agg(name, $$,$$) into names
+  select pg_catalog.string_agg(name, $$,$$) filter (where is_trigger), pg_catalog.string_agg(name, $$,$$) filter (where is_deferred)
+  into triggers, names
   from (
-    select pg_catalog.format($$%s.%I$$, connamespace::pg_catalog.regnamespace, conname) as name
+    select pg_catalog.format($$%s.%I$$, connamespace::pg_catalog.regnamespace, conname) as name,
+      pg_catalog.bool_and(contype = $$t$$) as is_trigger, pg_catalog.bool_and(condeferred) as is_deferred
     from pg_catalog.pg_constraint
     where pg_catalog.has_schema_privilege(connamespace, $$usage$$) and not pg_catalog.pg_is_other_temp_schema(connamespace)
     group by connamespace, conname
-    having pg_catalog.bool_and(condeferred)
-  ) deferred;
+    having pg_catalog.bool_and(condeferrable)
+  ) named;
+  if triggers is not null then
+    execute $$set constraints $$ || triggers || $$ immediate$$;
+  end if;
+  set constraints all immediate;
   if names is not null then
     execute $$set constraints $$ || names || $$ deferred$$;
   end if;

@@ -100,3 +100,17 @@ test('a constraint that shares its name with an immediate one is still checked a
     create table pair (n int constraint twin unique initially deferred)`)
   await run(() => expect(inTransaction('insert into pair values (1), (1)')).rejects.toMatchObject({ code: '23505' }))
 })
+
+test('a trigger that SET CONSTRAINTS has deferred runs while the foreign keys of its rows are still deferred', async () => {
+  await pool.query(`
+    create table orders (id int primary key);
+    create table items (id int references orders deferrable);
+    create table carts (id int);
+    create function check_out() returns trigger language plpgsql as $$ begin
+      insert into items values (new.id);
+      insert into orders values (new.id);
+      return null; end $$;
+    create constraint trigger checking_out after insert on carts deferrable for each row execute function check_out()`)
+  await run(() => inTransaction('set constraints all deferred', 'insert into carts values (1)'))
+  expect((await pool.query('select id from items')).rows).toEqual([{ id: 1 }])
+})
