@@ -12,6 +12,7 @@ import { lateMutants } from './late.ts'
 import { leasedMutants } from './leased.ts'
 import { listenerMutants } from './listeners.ts'
 import { messageMutants } from './messages.ts'
+import { mongodbMutants } from './mongodb.ts'
 import type { Mutant } from './mutant.ts'
 import { operationMutants } from './operation.ts'
 import { postgresJsMutants } from './postgres-js.ts'
@@ -44,6 +45,7 @@ export const mutants: readonly Mutant[] = [
   ...repairMutants,
   ...lateMutants,
   ...storedDataMutants,
+  ...mongodbMutants,
   ...drillResultMutants,
   ...drillServiceMutants,
   ...probeMutants,

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { CACHE } from '../versions/install.ts'
 
 /** Full names. `error`: why there is no result of the tests. */
 export interface TestRun {
@@ -26,6 +27,8 @@ export async function runTests(
 ): Promise<TestRun> {
   const report = join(root, 'report.json')
   rmSync(report, { force: true })
+  // The copy has no installed servers of its own.
+  const env = { ...process.env, MUTANTS_POSTGRES_URL: postgresUrl, EO_VERSIONS_CACHE: CACHE }
   const child = spawn(
     process.execPath,
     [
@@ -41,7 +44,7 @@ export async function runTests(
       ...(bail ? ['--bail', '1'] : []),
     ],
     // A process group of its own, so that the time limit also ends its children.
-    { cwd: root, detached: true, stdio: 'ignore', env: { ...process.env, MUTANTS_POSTGRES_URL: postgresUrl } },
+    { cwd: root, detached: true, stdio: 'ignore', env },
   )
   const closed = once(child, 'close')
   let late = false

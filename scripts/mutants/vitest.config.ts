@@ -1,9 +1,9 @@
 import { defineConfig, type ViteUserConfig } from 'vitest/config'
 
-/** Tests of a mutant: one PostgreSQL for all runs, no broker, and no waiting for other test runs. */
+/** Tests of a mutant: one PostgreSQL for all runs, MongoDB if the file needs it, no broker, and no waiting for other test runs. */
 const config: ViteUserConfig = defineConfig({
   test: {
-    globalSetup: ['scripts/mutants/server.ts'],
+    globalSetup: ['scripts/mutants/server.ts', 'test/support/global-setup.mongodb.ts'],
     include: ['test/**/*.test.ts'],
     // A mutant that makes a test hang has to fail before the runner's bound.
     testTimeout: 20_000,

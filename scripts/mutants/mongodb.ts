@@ -1,0 +1,45 @@
+/** Mutants of the MongoDB store: the majority, the end of a transaction, and the fence. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const STORE = 'src/adapters/stores/mongodb'
+const MAJORITY = 'test/adapters/stores/mongodb/majority.heavy.test.ts'
+const FAULTS = 'test/adapters/stores/mongodb/faults.heavy.test.ts'
+const JOB_CASES = 'test/tools/conformance/mongodb-job.heavy.test.ts'
+
+export const mongodbMutants: readonly Mutant[] = [
+  ...inFile(`${STORE}/transaction/transaction.ts`, {
+    'mongodb-verdict-without-majority': [
+      "(await this.#own.commit()) === 'unresolved'",
+      'false',
+      MAJORITY,
+      'a record is neither replayed nor the verdict',
+    ],
+  }),
+  ...inFile(`${STORE}/connection/database.ts`, {
+    'mongodb-read-without-majority': [
+      "readConcern: { level: 'majority' }",
+      "readConcern: { level: 'local' }",
+      MAJORITY,
+      'a record is neither replayed nor the verdict',
+    ],
+    'mongodb-write-without-majority': ["w: 'majority'", 'w: 1', MAJORITY, 'a worker does not get a job'],
+  }),
+  ...inFile(`${STORE}/connection/session.ts`, {
+    'mongodb-commit-without-majority': ["w: 'majority'", 'w: 1', MAJORITY, 'the intent of a call'],
+    'mongodb-commit-not-sent-again': ['!mayPass ||', 'true ||', FAULTS, 'is cut before the server gets it'],
+  }),
+  ...inFile(`${STORE}/outbox/calls.ts`, {
+    'mongodb-relay-without-majority': ["level: 'snapshot'", "level: 'local'", MAJORITY, 'the relay does not read'],
+  }),
+  ...inFile(`${STORE}/job/fields.ts`, {
+    'mongodb-owner-without-fence': ["'job.fence': Number(fence),", '', JOB_CASES, 'token and fence are both compared'],
+  }),
+  ...inFile(`${STORE}/job/steps.ts`, {
+    'mongodb-step-without-fence': [
+      "if (!(await this.#passFence(lease, stepId))) return 'fenced'",
+      '',
+      JOB_CASES,
+      'a step that began in time and ends after its lease',
+    ],
+  }),
+]
