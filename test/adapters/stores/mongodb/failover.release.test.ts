@@ -4,9 +4,10 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/documents.ts'
 import { failCommand } from '../../../support/mongodb.ts'
+import { isolate } from '../../../support/scenes/mongodb-fail-over.ts'
 import { mongoShop, ORDER, onceOn, placeOrder } from '../../../support/scenes/mongodb-shop.ts'
 import { installedServer } from '../../../support/services/installed.ts'
-import { type MongoDeployment, type MongoMember, startMongo } from '../../../support/services/mongodb.ts'
+import { type MongoDeployment, startMongo } from '../../../support/services/mongodb.ts'
 
 const PATIENT = { timeout: 60_000 }
 
@@ -14,23 +15,6 @@ async function threeMembers(): Promise<MongoDeployment> {
   const deployment = await startMongo('three')
   onTestFinished(() => deployment.stop())
   return deployment
-}
-
-/** Stops replication. The returned function kills the primary, and lets the others elect a new one. */
-async function isolate(deployment: MongoDeployment): Promise<() => Promise<void>> {
-  const primary = await deployment.primary()
-  const others = deployment.members.filter((member) => member !== primary)
-  const replicate = (member: MongoMember, mode: string) =>
-    member.admin({ configureFailPoint: 'stopReplProducer', mode })
-  for (const member of others) {
-    const { count } = await replicate(member, 'alwaysOn')
-    await member.admin({ waitForFailPoint: 'stopReplProducer', timesEntered: count + 1, maxTimeMS: 60_000 })
-  }
-  return async () => {
-    await primary.kill()
-    for (const member of others) await replicate(member, 'off')
-    await deployment.primary()
-  }
 }
 
 describe.skipIf(installedServer('mongodb') === undefined)('a fail-over of MongoDB', () => {
@@ -80,6 +64,26 @@ describe.skipIf(installedServer('mongodb') === undefined)('a fail-over of MongoD
     await heal()
     expect(await once.transaction(ORDER, placeOrder)).toMatchObject({ replayed: true })
     expect(await orders()).toBe(1)
+  })
+
+  test("a work that outlasts the server's limit for transactions writes nothing, and leaves its key free", async () => {
+    const deployment = await startMongo('one')
+    onTestFinished(() => deployment.stop())
+    const { db, once, orders } = await mongoShop(deployment.url)
+    const primary = await deployment.primary()
+    await primary.admin({ setParameter: 1, transactionLifetimeLimitSeconds: 2 })
+    const open = async () => (await db.command({ serverStatus: 1 }))['transactions'].currentOpen
+    const slow: typeof placeOrder = async (context) => {
+      await placeOrder(context)
+      await vi.waitFor(async () => expect(await open()).toBe(0), PATIENT)
+      return await placeOrder(context)
+    }
+    await expect(once.transaction(ORDER, slow, { timeoutMs: 120_000 })).rejects.toMatchObject({
+      code: 'STORE_UNAVAILABLE',
+    })
+    expect(await orders()).toBe(0)
+    await primary.admin({ setParameter: 1, transactionLifetimeLimitSeconds: 60 })
+    expect(await once.transaction(ORDER, placeOrder)).toMatchObject({ replayed: false })
   })
 
   test('I1: a commit that dies with its primary runs again, and its waiting duplicate gets the outcome that stays', async () => {
