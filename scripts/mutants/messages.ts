@@ -3,6 +3,7 @@ import { inFile, type Mutant } from './mutant.ts'
 
 const OUTBOX = 'test/tools/conformance/outbox.test.ts'
 const INBOX = 'test/tools/conformance/inbox.test.ts'
+const SLEEP = 'test/adapters/stores/postgres/inbox/sleep.test.ts'
 const RELAY = 'test/domain/relay/relay.test.ts'
 const REFUSED = 'test/domain/relay/relay-refused.test.ts'
 const FLOOR = 'test/domain/relay/floor.test.ts'
@@ -268,18 +269,38 @@ export const messageMutants: readonly Mutant[] = [
       inbox('R45, I16: a redriven message waits under its own id, due now, with an audit entry'),
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/inbox/waiting.sql', {
+  ...inFile('sql/postgres/0024_inbox_sleep.sql', {
     'waiting-claims-not-counted': [
-      'attempts + 1\n  where waiting.id = any(array(select id from due))',
-      'attempts\n  where waiting.id = any(array(select id from due))',
+      'owner = p_owner, attempts = attempts + 1',
+      'owner = p_owner',
       INBOX,
       inbox('R34: a waiting message comes back byte for byte, and each claim is counted'),
     ],
     'waiting-message-claimed-before-it-is-due': [
-      ':consumer::text\n    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is null',
-      ':consumer::text and waiting.id <> all(:except::uuid[]) and waiting.owner is null',
+      'v_now timestamptz := pg_catalog.clock_timestamp()',
+      "v_now timestamptz := 'infinity'",
       INBOX,
       inbox('I14: a message is due by the store’s clock, not before'),
+    ],
+    'sleeper-takes-the-waker-of-another': [
+      '(owner is null and coalesce(wakes, v_row.id) = v_row.id) is true',
+      '(owner is null) is true',
+      SLEEP,
+      'a row that commits late, between two others, leaves the later one its waker',
+    ],
+    'renumbered-row-wakes-too-early': [
+      ' deferrable initially deferred',
+      '',
+      SLEEP,
+      'rows that get new numbers after a move keep their order, and none sleeps on',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/inbox/waiting.sql', {
+    'row-sleeps-behind-one-that-was-not-stored': [
+      'from stored) < pg_catalog.cardinality(:ids::uuid[])',
+      'from stored) < 0',
+      SLEEP,
+      'a row does not sleep behind a message that was stored before',
     ],
     'waiting-claim-renewed-without-owner': [
       ' and waiting.owner = claim.owner and waiting.attempts = claim.attempts\nreturning',

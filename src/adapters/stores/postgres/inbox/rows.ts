@@ -93,7 +93,7 @@ export function toClaimed(row: Row, owner: string, suspect: boolean): ClaimedWai
 /** One array for each column that waiting and quarantine have in common. */
 export function messageColumns(
   rows: readonly (NewWaiting | NewQuarantine)[],
-): Omit<Parameters<Statements['wait']>[0], 'dueInMs' | 'memberDigests'> {
+): Omit<Parameters<Statements['wait']>[0], 'dueInMs' | 'memberDigests' | 'sleeps' | 'wakes'> {
   return {
     ids: rows.map((row) => row.mark.id),
     consumers: rows.map((row) => row.mark.consumer),
@@ -121,6 +121,23 @@ export function digestsColumn(rows: readonly { readonly mark: InboxMark }[]): Pg
     'bytea',
     rows.map(({ mark }) => mark.memberDigests ?? new Uint8Array(0)),
   )
+}
+
+/** A row that only waits for its turn is stored asleep if these rows have an earlier one of its key, which then wakes it. */
+export function sleepColumns(rows: readonly NewWaiting[]): { sleeps: boolean[]; wakes: (string | null)[] } {
+  const wakes = rows.map((): string | null => null)
+  const lastOfKey = new Map<string, number>()
+  const sleeps = rows.map(({ mark, delivery, reason, dueInMs }, index) => {
+    if (delivery.orderingKey === undefined) return false
+    // PostgreSQL stores no U+0000, so it separates the two names.
+    const key = `${mark.consumer}\0${delivery.orderingKey}`
+    const earlier = lastOfKey.get(key)
+    lastOfKey.set(key, index)
+    if (earlier === undefined || reason !== 'behind' || dueInMs > 0) return false
+    wakes[earlier] = mark.id
+    return true
+  })
+  return { sleeps, wakes }
 }
 
 export function claimColumns(claims: readonly WaitingClaim[]): { ids: string[]; owners: string[]; attempts: number[] } {

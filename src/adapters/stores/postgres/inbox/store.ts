@@ -49,12 +49,17 @@ import {
   claimColumns,
   digestsColumn,
   messageColumns,
+  sleepColumns,
   toClaimed,
   toKeptDelivery,
   toQuarantineEntry,
   toWaitingEntry,
 } from './rows.ts'
 import * as waitingSql from './waiting.sql.ts'
+
+/** Rows that one statement of a claim puts to sleep, and its statements. The last one only passes over such rows. */
+const SLEEP_ROWS_MAX = 250
+const SLEEP_TURNS_MAX = 400
 
 export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   readonly openGuarded: InboxOpener<C>['openGuarded']
@@ -149,6 +154,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     if (rows.length === 0) return []
     const statement = this.#waiting.wait({
       ...messageColumns(rows),
+      ...sleepColumns(rows),
       memberDigests: digestsColumn(rows),
       dueInMs: rows.map((row) => wholeMs(row.dueInMs)),
     })
@@ -172,9 +178,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
 
   async claimDue(options: ClaimDueOptions): Promise<ClaimedDue> {
     await this.#moves.requireEnvironment()
-    const values = { ...options, types: options.types ?? null, among: options.among ?? null }
-    const statement = values.among === null ? this.#waiting.claimDue(values) : this.#waiting.claimFront(values)
-    const { rows } = await this.#ask(statement, 'claiming messages that are due')
+    const rows = await this.#claimRows(options)
     return {
       suspects: rows[0]?.['suspects'] === true,
       claimed: rows
@@ -182,6 +186,14 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
         .sort((a, b) => Number(a['seq']) - Number(b['seq']))
         .map((row) => toClaimed(row, options.owner, false)),
     }
+  }
+
+  /** An empty answer ends a drain, so it asks again after a statement that has only put rows to sleep. */
+  async #claimRows(options: ClaimDueOptions, turn = 1): Promise<PgResult['rows']> {
+    const sleepMax = turn < SLEEP_TURNS_MAX ? SLEEP_ROWS_MAX : 0
+    const statement = this.#waiting.claimDue({ ...options, types: options.types ?? null, sleepMax })
+    const { rows } = await this.#ask(statement, 'claiming messages that are due')
+    return rows[0]?.['more'] === true && rows[0]['id'] === null ? await this.#claimRows(options, turn + 1) : rows
   }
 
   async claimSuspect(options: Omit<ClaimDueOptions, 'limit'>): Promise<ClaimedWaiting | undefined> {

@@ -3,41 +3,60 @@
 -- A claim sets `owner`, counts an attempt, and moves `due_at` to the end of its lease. Owner and attempts together are the
 -- fence. A due row that still has an owner is a suspect: it may have crashed that owner's process.
 --
+-- A row behind another one of its key sleeps until that one leaves (0024_inbox_sleep.sql). Its `due_at` is 'epoch' meanwhile.
+--
 -- Updates name their ids in an array. If the table was empty when it was analysed, a join would walk the whole index.
 
 -- name: inbox.wait
 -- prepared: no
 -- The wait for locks is limited, because a frozen consumer may hold the row of the same message.
-insert into :schema.inbox_waiting (
-  id, consumer, source, message_id, fingerprint, member_digests, reason, attempts, due_at,
-  queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
+-- The last part returns nothing. It wakes the rows that were to sleep behind a message that was not inserted.
+with stored as (
+  insert into :schema.inbox_waiting (
+    id, consumer, source, message_id, fingerprint, member_digests, reason, attempts, due_at,
+    queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history, wakes
+  )
+  select id, consumer, source, message_id, fingerprint, member_digests, reason, attempts,
+    case when sleeps then 'epoch' else pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end,
+    queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
+    case when error is null then '[]'::jsonb else pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+      'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', error
+    )) end, wakes
+  from unnest(
+    :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
+    :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
+    :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :dueInMs::bigint[],
+    :memberDigests::bytea[], :sleeps::boolean[], :wakes::uuid[]
+  ) with ordinality as given(
+    id, consumer, source, message_id, fingerprint, reason,
+    attempts, queue, topic, type, content_type, ordering_key,
+    sent_at_ms, transport, body, error, due_in_ms, member_digests, sleeps, wakes, position
+  )
+  where (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  order by position
+  on conflict (id) do nothing
+  returning id, wakes
 )
-select id, consumer, source, message_id, fingerprint, member_digests, reason, attempts,
-  pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond',
-  queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
-  case when error is null then '[]'::jsonb else pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
-    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', error
-  )) end
-from unnest(
-  :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
-  :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
-  :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :dueInMs::bigint[],
-  :memberDigests::bytea[]
-) with ordinality as given(
-  id, consumer, source, message_id, fingerprint, reason,
-  attempts, queue, topic, type, content_type, ordering_key,
-  sent_at_ms, transport, body, error, due_in_ms, member_digests, position
-)
-where (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
-order by position
-on conflict (id) do nothing
-returning id;
+select id from stored
+union all
+select null where case when (select pg_catalog.count(*) from stored) < pg_catalog.cardinality(:ids::uuid[]) then
+  :schema.inbox_wake(array(
+    select wakes from (select * from unnest(:ids::uuid[], :wakes::uuid[]) except table stored) as skipped(id, wakes)
+    intersect select id from stored
+  )) is null
+end;
 
 -- name: inbox.waiting_fingerprints
 -- prepared: no
 -- An update that changes nothing: the message is acknowledged after this answer, so its row must be on disk.
+-- Rows are locked in the order of their key, as by a delete that wakes the next one.
 update :schema.inbox_waiting set due_at = due_at
-where id = any(:ids::uuid[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+where id = any(array(
+  select id from :schema.inbox_waiting
+  where id = any(:ids::uuid[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  order by seq
+  for no key update
+))
 returning id, fingerprint;
 
 -- name: inbox.claim
@@ -49,91 +68,31 @@ select :schema.inbox_claim(
 ) as answer;
 
 -- name: inbox.claim_due
--- Claims due rows, and reports whether there are suspects. If it claims nothing, it returns one row with a null id.
-with due as (
-  select waiting.id from :schema.inbox_waiting waiting
-  where waiting.consumer = :consumer::text
-    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is null
-    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
-    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
-      select from :schema.inbox_waiting earlier
-      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
-    ))
-  order by waiting.due_at
-  limit :limit::int
-  for update of waiting skip locked
-), claimed as (
-  update :schema.inbox_waiting waiting
-  set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
-    owner = :owner::uuid, attempts = attempts + 1
-  where waiting.id = any(array(select id from due))
-  returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
-    content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
-)
-select exists (
-  select from :schema.inbox_waiting waiting
-  where waiting.consumer = :consumer::text
-    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
-    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
-    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
-      select from :schema.inbox_waiting earlier
-      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
-    ))
-) as suspects, claimed.*
-from (select) as one left join claimed on true;
-
--- name: inbox.claim_front
--- inbox.claim_due among the rows that are due first, so its cost does not grow with the backlog. `among` is read by a
--- subquery, so the planner follows the index even if its statistics show an empty table.
-with due_first as (
-  select waiting.id from :schema.inbox_waiting waiting
-  where waiting.id = any(array(
-      select front.id from :schema.inbox_waiting front
-      where front.consumer = :consumer::text order by front.due_at limit (select :among::int)
-    ))
-    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is null
-    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
-    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
-      select from :schema.inbox_waiting earlier
-      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
-    ))
-  order by waiting.due_at
-  limit :limit::int
-  for update of waiting skip locked
-), claimed as (
-  update :schema.inbox_waiting waiting
-  set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
-    owner = :owner::uuid, attempts = attempts + 1
-  where waiting.id = any(array(select id from due_first))
-  returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
-    content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
-)
-select exists (
-  select from :schema.inbox_waiting waiting
-  where waiting.id = any(array(
-      select front.id from :schema.inbox_waiting front
-      where front.consumer = :consumer::text order by front.due_at limit (select :among::int)
-    ))
-    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
-    and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
-    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
-      select from :schema.inbox_waiting earlier
-      where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
-    ))
-) as suspects, claimed.*
-from (select) as one left join claimed on true;
+-- 0024_inbox_sleep.sql explains the answer. If it claims nothing, it returns one row with a null id.
+select r_suspects as suspects, r_more as more, id, consumer, source, message_id, fingerprint, reason, attempts, override,
+  queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
+from (
+  select r_suspects, r_more, (r_claimed).*
+  from :schema.inbox_claim_due(
+    :consumer::text, :owner::uuid, :leaseMs::bigint, :limit::int, :except::uuid[], :types::text[], :headsOnly::boolean,
+    :sleepMax::int
+  )
+) claimed;
 
 -- name: inbox.claim_suspect
+-- prepared: no
 -- One row at a time, so that another crash costs no other message an attempt.
 with suspect as (
   select waiting.id from :schema.inbox_waiting waiting
   where waiting.consumer = :consumer::text
-    and waiting.due_at <= pg_catalog.clock_timestamp() and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
+    and waiting.due_at > 'epoch' and waiting.due_at <= (select pg_catalog.clock_timestamp())
+    and waiting.id <> all(:except::uuid[]) and waiting.owner is not null
     and (waiting.reason <> 'no-handler' or :types::text[] is null or waiting.type = any(:types::text[]))
-    and (not :headsOnly::boolean or waiting.ordering_key is null or not exists (
-      select from :schema.inbox_waiting earlier
+    and (not :headsOnly::boolean or waiting.ordering_key is null or (
+      select earlier.seq from :schema.inbox_waiting earlier
       where earlier.consumer = waiting.consumer and earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq
-    ))
+      order by earlier.seq desc limit 1
+    ) is null)
   order by waiting.due_at
   limit 1
   for update of waiting skip locked
@@ -192,7 +151,7 @@ where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
 -- prepared: no
 -- Skips claimed rows, whose `due_at` is the end of a lease.
 update :schema.inbox_waiting set due_at = pg_catalog.clock_timestamp()
-where consumer = :consumer::text and owner is null and due_at > pg_catalog.clock_timestamp()
+where consumer = :consumer::text and owner is null and due_at > (select pg_catalog.clock_timestamp())
   and (:ids::uuid[] is null or id = any(:ids::uuid[]));
 
 -- name: inbox.list_waiting
@@ -200,8 +159,9 @@ where consumer = :consumer::text and owner is null and due_at > pg_catalog.clock
 -- `seq > 0` is the condition of the index inbox_waiting_oldest.
 select id, consumer, source, message_id, type, topic, ordering_key, reason, attempts,
   owner is not null as claimed, last_error, history,
-  extract(epoch from due_at) * 1000 as due_at_ms, extract(epoch from created_at) * 1000 as created_at_ms
+  extract(epoch from case when due_at <= 'epoch' then created_at else due_at end) * 1000 as due_at_ms,
+  extract(epoch from created_at) * 1000 as created_at_ms
 from :schema.inbox_waiting
 where (:consumer::text is null or consumer = :consumer::text) and seq > 0
 order by seq
-limit :limit::int;
+limit (select :limit::int);

@@ -85,7 +85,16 @@ describe('gates', () => {
 })
 
 test.each([
-  ['wait', waiting.wait({ ...messageColumns([waitingOf(markOf())]), memberDigests: null, dueInMs: [0] })],
+  [
+    'wait',
+    waiting.wait({
+      ...messageColumns([waitingOf(markOf())]),
+      memberDigests: null,
+      dueInMs: [0],
+      sleeps: [],
+      wakes: [],
+    }),
+  ],
   ['waitingFingerprints', waiting.waitingFingerprints({ ids: [randomUUID()] })],
 ])('%s limits its wait for locks', async (_name, statement) => {
   const client = await session('begin')

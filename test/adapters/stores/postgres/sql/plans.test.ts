@@ -98,8 +98,6 @@ test('statements of outbox and inbox find their rows by key, also after an ANALY
   // These look for the first rows of a lane or consumer, or serve an operator.
   expect(wide).toMatchInlineSnapshot(`
     {
-      "inbox.claim_due": "inbox_waiting_due, inbox_waiting_due",
-      "inbox.claim_front": "inbox_waiting_due, inbox_waiting_due",
       "inbox.claim_suspect": "inbox_waiting_due",
       "inbox.hasten": "inbox_waiting_due",
       "inbox.list_waiting": "inbox_waiting_oldest",
