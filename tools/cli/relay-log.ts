@@ -54,6 +54,7 @@ export function relayLog(io: CliIo, broker: Broker, isOnMongo: boolean): (event:
         return io.err(`lane ${event.lane}: reading messages took ${event.ms} ms. ${next}`)
       }
       case 'bell':
+        if (isOnMongo) return io.err('MongoDB sends no notifications, so the relay polls')
         if (event.hearing) return io.err('listening for database notifications')
         return io.err(`no database notifications, polling instead: ${event.reason ?? 'unknown reason'}`)
     }

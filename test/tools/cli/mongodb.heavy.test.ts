@@ -122,7 +122,9 @@ describe.skipIf(sharedMongo === undefined)('on a replica set', () => {
 export const relay = { broker: memoryBroker(), history: true }
 relay.broker.queue('archive', { topics: ['paid'] })`,
     )
-    expect(await cli('relay', '--config', config, '--until-drained')).toEqual(said(0, 'published 1 messages'))
+    expect(await cli('relay', '--config', config, '--until-drained')).toEqual(
+      said(0, /so the relay polls[\s\S]*published 1 messages/),
+    )
     expect(await cli(...erase)).toEqual(said(0, 'erased 0 operations and 1 messages'))
     await advance(database.db, 40 * 86_400_000)
     expect(await cli('purge', '--history-ms', '0')).toEqual(said(0, /deleted [1-9] results.* 1 published messages/))
