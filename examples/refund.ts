@@ -1,5 +1,6 @@
 /** A booking charges the card, finds its seat taken, and refunds the charge. */
 import { createOnce, rejected } from 'effectively-once'
+import { createLedger, transfer } from 'effectively-once/ledger'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 import { fakeProvider } from 'effectively-once/testing'
@@ -8,6 +9,7 @@ const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.D
 const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists seats (id text primary key, charge text)')
+const ledger = createLedger(pool)
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
 type Attempt = { idempotencyKey: string; signal: AbortSignal }
@@ -22,31 +24,41 @@ async function call(request: object, { idempotencyKey, signal }: Attempt) {
 }
 const viaProvider = { call, delivery: 'keyed', provider: 'stripeV1' } as const
 
+// #region booking
 const booking = once.define('seat.book', {
   handler: async (op, { seat }: { seat: string }) => {
     const request = { reference: op.key, amount: 4200 }
     const charge = await op.effect('charge', { request, ...viaProvider })
-    // #region branch
-    try {
-      await op.transaction('seat', async ({ tx }) => {
-        await tx.query('insert into seats values ($1, $2)', [seat, charge.id])
-      })
-    } catch (error) {
-      if ((error as { code?: string }).code !== '23505') throw error // 23505: the seat is taken
+    op.onRejected('refund', async () => {
       const refund = { reference: `refund-${charge.id}`, amount: 4200 }
       await op.effect('refund', { request: refund, ...viaProvider })
-      return rejected({ code: 'SOLD_OUT' })
-    }
-    // #endregion
-    return { seat }
+    })
+
+    await op.transaction('post', async ({ tx }) => {
+      const movements = transfer('cards', 'revenue', 4200n, 'EUR')
+      await ledger.in(tx).post({ id: charge.id, movements })
+    })
+    op.onRejected('reverse', () =>
+      op.transaction('reverse', async ({ tx }) => {
+        await ledger.in(tx).reverse(charge.id, { id: `${charge.id}/refund` })
+      }),
+    )
+
+    const isOurs = await op.transaction('reserve', async ({ tx }) => {
+      const sql = 'insert into seats values ($1, $2) on conflict do nothing'
+      return (await tx.query(sql, [seat, charge.id])).rowCount === 1
+    })
+    return isOurs ? { seat } : rejected({ code: 'SOLD_OUT' })
   },
 })
+// #endregion
 
 for (const key of ['ada', 'bob']) {
   const job = { scope: 'bookings', key, payload: { seat: 'A1' } }
   console.log(key, (await booking.run(job)).state)
 }
 console.log('refunds:', provider.count('refund-fx_1'), provider.count('refund-fx_2'))
+console.log('revenue:', await ledger.balance('revenue', 'EUR'))
 await pool.end()
 await provider.stop()
 
@@ -54,3 +66,4 @@ await provider.stop()
 // ada succeeded
 // bob rejected
 // refunds: 0 1
+// revenue: 4200n

@@ -100,7 +100,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    */
   run<W>(
     operation: Operation,
-    handler: (op: Op<Tx>) => Storable<W>,
+    handler: (op: Required<Op<Tx>>) => Storable<W>,
     options?: RunOptions,
   ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
   /**

@@ -144,7 +144,7 @@ Completed steps stay done. A job then runs by itself; an HTTP request or a \`onc
 
   STEP_CHANGED: `
 **Cause.** An operation was started by other code: a step was renamed, removed or moved, or a call now has another request.
-Or the handler has left the path that it took after [a failed step](guides/effects.md#refunds-and-other-compensation).
+Or the handler has left the path that it took after [a failed step](guides/compensation.md#catch-the-error-of-a-step).
 
 **What to do.** Deploy the former code until its operations are finished. For jobs, raise \`version\` and keep the former handler
 in \`earlier\`. If steps run in parallel, set \`unordered: true\`.`,

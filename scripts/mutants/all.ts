@@ -1,4 +1,5 @@
 import { brokerKitMutants } from './broker-kit.ts'
+import { compensationMutants } from './compensation.ts'
 import { consumerMutants } from './consumers.ts'
 import { cosmosMutants } from './cosmos.ts'
 import { drillResultMutants } from './drill-results.ts'
@@ -42,6 +43,7 @@ export const mutants: readonly Mutant[] = [
   ...webhookMutants,
   ...formMutants,
   ...finishMutants,
+  ...compensationMutants,
   ...repairMutants,
   ...lateMutants,
   ...storedDataMutants,

@@ -320,8 +320,8 @@ export const leasedMutants: readonly Mutant[] = [
       'R31: a memo that its handler does not wait for yet ends no process when the operation is given back',
     ],
     'caught-failure-not-stored': [
-      'await this.#failures.store()',
-      '{}',
+      "!== 'refused') await this.#failures.store()",
+      "!== 'refused') {}",
       FAILURES,
       'does not run again after its refund',
     ],

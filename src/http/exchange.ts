@@ -18,7 +18,7 @@ import type { HeaderList, Produced, WholeResponse } from './response/response.ts
  */
 export interface HandlerContext<Tx> extends Required<WorkContext<Tx>> {
   /** Steps and calls to other services, with `mode: 'run'`. */
-  readonly op: Op<Tx>
+  readonly op: Required<Op<Tx>>
   /** The key of the request; undefined if it has none and the route allows that. */
   readonly key: string | undefined
   /** The id of the operation in status URLs; undefined without a key. */
@@ -51,7 +51,8 @@ type Helpers<Tx> = Partial<Pick<HandlerContext<Tx>, Helper>>
 export type AtomicHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'op' | Helper> & Helpers<Tx>
 
 /** The context of a route with `mode: 'run'`. */
-export type RunHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'tx' | 'outbox' | 'now' | Helper> & Helpers<Tx>
+export type RunHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'op' | 'tx' | 'outbox' | 'now' | Helper> &
+  Helpers<Tx> & { readonly op: Op<Tx> }
 
 /** The body of a request: its bytes if they are still available, otherwise the parsed value. */
 export type RequestBody =

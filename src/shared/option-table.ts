@@ -140,8 +140,8 @@ export function boolean(byDefault: boolean): Rule<boolean> {
   return { default: byDefault, check: (name, value) => booleanOption(name, value, byDefault) }
 }
 
-export function backoff(byDefault: Backoff): Rule<Backoff> {
-  return { default: byDefault, check: (name, value) => backoffOption(name, value, byDefault) }
+export function backoff(byDefault: Backoff, limits?: Backoff): Rule<Backoff> {
+  return { default: byDefault, check: (name, value) => backoffOption(name, value, byDefault, limits) }
 }
 
 export const CALLBACK: Rule<undefined> = { default: undefined, check: functionOption }

@@ -123,16 +123,21 @@ export function functionOption<F extends (...args: never[]) => unknown>(
 }
 
 /** A backoff, each half with its default. `maxMs` is never below `minMs`. */
-export function backoffOption(where: string, value: Partial<Backoff> | undefined, byDefault: Backoff): Backoff {
+export function backoffOption(
+  where: string,
+  value: Partial<Backoff> | undefined,
+  byDefault: Backoff,
+  limits: Backoff = { minMs: 3_600_000, maxMs: 86_400_000 },
+): Backoff {
   if (value === undefined) return byDefault
   if (typeof value !== 'object' || value === null) {
     throw new TypeError(`${where} must be { minMs, maxMs }, got ${shown(value)}`)
   }
   refuseUnknownOptions(where, value, ['minMs', 'maxMs'])
-  const minMs = integerOption(`${where}.minMs`, value.minMs, { min: 1, max: 3_600_000, default: byDefault.minMs })
+  const minMs = integerOption(`${where}.minMs`, value.minMs, { min: 1, max: limits.minMs, default: byDefault.minMs })
   const maxMs = integerOption(`${where}.maxMs`, value.maxMs, {
     min: minMs,
-    max: 86_400_000,
+    max: limits.maxMs,
     default: Math.max(minMs, byDefault.maxMs),
   })
   return { minMs, maxMs }

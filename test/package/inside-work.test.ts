@@ -19,7 +19,7 @@ afterAll(async () => {
 
 function functionsOf(value: unknown, path: string): string[] {
   if (typeof value === 'function') return [path]
-  if (typeof value !== 'object' || value === null) return []
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return []
   const inherited = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value)))
   const methods = inherited.filter(([name, how]) => !(name in {}) && 'value' in how).map(([name]) => name)
   return [...Object.keys(value), ...methods].flatMap((name) => functionsOf(Reflect.get(value, name), `${path}.${name}`))

@@ -157,7 +157,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   // The handler stays open until `close`, so that its steps can be called.
   let close = () => {}
   let running: Promise<unknown> | undefined
-  const op = await new Promise<Op<pg.PoolClient>>((resolve) => {
+  const op = await new Promise<Required<Op<pg.PoolClient>>>((resolve) => {
     running = once.run(fresh(), (given) => {
       resolve(given)
       return new Promise<void>((end) => {
@@ -196,6 +196,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'op.memo': refused('A step', () => op.memo('b', () => 1)),
     'op.resource': refused('A step', () => op.resource('order/7')),
     'op.effect': refused('A step', () => op.effect('c', { request: 1, delivery: 'at-most-once', call: async () => 1 })),
+    'op.onRejected': refused('A step', async () => op.onRejected('e', () => {})),
     'op.downstreamKey': local(() => op.downstreamKey('d')),
     'in.claim': joins(claim),
     'in.succeed': joins(async (tx) => await once.in(tx).succeed(await claim(tx), 1)),

@@ -3,7 +3,7 @@ import { compile } from '../support/compile.ts'
 
 const using = (statement: string): string => `
 import pg from 'pg'
-import { type BatchHandler, type ChunkContext, createOnce, type Handler, rejected, type WorkContext } from '../../src/index.ts'
+import { type BatchHandler, type ChunkContext, createOnce, type Handler, type KindHandler, type Op, rejected, type WorkContext } from '../../src/index.ts'
 import type { AtomicHandler } from '../../src/adapters/runners/bullmq/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type AtomicHandlerContext, onceOf, type RunHandlerContext } from '../../src/adapters/frameworks/express/index.ts'
@@ -53,10 +53,12 @@ describe('types', () => {
       { ...work, key: 'k', operationRef: 'r' } satisfies AtomicHandlerContext<1>,
       { op: any, signal: any, key: 'k', operationRef: 'r' } satisfies RunHandlerContext<1>,
       (handle: AtomicHandler<1, null, void>) => handle(work, null),
+      (handle: KindHandler<1, null, void>, op: Omit<Op<1>, 'id' | 'scope' | 'attempt' | 'onRejected'>) => handle(op, null),
     ]`),
     given: using(`(source: never) => [
       once.transaction(${order}, ({ downstreamKey }) => downstreamKey('a')),
       once.run(${order}, (op) => op.transaction('a', ({ downstreamKey }) => downstreamKey('a'))),
+      once.define('a', { handler: (op) => op.onRejected(op.id, () => op.scope[op.attempt + 1]) }),
       once.chunk({ scope: 'a', name: 'a' }, ({ downstreamKey }) => downstreamKey('a')),
       once.consumer({ name: 'a', source, handle: ({ downstreamKey }) => downstreamKey('a') }),
     ]`),

@@ -1,5 +1,6 @@
 /** All paths. A new one needs no more than an entry in one of these files. */
 import type { Paths } from '../path.ts'
+import { compensationPaths } from './compensation.ts'
 import { housekeepingPaths } from './housekeeping.ts'
 import { httpPaths } from './http.ts'
 import { inboxPaths } from './inbox.ts'
@@ -12,6 +13,7 @@ export const paths: Paths = {
   ...relayPaths,
   ...inboxPaths,
   ...leasedPaths,
+  ...compensationPaths,
   ...housekeepingPaths,
   ...httpPaths,
 }

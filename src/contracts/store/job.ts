@@ -280,8 +280,11 @@ export const ENCRYPTED = 1_000
  */
 export const FAILURE_VERSION = 2_001
 
+/** `resultVersion` of the memo that holds the rejection of a compensating operation. It exceeds ENCRYPTED for the same reason. */
+export const REJECTION_VERSION = 2_002
+
 export function isEncryptedResult(resultVersion: number): boolean {
-  return resultVersion >= ENCRYPTED && resultVersion !== FAILURE_VERSION
+  return resultVersion >= ENCRYPTED && resultVersion !== FAILURE_VERSION && resultVersion !== REJECTION_VERSION
 }
 
 /**

@@ -43,6 +43,8 @@ export async function performEffect<Request, Result>(
     readonly position: number
     readonly stored: StepRecord | undefined
     readonly followsFailure?: boolean
+    /** The operation is rejected: a call in doubt is settled, and this is thrown if it was not applied. */
+    readonly halt?: Error | undefined
   },
   settings: EffectSettings<Request, Result>,
 ): Promise<unknown> {
@@ -65,6 +67,7 @@ class Effect<Request, Result> {
   readonly #port: EffectPort
   readonly #name: string
   readonly #position: number
+  readonly #halt: Error | undefined
   readonly #settings: EffectSettings<Request, Result>
   readonly #keyOf: (generation: number) => string
   readonly #patience: Patience
@@ -75,13 +78,14 @@ class Effect<Request, Result> {
 
   constructor(
     port: EffectPort,
-    { name, position }: { readonly name: string; readonly position: number },
+    { name, position, halt }: { readonly name: string; readonly position: number; readonly halt?: Error | undefined },
     settings: EffectSettings<Request, Result>,
     keyOf: (generation: number) => string,
   ) {
     this.#port = port
     this.#name = name
     this.#position = position
+    this.#halt = halt
     this.#settings = settings
     this.#keyOf = keyOf
     this.#patience = new Patience(port, settings.patienceMs)
@@ -105,6 +109,7 @@ class Effect<Request, Result> {
 
   /** @param isCounted - The intent has already counted the next attempt. */
   async #turn(known: Known, isCounted: boolean): Promise<Turn> {
+    if (this.#halt !== undefined && !known.doubt) return await this.#leaveUndone(this.#halt)
     const act = nextAct({ ...known, ...this.#facts(known) })
     if (act === 'unknown') return await this.#unknown(known, 'the provider cannot be queried (no `reconcile`)', null)
     if (act === 'reconcile') return await this.#reconcile(known)
@@ -128,6 +133,12 @@ class Effect<Request, Result> {
     // The store forgets its looks with the old key, and the pause may end this ownership.
     await this.#rest(next.providerKey === known.providerKey ? next : { ...next, looks: 0 })
     return await this.#countAndAttempt(next)
+  }
+
+  async #leaveUndone(halt: Error): Promise<Answered> {
+    const answer = await changeEffect(this.#port, this.#name, { to: 'looked', looks: LOOKS_PROVEN })
+    if (answer === 'decided') return await this.#decided()
+    throw halt
   }
 
   #firstKey(): string {

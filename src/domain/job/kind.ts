@@ -10,9 +10,10 @@ import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { FirstUse } from '../../shared/first-use.ts'
-import { AS_GIVEN, OptionTable } from '../../shared/option-table.ts'
+import { AS_GIVEN, backoff, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
+import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
 import type { Engine } from '../operation/engine.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
@@ -47,14 +48,21 @@ import type { Op } from './step/op.ts'
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
 export type KindHandler<Tx, Payload, Result> = (op: Op<Tx>, payload: Payload) => Result
 
+/** The same with every member of `op`. A test can call a `KindHandler` with an op that it has built. */
+type GivenHandler<Tx, Payload, Result> = (op: Required<Op<Tx>>, payload: Payload) => Result
+
 export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   /** Does the job. `op` is the same as in the handler of `once.run`. */
-  readonly handler: KindHandler<Tx, Payload, Result>
+  readonly handler: GivenHandler<Tx, Payload, Result>
   /**
    * Handlers of earlier versions, by version, for jobs that were started with them. A job whose version has no handler
    * here waits for a process that has one.
    */
-  readonly earlier?: Readonly<Record<number, KindHandler<Tx, Payload, unknown>>> | undefined
+  readonly earlier?: Readonly<Record<number, GivenHandler<Tx, Payload, unknown>>> | undefined
+  /**
+   * Backoff between failed attempts, with random jitter, as `{ minMs, maxMs }`. Each may be up to 30 days. Default 1 s to 5 min.
+   */
+  readonly backoff?: Partial<Backoff> | undefined
   /**
    * Encrypts the payload, the outcome and everything that steps store with AES-256-GCM. Set `secrets` of `createOnce` too,
    * or short payloads can be guessed from their hashes. Default: `encryption` of `createOnce`.
@@ -67,12 +75,16 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly ignoreMembers?: readonly string[] | undefined
 }
 
+/** 30 days. */
+const BACKOFF_MS_MAX = 2_592_000_000
+
 export const KIND_OPTIONS: OptionTable<
   KindOptions<unknown, unknown, unknown>,
   'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers'
 > = /* @__PURE__ */ new OptionTable(() => ({
   handler: AS_GIVEN,
   earlier: AS_GIVEN,
+  backoff: backoff(BACKOFF_DEFAULT, { minMs: BACKOFF_MS_MAX, maxMs: BACKOFF_MS_MAX }),
   encryption: AS_GIVEN,
   ignoreMembers: IGNORE_MEMBERS,
   ...LEASE_OPTIONS.rows(),
@@ -240,8 +252,8 @@ export function jobOf(payload: string | null): { readonly key: string; readonly 
 function handlersOf<Tx, Payload, Result>(
   { handler, earlier }: KindOptions<Tx, Payload, Result>,
   version: number,
-): ReadonlyMap<number, KindHandler<Tx, Payload, unknown>> {
-  const handlers = new Map<number, KindHandler<Tx, Payload, unknown>>([[version, handler]])
+): ReadonlyMap<number, GivenHandler<Tx, Payload, unknown>> {
+  const handlers = new Map<number, GivenHandler<Tx, Payload, unknown>>([[version, handler]])
   for (const [name, older] of Object.entries(earlier ?? {})) {
     const number = Number(name)
     if (!Number.isSafeInteger(number) || number < 1 || number >= version || typeof older !== 'function') {

@@ -37,7 +37,7 @@ export const owner: FirstUse<typeof Owner> = new FirstUse(() => import('./owner/
 export async function runLeased<Tx, T, R>(
   engine: Engine<Tx>,
   operation: Operation,
-  handler: (op: Op<Tx>) => unknown,
+  handler: (op: Required<Op<Tx>>) => unknown,
   options?: RunOptions,
 ): Promise<Outcome<T, R>> {
   const making = firstAttempt(engine, operation)
@@ -59,7 +59,7 @@ export async function runLeased<Tx, T, R>(
 export async function runWanted<Tx, T, R>(
   engine: Engine<Tx>,
   wanted: Wanted,
-  handler: (op: Op<Tx>) => unknown,
+  handler: (op: Required<Op<Tx>>) => unknown,
   settings: RunSettings,
   isOurKey = false,
 ): Promise<Outcome<T, R>> {
@@ -76,7 +76,7 @@ export async function runWanted<Tx, T, R>(
 export async function settleWanted<Tx>(
   engine: Engine<Tx>,
   wanted: Wanted,
-  handler: (op: Op<Tx>) => unknown,
+  handler: (op: Required<Op<Tx>>) => unknown,
   settings: RunSettings,
 ): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
   refuseNesting()
@@ -95,13 +95,13 @@ export async function settleWanted<Tx>(
 async function settle<Tx>(
   engine: Engine<Tx>,
   wanted: Wanted,
-  handler: (op: Op<Tx>) => unknown,
+  handler: (op: Required<Op<Tx>>) => unknown,
   settings: RunSettings,
 ): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
   const { claim, keeperOf, runClaimed } = owner.value ?? (await owner.get())
   const result = await claim(engine, wanted, settings)
   if (result.kind === 'found') return { record: result.record, replayed: true }
-  const begin = (op: Op<Tx>) => {
+  const begin = (op: Required<Op<Tx>>) => {
     if (engine.runs.isStopping) throw new Stopping()
     return handler(op)
   }

@@ -5,6 +5,7 @@
  */
 
 import { boolean, choice, integer, OptionTable, type Settings, SIGNAL } from '../../shared/option-table.ts'
+import type { Backoff } from '../../shared/waiting.ts'
 import { RETENTION } from '../operation/options.ts'
 import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-options.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
@@ -85,6 +86,8 @@ export interface LeaseSettings extends Settings<LeaseOptions, 'horizonMs'> {
   readonly saveLater?: boolean
   /** The handler is a job that finishes the operation of another handler. */
   readonly finishes?: boolean
+  /** Only kinds have the option. */
+  readonly backoff?: Backoff
   /** If undefined, stored data is not encrypted. */
   readonly encryption?: Encryption | undefined
 }

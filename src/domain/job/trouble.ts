@@ -72,7 +72,7 @@ export function reportRefused(reporter: Reporter, job: string, { effect, status,
   if (status === PAYMENT_DECLINED) return
   const cause = `the provider refused effect "${effect}" (${statusAndCodes(status, codes) || 'by classify'})`
   const next =
-    'Earlier steps stay, and a job with a new key would repeat them. Correct the request, or catch EffectRefused if this is expected'
+    'Earlier steps stay unless op.onRejected undoes them, and a job with a new key would repeat them. Correct the request, or catch EffectRefused if this is expected'
   reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`)
 }
 

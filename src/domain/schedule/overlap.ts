@@ -1,7 +1,7 @@
 /**
  * Overlap: the policy for a tick's job that is unfinished when the next tick is due. (SC52)
  *
- * A job that is parked or has an effect in doubt is never ended. It continues alongside its successor (I11).
+ * A job that is parked, compensates or has an effect in doubt is never ended. It continues alongside its successor (I11).
  *
  * @module
  */
@@ -9,6 +9,7 @@
 import type { JobRecord } from '../../contracts/store/job.ts'
 import type { EndAnswer } from '../../contracts/store/job-replace.ts'
 import { replacedRecord } from '../job/outdated.ts'
+import { COMPENSATING, isCompensating } from '../job/step/rejection-row.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 
@@ -26,7 +27,10 @@ export async function earlierTick<Tx>(
   scope: ScopeInput,
   key: string,
 ): Promise<JobRecord | undefined> {
-  return await engine.store.jobs.find(identify(scope, key).id)
+  const job = await engine.store.jobs.find(identify(scope, key).id)
+  return job !== undefined && isCompensating(await engine.store.jobs.steps(job.id))
+    ? { ...job, reason: COMPENSATING }
+    : job
 }
 
 /** Only an operator or a webhook can make such a job continue. */
@@ -36,5 +40,6 @@ export function waitsForPerson({ state, dueInMs }: Pick<JobRecord, 'state' | 'du
 
 /** Ends it in the transaction that starts its successor. */
 export async function endEarlier<Tx>(engine: Engine<Tx>, tx: Tx, job: JobRecord, by: string): Promise<EndAnswer> {
+  if (job.reason === COMPENSATING) return 'kept'
   return await engine.store.jobs.endIn(tx, replacedRecord(job, by), by)
 }

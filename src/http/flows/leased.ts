@@ -12,7 +12,7 @@ import { rememberRing } from '../../domain/job/known-rings.ts'
 import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import { STEP_NAME_MAX } from '../../domain/job/step/history.ts'
-import { isBegun, isInEffect, noteUncaught, type Op, resourceOf } from '../../domain/job/step/op.ts'
+import { isBegun, isHalted, isInEffect, noteUncaught, type Op, resourceOf } from '../../domain/job/step/op.ts'
 import { LeftToCaller } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
@@ -75,7 +75,10 @@ export class LeasedFlow<Tx, Req> {
     let suspended = false
     let repeated = false
     let begun = false
-    const handler = async (op: Op<Tx>) => {
+    /** An earlier attempt has chosen the response. */
+    let decided = false
+    const handler = async (op: Required<Op<Tx>>) => {
+      decided = isHalted(op)
       repeated = op.fence > 1n
       exchange.isInEffect = () => isInEffect(op)
       // The handler runs as a step outside the operation, so that it may start steps and transactions itself.
@@ -118,7 +121,7 @@ export class LeasedFlow<Tx, Req> {
     const wanted = this.#finish.wanted(exchange, attempt, key, body)
     try {
       const found = await settleWanted(this.#engine, isPromise(wanted) ? await wanted : wanted, handler, this.#settings)
-      return found.replayed
+      return found.replayed || decided
         ? instead(await replayOf(this.#engine, this.#policy, exchange, attempt, found.record, key))
         : own(recordedMarks(this.#settings.retentionMs))
     } catch (error) {
@@ -180,7 +183,7 @@ function retryLater(own: WholeResponse): GuardAnswer {
 }
 
 function leasedContext<Tx, Req>(
-  op: Op<Tx>,
+  op: Required<Op<Tx>>,
   route: Accepting<Tx, Req>,
   key: string,
   operationRef: string,

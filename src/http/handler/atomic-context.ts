@@ -77,7 +77,7 @@ export class AtomicContext<Tx, Req = unknown> implements HandlerContext<Tx> {
     }
   }
 
-  get op(): Op<Tx> {
+  get op(): Required<Op<Tx>> {
     throw inOwnWords(new TypeError("op is for routes with mode: 'run'"))
   }
 }

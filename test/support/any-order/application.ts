@@ -3,7 +3,16 @@
 import { routeByTopic } from '../../../src/adapters/brokers/index.ts'
 import type { HandlerContext } from '../../../src/domain/inbox/options.ts'
 import type { JobMessage } from '../../../src/domain/listener/options.ts'
-import { createOnce, found, type InboxOptions, isOnceError, notApplied, type Once } from '../../../src/index.ts'
+import {
+  createOnce,
+  found,
+  type InboxOptions,
+  isOnceError,
+  notApplied,
+  type Once,
+  type Op,
+  rejected,
+} from '../../../src/index.ts'
 import type { MemoryBroker } from '../../../tools/memory/broker/index.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import { remoteBroker, remoteSource } from './broker.ts'
@@ -143,7 +152,7 @@ export class Application {
 
   #defineKind() {
     const { history, played } = this.#world
-    const { leaseMs, delivery = 'keyed' } = played.jobs ?? {}
+    const { leaseMs, delivery = 'keyed', compensates } = played.jobs ?? {}
     return this.#once.define('charge', {
       leaseMs,
       handler: async (op, { id: job, body }: JobMessage) => {
@@ -163,8 +172,28 @@ export class Application {
           await history.add(context, { key: (body as Planned).key })
           await this.#behave(job, body as Planned)
         })
+        return compensates && (await this.#shipOrReject(op, job, body as Planned))
       },
     })
+  }
+
+  /** The decision changes between attempts, as one that depends on the time would. */
+  async #shipOrReject(op: Required<Op<MemoryTx>>, job: string, planned: Planned) {
+    const step = (name: string) =>
+      op.transaction(name, async ({ tx }) => {
+        this.#world.history.write(tx, { kind: 'step', job, step: name })
+        await this.#behave(`${job} ${name}`, planned)
+      })
+    op.onRejected('release', () => step('release'))
+    op.onRejected('refund', () =>
+      op.effect('refund', {
+        delivery: 'keyed',
+        keyLifetimeMs: null,
+        request: 0,
+        call: (request, { idempotencyKey }) => this.#callProvider(`${job} refund`, idempotencyKey, request),
+      }),
+    )
+    return op.fence % 2n === 1n ? rejected('sold out') : await step('ship')
   }
 
   async #callProvider(job: string, key: string, request: number): Promise<boolean> {

@@ -78,6 +78,8 @@ export interface Case {
         readonly delivery?: Exclude<Delivery, 'at-least-once'> | undefined
         readonly concurrency?: number | undefined
         readonly leaseMs?: number | undefined
+        /** After its booking, every second owner rejects the job, and the others ship it. */
+        readonly compensates?: true | undefined
       }
     | undefined
   readonly steps: readonly Step[]
@@ -183,6 +185,7 @@ export function drawCase(seed: number): Case {
   const steps = late ? [late, ...drawn.steps] : drawn.steps
   const hosting = { whenFailed: maybe(0.5, 'store'), receiveAll: maybe(0.6, 2, 10), beside: maybe(0.35, true) }
   const host = consumer && maybe(0.35, hosting)
+  const compensates = maybe(0.4, true)
   // Without the members that are undefined.
-  return JSON.parse(JSON.stringify({ ...drawn, host, steps })) as Case
+  return JSON.parse(JSON.stringify({ ...drawn, jobs: jobs && { ...jobs, compensates }, host, steps })) as Case
 }

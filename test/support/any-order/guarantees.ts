@@ -88,10 +88,15 @@ const CHECKS: Readonly<Record<string, Check>> = {
 
   *'I12 each step of a job commits once'(played, history) {
     const committed = history.facts('step').map(({ job, step }) => `${job} ${step}`)
+    const last = (job: string) => (played.jobs?.compensates ? [refunds(history, job) > 0 ? 'release' : 'ship'] : [])
     const expected = jobsOf(played, history).flatMap(({ job, isUnknown }) =>
-      (isUnknown ? ['reserve'] : ['reserve', 'book']).map((step) => `${job} ${step}`),
+      (isUnknown ? ['reserve'] : ['reserve', 'book', ...last(job)]).map((step) => `${job} ${step}`),
     )
     yield* onceEach(expected, committed)
+  },
+
+  *'a job is refunded at most once'(played, history) {
+    for (const { job } of jobsOf(played, history)) if (refunds(history, job) > 1) yield job
   },
 
   *'I10, I11 the provider acts once'(played, history) {
@@ -116,6 +121,10 @@ export function brokenGuarantee(played: Case, history: History): string | undefi
 const added = (history: History): Body[] => history.facts('added').map(({ body }) => body)
 const numbers = (bodies: readonly Body[]): number[] => bodies.map(({ number }) => number)
 const mustArrive = ({ delivery }: Body): boolean => delivery !== 'at-most-once'
+
+function refunds(history: History, job: string): number {
+  return new Set(history.calls.filter((call) => call.job === `${job} refund`).map(({ key }) => key)).size
+}
 
 function appliedBy(history: History, consumer: string): number[] {
   return history.facts('applied').flatMap(({ by, body }) => (by === consumer ? [body.number] : []))

@@ -10,7 +10,7 @@
 
 import type { Once } from '../../../once.ts'
 import { integerOption } from '../../../shared/options.ts'
-import { type AnyHandler, deliver, type FullHandler, type LeasedHandler } from '../delivery/deliver.ts'
+import { type AnyHandler, deliver, type FullHandler, type FullLeasedHandler } from '../delivery/deliver.ts'
 import { stateHorizon } from '../delivery/horizon.ts'
 import {
   type AtomicOptions,
@@ -81,7 +81,7 @@ export function processor<Tx, Job extends BullJob, Result>(
 export function processor<Tx, Job extends BullJob, Result>(
   once: Once<Tx>,
   options: BullOptions<Job> & LeasedOptions,
-  handler: LeasedHandler<Tx, Job, Result>,
+  handler: FullLeasedHandler<Tx, Job, Result>,
 ): GuardedProcessor<Job>
 export function processor<Tx, Job extends BullJob>(
   once: Once<Tx>,

@@ -29,7 +29,9 @@ export type AtomicHandler<Tx, Job, Result> = (context: WorkContext<Tx>, job: Job
 /** An `AtomicHandler` that may use every member of its context. */
 export type FullHandler<Tx, Job, Result> = (context: Required<WorkContext<Tx>>, job: Job) => Result
 export type LeasedHandler<Tx, Job, Result> = (op: Op<Tx>, job: Job) => Result
-export type AnyHandler<Tx, Job> = (context: Required<WorkContext<Tx>> & Op<Tx>, job: Job) => unknown
+/** A `LeasedHandler` that may use every member of its op. */
+export type FullLeasedHandler<Tx, Job, Result> = (op: Required<Op<Tx>>, job: Job) => Result
+export type AnyHandler<Tx, Job> = (context: Required<WorkContext<Tx>> & Required<Op<Tx>>, job: Job) => unknown
 
 /** The runner's limits for this delivery. */
 export interface Allowance {
@@ -218,7 +220,7 @@ function perform<Tx, Job>(
   return once.transaction(operation, work, { ...guarded.atomic, ...limited })
 }
 
-type AnyContext<Tx> = Required<WorkContext<Tx>> & Op<Tx>
+type AnyContext<Tx> = Required<WorkContext<Tx>> & Required<Op<Tx>>
 
 function operationOf<Job>(guarded: Guarded<Job>, job: Job): Operation {
   const key = guarded.key(job)

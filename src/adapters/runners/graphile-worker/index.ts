@@ -15,7 +15,7 @@
 import { performance } from 'node:perf_hooks'
 import type { Once } from '../../../once.ts'
 import { integerOption } from '../../../shared/options.ts'
-import { type AnyHandler, deliver, type FullHandler, type LeasedHandler } from '../delivery/deliver.ts'
+import { type AnyHandler, deliver, type FullHandler, type FullLeasedHandler } from '../delivery/deliver.ts'
 import { stateHorizon } from '../delivery/horizon.ts'
 import {
   type AtomicOptions,
@@ -104,7 +104,7 @@ export function task<Tx, Payload, Result, Helpers extends TaskHelpers = TaskHelp
 export function task<Tx, Payload, Result, Helpers extends TaskHelpers = TaskHelpers>(
   once: Once<Tx>,
   options: TaskOptions<TaskJob<Payload, Helpers>> & LeasedOptions,
-  handler: LeasedHandler<Tx, TaskJob<Payload, Helpers>, Result>,
+  handler: FullLeasedHandler<Tx, TaskJob<Payload, Helpers>, Result>,
 ): GraphileTask<Payload, Helpers>
 export function task<Tx, Payload, Helpers extends TaskHelpers = TaskHelpers>(
   once: Once<Tx>,

@@ -25,7 +25,7 @@ import {
   deadlineOf,
   deliver,
   type FullHandler,
-  type LeasedHandler,
+  type FullLeasedHandler,
 } from '../delivery/deliver.ts'
 import { stateHorizon } from '../delivery/horizon.ts'
 import {
@@ -110,7 +110,7 @@ export function workHandler<Tx, Job extends BossJob, Result>(
   once: Once<Tx>,
   boss: Boss,
   options: BossOptions<Job> & LeasedOptions,
-  handler: LeasedHandler<Tx, Job, Result>,
+  handler: FullLeasedHandler<Tx, Job, Result>,
 ): BossHandler<Job>
 export function workHandler<Tx, Job extends BossJob>(
   once: Once<Tx>,

@@ -7,6 +7,7 @@ import type { JobEvent, JobRecord, JobSummary } from '../../../contracts/store/j
 import type { UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
 import { loggable } from '../../../shared/loggable.ts'
 import { integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import { compensatingReason, isCompensating } from '../../job/step/rejection-row.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { checkId, idOf, type OperationReference } from '../reference.ts'
 
@@ -43,7 +44,18 @@ export async function unfinished<Tx>(
   }
   const limit = limitOf(filter)
   if (filter.after !== undefined) checkId(filter.after)
-  return (await engine.store.jobs.list({ states, limit, after: filter.after })).map((job) => loggable({ ...job }))
+  const listed: JobSummary[] = []
+  for (const job of await engine.store.jobs.list({ states, limit, after: filter.after })) {
+    listed.push(loggable({ ...job, reason: await reasonOf(engine, job) }))
+  }
+  return listed
+}
+
+/** An owner that gives an operation back says in the reason that it compensates. After a crash, only the steps show that. */
+async function reasonOf<Tx>({ store }: Engine<Tx>, job: JobSummary): Promise<string | null> {
+  if (job.claims === 0 || job.leaseLeftMs !== null) return job.reason
+  const steps = await store.jobs.steps(job.id, { mayBeStale: true })
+  return isCompensating(steps) ? compensatingReason(job.reason) : job.reason
 }
 
 export async function history<Tx>(engine: Engine<Tx>, reference: OperationReference): Promise<readonly JobEvent[]> {

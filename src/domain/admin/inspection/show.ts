@@ -18,6 +18,7 @@ import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../../encryp
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { outcomePlace, payloadPlace, stepPlace } from '../../job/encrypted.ts'
 import { pathOf } from '../../job/step/failure-rows.ts'
+import { compensatingReason, isCompensating } from '../../job/step/rejection-row.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
 import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
@@ -102,7 +103,7 @@ export async function show(
     state: record.state,
     ...(resource === undefined ? {} : { resource }),
     ...(data ? dataOf(job, record, id, ring) : {}),
-    unfinished: job === undefined ? null : progressOf(job),
+    unfinished: job === undefined ? null : progressOf(job, steps),
     steps: pathOf(data ? steps.map((step) => opened(step, id, ring)) : steps).steps.map((step) =>
       shownStep(step, data),
     ),
@@ -151,8 +152,9 @@ function dataOf(
   return { payload: openedText(job.payload, payloadPlace(job.kind ?? '', job.scope), ring) ?? undefined }
 }
 
-function progressOf(job: JobRecord): ShownOperation['unfinished'] {
-  const { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason } = job
+function progressOf(job: JobRecord, steps: readonly StepRecord[]): ShownOperation['unfinished'] {
+  const { kind, version, ageMs, leaseLeftMs, dueInMs, failures } = job
+  const reason = isCompensating(steps) ? compensatingReason(job.reason) : job.reason
   return { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason }
 }
 

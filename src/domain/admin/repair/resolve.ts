@@ -13,6 +13,7 @@ import { futileRedrive, type OperationResolving, type RedriveAnswer } from '../.
 import { randomUUID } from '../../../shared/crypto.ts'
 import { isReconciled, type Reconciled } from '../../effect/options.ts'
 import { callerOf } from '../../job/finish/stored.ts'
+import { isCompensating } from '../../job/step/rejection-row.ts'
 import { finisherOf } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
@@ -31,6 +32,7 @@ import {
 import { outcomeFromOutside, proofFromOutside } from './encrypted-proof.ts'
 import { afterProof, explain, nextLine, openCallsOf, undoLine } from './explain.ts'
 import {
+  cannotSucceed,
   didYouMean,
   EXTRA_CALL,
   NOT_LISTED,
@@ -63,6 +65,10 @@ export async function resolve<Tx>(
     return await resolveEffect(engine, effectOf('once.admin.resolve', reference), effectProof(proof, value), act)
   }
   const id = idOf(reference)
+  if (proof.kind === 'found' && (await isBeingCompensated(engine, id))) {
+    await explain(engine, act, { answer: 'decided' }, async () => [cannotSucceed(id)])
+    return 'decided'
+  }
   const { actor, reason } = act
   const answer = await resolveOperation(engine, id, effectProof(proof, value), { actor, reason, despiteCalls, final })
   await explain(engine, act, { answer }, async () => {
@@ -71,6 +77,10 @@ export async function resolve<Tx>(
     return [operationEnded(proof.kind === 'found'), await undoLine(engine, 'operation.resolve', id)]
   })
   return answer
+}
+
+async function isBeingCompensated<Tx>({ store: { jobs } }: Engine<Tx>, id: string): Promise<boolean> {
+  return (await jobs.find(id)) !== undefined && isCompensating(await jobs.steps(id))
 }
 
 async function resolveEffect<Tx>(

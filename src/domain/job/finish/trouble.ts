@@ -30,6 +30,6 @@ export function reportOtherSteps(
 export function reportRefusedCall(reporter: Reporter, job: Subject, { effect, refusal }: EffectRefused): void {
   if (refusal.status === PAYMENT_DECLINED) return
   const cause = `${named(job)} ends its request with 402, because the provider refused effect "${effect}"`
-  const next = `Earlier steps stay; \`npx --no effectively-once show ${job.id}\` lists them. Catch EffectRefused to undo them`
+  const next = `Earlier steps stay unless op.onRejected undoes them; \`npx --no effectively-once show ${job.id}\` lists them`
   reporter.trouble('effect-refused', `${cause}. ${next}`, `${job.kind} ${effect}`)
 }

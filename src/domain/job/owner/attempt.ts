@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { JobRecord, Lease, Release } from '../../../contracts/store/job.ts'
+import type { JobRecord, Lease, Release, StepRecord } from '../../../contracts/store/job.ts'
 import { type Attempt, isFinished, type NewRecord, type OperationRecord } from '../../../contracts/store/operation.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
 import { isFailover, withReason } from '../../../shared/error-reason.ts'
@@ -31,8 +31,10 @@ import type { LeaseSettings } from '../settings.ts'
 import { StepHistory } from '../step/history.ts'
 import type { Op } from '../step/op.ts'
 import { OpRun } from '../step/op-run.ts'
+import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } from '../step/rejection-row.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
 import { saveLate } from './late-save.ts'
+import { type Rejecting, reject, replayAndReject } from './reject.ts'
 import { PutBack, Stopping } from './stopping.ts'
 
 /** A claimed operation. */
@@ -46,7 +48,11 @@ export interface Claimed {
   readonly key: string
   /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
   readonly workerReporter?: Reporter
+  /** A rejection from outside: the handler only replays, and is then compensated. A stored rejection comes first. */
+  readonly rejectWith?: Ending | undefined
 }
+
+type Handler<Tx> = (op: Required<Op<Tx>>) => unknown
 
 /** How an attempt ended. `released`: given back; `error` is thrown to its caller. */
 export type Attempted =
@@ -63,8 +69,6 @@ export type Attempted =
   /** Replaced by another owner, or its lease was over: nothing of the late work is stored. */
   | { readonly kind: 'lost'; readonly error: OnceError }
 
-/** Backoff between failed attempts of a job. */
-const FAILED = { minMs: 1_000, maxMs: 300_000 }
 /** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
 const UNREADABLE_MS = 5_000
 /** How often a write whose answer was lost is repeated at the end of an attempt. */
@@ -77,7 +81,7 @@ export async function runClaimed<Tx>(
   engine: Engine<Tx>,
   keeper: LeaseKeeper,
   claimed: Claimed,
-  handler: (op: Op<Tx>) => unknown,
+  handler: Handler<Tx>,
   settings: LeaseSettings,
 ): Promise<Attempted> {
   const held = keeper.hold(claimed.lease, settings.leaseMs, claimed.startedMs)
@@ -99,6 +103,7 @@ class JobAttempt<Tx> {
   readonly #held: HeldLease
   readonly #claimed: Claimed
   readonly #settings: LeaseSettings
+  #isCompensating = false
 
   constructor(engine: OwnerEngine<Tx>, held: HeldLease, claimed: Claimed, settings: LeaseSettings) {
     this.#engine = engine
@@ -111,54 +116,86 @@ class JobAttempt<Tx> {
     return { id: this.#claimed.lease.id, kind: this.#claimed.job?.kind ?? null }
   }
 
-  async run(handler: (op: Op<Tx>) => unknown): Promise<Attempted> {
+  async run(handler: Handler<Tx>): Promise<Attempted> {
     try {
       const ending = await this.#handle(handler)
       return ending instanceof Ending ? await this.#complete(ending) : await this.#giveBack(ending.cause)
     } catch (error) {
-      // Not an error of the handler: the store is unavailable, or the outcome cannot be stored.
+      // Not an error of the handler: the store is unavailable, the outcome cannot be stored, or the compensation has failed.
       return await this.#giveBack(error)
     }
   }
 
   /** Runs the handler to its end, to the end of its time, or to the loss of its lease. */
-  async #handle(handler: (op: Op<Tx>) => unknown): Promise<Ending | { readonly cause: unknown }> {
-    const { job, lease, key, workerReporter } = this.#claimed
-    const { reporter } = this.#engine
-    const { version, unordered, timeoutMs, warnAfterMs, finishes = false } = this.#settings
+  async #handle(handler: Handler<Tx>): Promise<Ending | { readonly cause: unknown }> {
+    const { job, lease, workerReporter, rejectWith } = this.#claimed
+    const { unordered, timeoutMs, finishes = false } = this.#settings
     const steps = job === undefined ? [] : await this.#engine.store.jobs.steps(lease.id)
     refuseEncrypted(steps)
+    const rejection = storedRejection(steps)
+    this.#isCompensating = rejection !== undefined
     // Without an order, a retry would not notice the steps that a finishing job has stored under other names.
     const isShared = finishes || (unordered && finisherOf(job?.kind) !== undefined)
-    const history = new StepHistory(steps, !unordered, isShared)
+    const own = rejection === undefined ? steps : steps.filter(({ position }) => position < REJECTION_POSITION)
+    const run = this.#open(new StepHistory(own, !unordered, isShared))
+    const decided = rejection ?? rejectWith
+    if (decided !== undefined) return await replayAndReject(this.#rejecting(run, steps), handler, decided)
+    let ending: Ending
+    let refused: RefusedEffect | undefined
+    try {
+      ending = endingOf(await this.#inTime(() => handler(run.op), timeoutMs))
+      if (ending.state === 'succeeded') {
+        await this.#leftRunning(run)
+        if (run.suspended !== undefined) return { cause: run.suspended }
+        run.history.end()
+        return ending
+      }
+    } catch (error) {
+      if (!(error instanceof EffectRefused)) return await this.#failed(run, error)
+      refused = { effect: error.effect, ...error.refusal }
+      ending = new Ending('rejected', refused)
+    }
+    ending = await reject(this.#rejecting(run, steps), ending, refused !== undefined)
+    if (refused && workerReporter) reportRefused(this.#engine.reporter, named(this.#subject), refused)
+    return ending
+  }
+
+  async #failed(run: OpRun<Tx>, error: unknown): Promise<{ readonly cause: unknown }> {
+    // An answer that arrives now saves the next owner from reconciling it.
+    await this.#leftRunning(run).catch(() => {})
+    if (run.suspended !== undefined) return { cause: run.suspended }
+    await run.threw(error)
+    return { cause: error }
+  }
+
+  #open(history: StepHistory): OpRun<Tx> {
+    const { attempt, job, lease, key } = this.#claimed
+    const { version, warnAfterMs, retentionMs } = this.#settings
     const watch = new Watch(warnAfterMs, () => {
       // An effect reports its own provider, and a route its own requests.
       const isReported = run.isInEffect || this.#settings.saveLater === true
-      if (!isReported) reportSlow(reporter, this.#subject, history.lastStarted, this.#settings)
+      if (!isReported) reportSlow(this.#engine.reporter, this.#subject, history.lastStarted, this.#settings)
     })
     const run: OpRun<Tx> = new OpRun(this.#engine, this.#held, history, watch, {
+      scope: JSON.parse(attempt.scope) as string[],
+      attempt: attemptNumber(job, lease),
       key,
       version: job?.version ?? version,
-      retentionMs: this.#settings.retentionMs,
+      retentionMs,
     })
-    try {
-      const value: unknown = await this.#inTime(() => handler(run.op), timeoutMs)
-      await this.#leftRunning(run)
-      if (run.suspended !== undefined) return { cause: run.suspended }
-      const ending = endingOf(value)
-      history.end()
-      return ending
-    } catch (error) {
-      // An answer that arrives now saves the next owner from reconciling it.
-      await this.#leftRunning(run).catch(() => {})
-      if (run.suspended !== undefined) return { cause: run.suspended }
-      if (error instanceof EffectRefused) {
-        const refused: RefusedEffect = { effect: error.effect, ...error.refusal }
-        if (workerReporter !== undefined) reportRefused(reporter, named(this.#subject), refused)
-        return new Ending('rejected', refused)
-      }
-      await run.threw(error)
-      return { cause: error }
+    return run
+  }
+
+  #rejecting(run: OpRun<Tx>, rows: readonly StepRecord[]): Rejecting<Tx> {
+    return {
+      run,
+      rows,
+      outcomeBytesMax: this.#engine.outcomeBytesMax,
+      open: (history) => this.#open(history),
+      inTime: (handle) => this.#inTime(handle, this.#settings.timeoutMs),
+      onStored: () => {
+        this.#isCompensating = true
+      },
     }
   }
 
@@ -171,7 +208,7 @@ class JobAttempt<Tx> {
   /** Rejects after `timeoutMs` even if the handler ignores its signal. */
   #inTime(handle: () => unknown, timeoutMs: number): Promise<unknown> {
     const held = this.#held
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve, refuse) => {
       const timer = setTimeout(() => {
         held.stop(
           withReason('timedOut', new OnceError('TOO_BUSY', `The handler ran longer than ${timeoutMs} ms (timeoutMs)`)),
@@ -183,7 +220,7 @@ class JobAttempt<Tx> {
       }
       const fail = (reason: Error) => {
         end()
-        reject(reason)
+        refuse(reason)
       }
       held.listen(fail)
       try {
@@ -201,7 +238,7 @@ class JobAttempt<Tx> {
     const { secrets, outcomeBytesMax, store } = this.#engine
     const { attempt, lease, job } = this.#claimed
     // The steps are committed, so a result that is too large must not fail the operation.
-    const { stored, told } = encodeDone(ending.value, outcomeBytesMax)
+    const { stored, told } = ending instanceof Rejection ? ending.done : encodeDone(ending.value, outcomeBytesMax)
     const options = { secrets, retentionMs: this.#settings.retentionMs }
     const made = recordWith({ ...attempt, token: lease.token }, ending.state, stored, options)
     // The fingerprint was stored by the first claim, and stays.
@@ -249,7 +286,8 @@ class JobAttempt<Tx> {
 
   async #giveBack(cause: unknown): Promise<Attempted> {
     if (this.#held.lost !== undefined) return { kind: 'lost', error: this.#held.lost }
-    const release = isFailover(cause) ? afterOutage('REPLICA_REFUSED') : this.#releaseFor(cause)
+    const plain = isFailover(cause) ? afterOutage('REPLICA_REFUSED') : this.#releaseFor(cause)
+    const release = this.#isCompensating ? { ...plain, reason: compensatingReason(plain.reason) } : plain
     try {
       for (let tries = 1; ; tries++) {
         const answer = await this.#engine.store.jobs.release(this.#claimed.lease, release)
@@ -312,10 +350,16 @@ class JobAttempt<Tx> {
     if (cause instanceof LeftToCaller && (job?.dueInMs ?? null) === null) {
       return { state: 'processing', dueInMs: null, failed: true, reason }
     }
-    const wait = backoffMs(failures, FAILED)
+    const wait = backoffMs(failures, this.#settings.backoff)
     const dueInMs = cause instanceof Suspended ? Math.max(cause.dueInMs ?? 0, wait) : wait
     return { state: 'processing', dueInMs, failed: true, reason }
   }
+}
+
+/** Counts failures and crashes. A worker reads its job after the claim, and a caller before it. */
+function attemptNumber(job: JobRecord | undefined, { fence }: Lease): number {
+  if (job === undefined) return 1
+  return 1 + job.failures + Math.max(0, job.fence === fence ? job.claims - 1 : job.claims)
 }
 
 function unavailable(error: unknown): 'unavailable' {

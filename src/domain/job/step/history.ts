@@ -14,9 +14,10 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { Delivery } from '../../effect/options.ts'
 import { pathOf } from './failure-rows.ts'
+import { REJECTION_POSITION } from './rejection-row.ts'
 
-/** Most steps of one operation. */
-export const STEPS_MAX = 1_000
+/** Most steps of one handler. Its compensation may have as many again. */
+export const STEPS_MAX: number = REJECTION_POSITION
 /** Longest name of a step, characters. */
 export const STEP_NAME_MAX = 100
 
@@ -39,6 +40,10 @@ export class StepHistory {
   readonly #forgotten: ReadonlyMap<string, bigint> = NONE
   readonly #unreached: Set<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
+  /** Started, but not run, because the operation is rejected. */
+  #halted: Set<string> | undefined
+  /** The steps of the handler, if these are the steps of its compensation. */
+  readonly #before: StepHistory | undefined
   /** Whether places are compared too; false if steps run concurrently. */
   readonly isOrdered: boolean
   /** Another handler may have stored the steps, under other names. */
@@ -47,7 +52,8 @@ export class StepHistory {
   /** A call or transaction is stored or was started, so a part of the operation may be done. */
   hasBegun: boolean
 
-  constructor(rows: readonly StepRecord[], isOrdered: boolean, isShared = false) {
+  constructor(rows: readonly StepRecord[], isOrdered: boolean, isShared = false, before?: StepHistory) {
+    this.#before = before
     this.isOrdered = isOrdered
     this.isShared = isShared
     this.hasBegun = rows.some(({ type }) => type !== 'memo')
@@ -80,13 +86,12 @@ export class StepHistory {
    * @throws {OnceError} STEP_CHANGED.
    */
   start(name: string, type: StepType): StartedStep {
-    if (typeof name !== 'string' || name.length > STEP_NAME_MAX || !NAME.test(name)) {
-      throw inOwnWords(new TypeError(`a step's name takes 1 to ${STEP_NAME_MAX} letters, digits and . : / _ -`))
-    }
-    if (this.#started.has(name))
+    checkName(name, "a step's name")
+    const before = this.#before
+    if (this.#started.has(name) || (before !== undefined && before.#hasUsed(name)))
       throw inOwnWords(new TypeError(`two steps have the name "${name}"; each name is used once`))
     if (this.#started.size >= STEPS_MAX) throw inOwnWords(new TypeError(`an operation has at most ${STEPS_MAX} steps`))
-    const position = this.#started.size
+    const position = this.#started.size + (before === undefined ? 0 : REJECTION_POSITION + 1)
     this.#started.add(name)
     this.hasBegun ||= type !== 'memo'
     const stored = this.#byName.get(name)
@@ -102,6 +107,12 @@ export class StepHistory {
     }
     if (stored !== undefined) this.#unreached?.delete(stored)
     return { name, position, stored }
+  }
+
+  /** The step does not run, so the compensation may use its name. */
+  halted({ name }: StartedStep): void {
+    this.#halted ??= new Set()
+    this.#halted.add(name)
   }
 
   /** Whether the step has to wait for `admit`. */
@@ -137,6 +148,11 @@ export class StepHistory {
     }
   }
 
+  #hasUsed(name: string): boolean {
+    const hasRun = this.#started.has(name) && this.#halted?.has(name) !== true
+    return hasRun || this.#byName.has(name) || this.#forgotten.has(name)
+  }
+
   #skips(name: string, position: number, skipped: StepRecord): OnceError {
     if (this.isShared || skipped.position <= position) {
       return changed(`step "${skipped.name}" is stored, but the code skips it and runs "${name}"`)
@@ -145,6 +161,12 @@ export class StepHistory {
     const hint = `If "${name}" failed before, catch this error like that failure. If they run in parallel, set unordered: true.`
     return new OnceError('STEP_CHANGED', what, { hint })
   }
+}
+
+/** @throws {TypeError} */
+export function checkName(name: string, what: string): void {
+  if (typeof name === 'string' && name.length <= STEP_NAME_MAX && NAME.test(name)) return
+  throw inOwnWords(new TypeError(`${what} takes 1 to ${STEP_NAME_MAX} letters, digits and . : / _ -`))
 }
 
 export function nextTurn(): Promise<void> {

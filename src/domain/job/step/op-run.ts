@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StepRecord } from '../../../contracts/store/job.ts'
+import type { NewStep, StepRecord } from '../../../contracts/store/job.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { handled } from '../../../shared/forgotten.ts'
@@ -22,15 +22,17 @@ import { refuseNestedStep, runStep } from '../../transaction/running.ts'
 import type { Watch } from '../../transaction/watch.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import type { StepTransactionOptions } from '../settings.ts'
+import { Compensation } from './compensation.ts'
 import { isFailure } from './failure-rows.ts'
 import { StepFailures } from './failures.ts'
 import { nextTurn, type StartedStep, type StepHistory } from './history.ts'
-import { type AttemptState, type Op, OpOf } from './op.ts'
+import { type AttemptState, type Op, type OpFacts, OpOf } from './op.ts'
 import { refuseRejected, runStepTransaction } from './transaction.ts'
 
 /** An attempt's op, and how it has gone. */
 export class OpRun<Tx> implements AttemptState {
-  readonly op: Op<Tx>
+  readonly op: Required<Op<Tx>>
+  readonly compensation: Compensation<Tx>
   /** The stored name, after the handler has called `op.resource`. */
   resource: string | undefined
   uncaught: unknown
@@ -43,6 +45,8 @@ export class OpRun<Tx> implements AttemptState {
   readonly #watch: Watch
   #openEffects = 0
   #suspended: Error | undefined
+  /** Thrown by new steps, after the operation is rejected. */
+  #halt: Error | undefined
   #ended = false
   /** Steps that have been started and have not ended. */
   #open = 0
@@ -53,7 +57,7 @@ export class OpRun<Tx> implements AttemptState {
     held: HeldLease,
     history: StepHistory,
     watch: Watch,
-    facts: { readonly key: string; readonly version: number; readonly retentionMs: number },
+    facts: OpFacts & { readonly retentionMs: number },
   ) {
     this.#engine = engine
     this.#held = held
@@ -70,11 +74,20 @@ export class OpRun<Tx> implements AttemptState {
       retentionMs: facts.retentionMs,
     }
     this.#failures = new StepFailures(this.#port, history)
+    const later = new Compensation<Tx>(this.#port)
+    this.compensation = later
     this.op = new OpOf<Tx>(this, held, facts, {
-      transaction: (name, work, options) => this.#counted(this.#transaction(name, work, options)),
-      effect: (name, options) => this.#counted(held.pending.add(this.#effect(name, options))),
-      memo: (name, compute) => this.#counted(this.#memo(name, compute)),
-      resource: (name) => this.#counted(this.#resource(name)),
+      transaction: (name, work, options) =>
+        later.opOfCaller?.transaction(name, work, options) ?? this.#counted(this.#transaction(name, work, options)),
+      effect: (name, options) =>
+        later.opOfCaller?.effect(name, options) ?? this.#counted(held.pending.add(this.#effect(name, options))),
+      memo: (name, compute) => later.opOfCaller?.memo(name, compute) ?? this.#counted(this.#memo(name, compute)),
+      resource: (name) => later.opOfCaller?.resource(name) ?? this.#counted(this.#resource(name)),
+      onRejected: (name, work) => {
+        // A stored step does not run again, so a later attempt would not register the work.
+        refuseNestedStep(this)
+        later.add(name, work)
+      },
       downstreamKey: (name) => handlerKey(id, name),
     })
   }
@@ -82,6 +95,44 @@ export class OpRun<Tx> implements AttemptState {
   /** Why a step of this attempt is neither done nor refused, even if the handler caught the error. */
   get suspended(): Error | undefined {
     return this.#suspended
+  }
+
+  get history(): StepHistory {
+    return this.#history
+  }
+
+  /** From now on only stored steps pass, and a call in doubt is only settled. Other steps throw `reason`. */
+  halt(reason: Error): void {
+    this.#halt ??= reason
+  }
+
+  get isHalted(): boolean {
+    return this.#halt !== undefined
+  }
+
+  /** Halts, and resolves when the branches that the handler has left running have stopped taking steps. */
+  async windDown(): Promise<void> {
+    this.halt(afterItsEnd())
+    const history = this.#history
+    if (history.startedCount === 0 && history.unreached === undefined) return
+    for (let started = -1; started !== history.startedCount; await nextTurn()) {
+      await this.idle()
+      started = this.isIdle ? history.startedCount : -1
+    }
+  }
+
+  /** Stores a row that is no step of the handler, after the failures that have led to it. */
+  async store(row: NewStep): Promise<void> {
+    await this.#failures.store()
+    await writeStep(this.#port, row)
+  }
+
+  /** Throws if the attempt must do nothing more. */
+  check(): void {
+    this.#held.check()
+    if (this.#held.stopped !== undefined) throw this.#held.stopped
+    // An operation that is to be given back does nothing more, even if its handler caught the error.
+    if (this.#suspended !== undefined) throw this.#suspended
   }
 
   /** Refuses acts that come after the handler has ended. */
@@ -118,7 +169,7 @@ export class OpRun<Tx> implements AttemptState {
 
   /**
    * The handler gets its own promise, so a failed step that it does not await is still an unhandled rejection. A stop
-   * is excepted: it is not the step's failure, and the operation reports it.
+   * and a halt are excepted: they are not the step's failure, and the operation reports them.
    */
   #counted<T>(step: Promise<T>): Promise<T> {
     this.#open += 1
@@ -130,6 +181,7 @@ export class OpRun<Tx> implements AttemptState {
       (error: unknown) => {
         this.#closed()
         if (this.#held.stopped !== undefined) void handled(answer)
+        if (error instanceof Error && error === this.#halt) void handled(answer)
         throw error
       },
     )
@@ -164,6 +216,7 @@ export class OpRun<Tx> implements AttemptState {
   async #effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result> {
     const settings = effectSettings(name, options)
     const started = this.#start(name, 'effect')
+    const halt = this.#halt
     if (this.#mustAdmit(started)) await this.#admit(started, settings.delivery)
     const { stored } = started
     const { reconcile } = settings
@@ -172,7 +225,8 @@ export class OpRun<Tx> implements AttemptState {
       if (stored?.effect !== undefined && stored.effect.requestHash !== settings.requestHash) {
         throw new OnceError('STEP_CHANGED', `Effect "${name}" was started with another request`)
       }
-      const step = this.#failures.isEmpty ? started : { ...started, followsFailure: true }
+      const followsFailure = !this.#failures.isEmpty
+      const step = followsFailure || halt !== undefined ? { ...started, followsFailure, halt } : started
       return (await performEffect<Request, Result>(this.#port, step, {
         ...settings,
         call: (request, context) => runStep(this, () => settings.call(request, context)),
@@ -180,7 +234,7 @@ export class OpRun<Tx> implements AttemptState {
       })) as Result
     } catch (error) {
       // A handler may continue only after a refusal. After any other error the effect may have happened.
-      if (!(error instanceof EffectRefused)) this.#suspended ??= error as Error
+      if (!(error instanceof EffectRefused) && error !== halt) this.#suspended ??= error as Error
       throw error
     } finally {
       this.#openEffects -= 1
@@ -222,18 +276,19 @@ export class OpRun<Tx> implements AttemptState {
   }
 
   #start(name: string, type: StepRecord['type']): StartedStep {
-    if (this.#ended) throw new OnceError('LEASE_LOST', 'A step was started after its handler had ended')
+    if (this.#ended) throw afterItsEnd()
     refuseNestedStep(this)
-    this.#held.check()
-    if (this.#held.stopped !== undefined) throw this.#held.stopped
-    // An operation that is to be given back does nothing more, even if its handler caught the error.
-    if (this.#suspended !== undefined) throw this.#suspended
+    this.check()
+    let started: StartedStep
     try {
-      return this.#history.start(name, type)
+      started = this.#history.start(name, type)
     } catch (error) {
       if (this.#history.isShared && isOnceError(error)) this.#suspended = error
       throw error
     }
+    if (this.#halt === undefined || started.stored !== undefined) return started
+    this.#history.halted(started)
+    throw this.#halt
   }
 
   #mustAdmit(started: StartedStep): boolean {
@@ -265,6 +320,10 @@ export class OpRun<Tx> implements AttemptState {
     if (this.#suspended !== undefined) throw this.#suspended
     if (isFailure(stored)) throw failure
   }
+}
+
+function afterItsEnd(): OnceError {
+  return new OnceError('LEASE_LOST', 'A step was started after its handler had ended')
 }
 
 function decoded({ result, resultVersion }: Pick<StepRecord, 'result' | 'resultVersion'>): unknown {

@@ -11,8 +11,17 @@ import type { StepResult } from '../../operation/storable.ts'
 import type { WorkContext } from '../../transaction/context.ts'
 import type { StepTransactionOptions } from '../settings.ts'
 
-/** The argument of a handler: the steps of an operation. */
+/**
+ * The argument of a handler: the steps of an operation. A handler gets `Required<Op<Tx>>`. Some members are optional here, so that
+ * a test can build an op without them.
+ */
 export interface Op<Tx> {
+  /** The operation's id, as `list`, `show` and warnings name it. */
+  readonly id?: string
+  /** The parts of the operation's scope. */
+  readonly scope?: readonly string[]
+  /** 1 at first, and one more after each failure or crash. A redrive starts at 1 again. */
+  readonly attempt?: number
   /** The operation's key. */
   readonly key: string
   /**
@@ -62,22 +71,37 @@ export interface Op<Tx> {
    * while the operation is unfinished. Call it at most once.
    */
   resource(name: string): Promise<void>
+  /**
+   * Registers work that undoes a step, such as a refund. It runs if the operation ends as rejected, the last registered first,
+   * before the outcome is stored. Call this directly after that step. `work` takes steps of this `op`, with names of their own,
+   * and starts again after a crash or an error. An error of the handler is no rejection: it is retried.
+   *
+   * @throws {TypeError} The name is used twice.
+   * @throws {OnceError} NESTED_OPERATION inside a step.
+   */
+  onRejected?(name: string, work: () => unknown): void
   /** A key for another system, derived from this operation and `name`. It never changes. */
   downstreamKey(name: string): string
 }
 
-type Acts<Tx> = Pick<Op<Tx>, 'transaction' | 'effect' | 'memo' | 'resource' | 'downstreamKey'>
+type Acts<Tx> = Pick<Required<Op<Tx>>, 'transaction' | 'effect' | 'memo' | 'resource' | 'onRejected' | 'downstreamKey'>
+
+export type OpFacts = Pick<Required<Op<unknown>>, 'scope' | 'attempt' | 'key' | 'version'>
 
 /** The part of an attempt (./op-run.ts) that routes and finishing jobs reach through its op. */
 export interface AttemptState {
   readonly isInEffect: boolean
   readonly isBegun: boolean
+  readonly isHalted: boolean
   readonly resource: string | undefined
   uncaught: unknown
 }
 
 /** Creates its signal on demand. A class, because a getter in an object literal would give each op its own hidden class. */
 export class OpOf<Tx> implements Op<Tx> {
+  readonly id: string
+  readonly scope: readonly string[]
+  readonly attempt: number
   readonly key: string
   readonly fence: bigint
   readonly version: number
@@ -85,16 +109,15 @@ export class OpOf<Tx> implements Op<Tx> {
   readonly effect: Acts<Tx>['effect']
   readonly memo: Acts<Tx>['memo']
   readonly resource: Acts<Tx>['resource']
+  readonly onRejected: Acts<Tx>['onRejected']
   readonly downstreamKey: Acts<Tx>['downstreamKey']
   readonly #held: HeldLease
   readonly #run: AttemptState
 
-  constructor(
-    run: AttemptState,
-    held: HeldLease,
-    { key, version }: { readonly key: string; readonly version: number },
-    acts: Acts<Tx>,
-  ) {
+  constructor(run: AttemptState, held: HeldLease, { scope, attempt, key, version }: OpFacts, acts: Acts<Tx>) {
+    this.id = held.lease.id
+    this.scope = scope
+    this.attempt = attempt
     this.key = key
     this.fence = held.lease.fence
     this.version = version
@@ -102,6 +125,7 @@ export class OpOf<Tx> implements Op<Tx> {
     this.effect = acts.effect
     this.memo = acts.memo
     this.resource = acts.resource
+    this.onRejected = acts.onRejected
     this.downstreamKey = acts.downstreamKey
     this.#held = held
     this.#run = run
@@ -113,6 +137,10 @@ export class OpOf<Tx> implements Op<Tx> {
 
   static isBegun(op: object): boolean {
     return #run in op && op.#run.isBegun
+  }
+
+  static isHalted(op: object): boolean {
+    return #run in op && op.#run.isHalted
   }
 
   static resourceOf(op: object): string | undefined {
@@ -139,6 +167,11 @@ export function resourceOf(op: object): string | undefined {
 /** Whether a part of the operation may be done, by this attempt or an earlier one. */
 export function isBegun(op: object): boolean {
   return OpOf.isBegun(op)
+}
+
+/** Whether the operation is rejected already, so that the result of its handler does not count. */
+export function isHalted(op: object): boolean {
+  return OpOf.isHalted(op)
 }
 
 /** Notes the error that the handler of a route has thrown. Its framework turns that error into a response. */

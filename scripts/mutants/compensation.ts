@@ -1,0 +1,23 @@
+/** Mutants of `op.onRejected`. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const TEST = 'test/domain/job/step/compensation.test.ts'
+
+export const compensationMutants: readonly Mutant[] = [
+  ...inFile('src/domain/job/owner/reject.ts', {
+    'rejection-not-stored-before-refund': [
+      'await attempt.run.store(rejectionRow(rejection))',
+      '',
+      TEST,
+      'a stored rejection holds if the next attempt succeeds',
+    ],
+    'rejected-handler-goes-forward': ['run.halt(new Halted())', '', TEST, 'if the next attempt takes a new step'],
+    'missing-refund-skipped': ['if (missing === undefined) return', 'return', TEST, 'no longer registers a work'],
+    'parallel-charge-not-refunded': [
+      'await inTime(() => run.windDown())',
+      '',
+      TEST,
+      'a parallel charge that ends after the refusal is refunded',
+    ],
+  }),
+]

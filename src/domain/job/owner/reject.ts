@@ -1,0 +1,138 @@
+/**
+ * Reject: from the decision to reject an operation to the end of its compensation.
+ *
+ * The rejection is stored with the names of the registered works before the first of them runs. From then on the handler only
+ * replays: it passes its stored steps to register those works again, and its own result does not count. So an operation never
+ * goes forward or succeeds beside its refund. (I12)
+ *
+ * @module
+ */
+
+import type { StepRecord } from '../../../contracts/store/job.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import type { Ending } from '../../operation/ending.ts'
+import { encodeDone } from '../../operation/outcome.ts'
+import { StepHistory } from '../step/history.ts'
+import type { Op } from '../step/op.ts'
+import type { OpRun } from '../step/op-run.ts'
+import { REJECTION_POSITION, Rejection, rejectionRow } from '../step/rejection-row.ts'
+
+/** The parts of an attempt (./attempt.ts) that a rejection needs. */
+export interface Rejecting<Tx> {
+  /** The steps of the handler. */
+  readonly run: OpRun<Tx>
+  /** All rows of the operation, as this attempt found them. */
+  readonly rows: readonly StepRecord[]
+  readonly outcomeBytesMax: number
+  readonly open: (history: StepHistory) => OpRun<Tx>
+  /** Rejects after `timeoutMs`, at a stop, and when the lease is lost. */
+  readonly inTime: (handle: () => unknown) => Promise<unknown>
+  readonly onStored: () => void
+}
+
+/** A new step throws this while its handler only replays. */
+class Halted extends Error {
+  constructor() {
+    super('the operation is rejected, so its handler takes no new step')
+    this.name = 'Halted'
+  }
+}
+
+/**
+ * Runs the handler through its stored steps, settles calls in doubt, and stops it at its first new step. Then the operation ends
+ * with `ending`, which is a stored rejection or one from outside.
+ */
+export async function replayAndReject<Tx>(
+  attempt: Rejecting<Tx>,
+  handler: (op: Required<Op<Tx>>) => unknown,
+  ending: Ending,
+): Promise<Ending> {
+  const { run } = attempt
+  run.halt(new Halted())
+  let thrown: { readonly error: unknown } | undefined
+  try {
+    await attempt.inTime(() => handler(run.op))
+  } catch (error) {
+    if (!(error instanceof Halted)) thrown = { error }
+  }
+  await windDown(attempt)
+  try {
+    if (ending instanceof Rejection) refuseMissing(ending.works, run.compensation.names)
+    else run.history.end()
+  } catch (error) {
+    // The handler's own error is the reason why it did not get further.
+    throw thrown === undefined ? error : thrown.error
+  }
+  return await compensate(attempt, ending)
+}
+
+/**
+ * The handler has ended with a rejection.
+ *
+ * @param isRefusal - It has thrown an EffectRefused. That may leave stored steps out, unless a compensation depends on them.
+ */
+export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, isRefusal: boolean): Promise<Ending> {
+  const { history, compensation } = attempt.run
+  await windDown(attempt)
+  if (!isRefusal || compensation.names.length > 0) history.end()
+  return await compensate(attempt, ending)
+}
+
+/** A parallel branch may still wait for a charge, and registers its refund only after it. */
+async function windDown<Tx>({ run, inTime }: Rejecting<Tx>): Promise<void> {
+  try {
+    await inTime(() => run.windDown())
+  } catch (error) {
+    throw run.suspended ?? error
+  } finally {
+    run.end()
+  }
+  if (run.suspended !== undefined) throw run.suspended
+}
+
+async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending): Promise<Ending> {
+  const { run, rows, inTime } = attempt
+  const { compensation } = run
+  const works = ending instanceof Rejection ? ending.works : compensation.names
+  compensation.decide(works)
+  if (works.length === 0) return ending
+  const rejection = ending instanceof Rejection ? ending : await decide(attempt, ending, works)
+  const own = rows.filter(({ position }) => position > REJECTION_POSITION)
+  const later = attempt.open(new StepHistory(own, run.history.isOrdered, run.history.isShared, run.history))
+  try {
+    await inTime(async () => {
+      for (const name of works.toReversed()) {
+        later.check()
+        await compensation.run(name, later.op)
+        await later.idle()
+      }
+    })
+    later.check()
+    later.history.end()
+    return rejection
+  } catch (error) {
+    later.end()
+    // An answer that arrives now saves the next owner from reconciling it.
+    await inTime(() => later.idle()).catch(() => {})
+    if (later.suspended !== undefined) throw later.suspended
+    await later.threw(error)
+    throw error
+  } finally {
+    later.end()
+  }
+}
+
+async function decide<Tx>(attempt: Rejecting<Tx>, ending: Ending, works: readonly string[]): Promise<Rejection> {
+  const rejection = new Rejection(encodeDone(ending.value, attempt.outcomeBytesMax), works, ending.response)
+  await attempt.run.store(rejectionRow(rejection))
+  attempt.onStored()
+  return rejection
+}
+
+function refuseMissing(works: readonly string[], registered: readonly string[]): void {
+  const missing = works.find((name) => !registered.includes(name))
+  if (missing === undefined) return
+  const what = `the operation is rejected, but the code ended without op.onRejected("${missing}")`
+  const hint = 'Deploy the code that started it. Wait for parallel steps with Promise.allSettled.'
+  throw new OnceError('STEP_CHANGED', what, { hint })
+}

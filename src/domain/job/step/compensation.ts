@@ -1,0 +1,74 @@
+/**
+ * Compensation: the works that a handler has registered with `op.onRejected` in one attempt. ../owner/reject.ts runs them.
+ *
+ * A work uses the handler's own `op`. Only its async context separates its steps from those of a branch of the handler that
+ * still runs, which must not go forward any more.
+ *
+ * @module
+ */
+
+import { AsyncResource } from 'node:async_hooks'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import type { EffectPort } from '../../effect/record.ts'
+import { currentWork, isInside, runStep } from '../../transaction/running.ts'
+import { checkName, STEPS_MAX } from './history.ts'
+import type { Op } from './op.ts'
+
+export class Compensation<Tx> {
+  readonly #port: EffectPort
+  #works: Map<string, (op: Op<Tx>) => Promise<unknown>> | undefined
+  /** The works that belong to the rejection, after it is decided. */
+  #decided: readonly string[] | undefined
+  #running: { readonly context: object; readonly op: Op<Tx> } | undefined
+
+  constructor(port: EffectPort) {
+    this.#port = port
+  }
+
+  /** In the order of their registration. */
+  get names(): readonly string[] {
+    return [...(this.#works?.keys() ?? [])]
+  }
+
+  /** The op that takes the caller's steps, if the caller is a part of the running work. */
+  get opOfCaller(): Op<Tx> | undefined {
+    return this.#running !== undefined && isInside(this.#running.context) ? this.#running.op : undefined
+  }
+
+  /** @throws {TypeError} */
+  add(name: string, work: () => unknown): void {
+    if (typeof work !== 'function') throw inOwnWords(new TypeError('op.onRejected takes a name and a function'))
+    checkName(name, 'the name of op.onRejected')
+    if (this.opOfCaller !== undefined) throw inOwnWords(new TypeError('op.onRejected was called inside such a work'))
+    this.#works ??= new Map()
+    if (this.#works.has(name)) {
+      throw inOwnWords(new TypeError(`two works of op.onRejected have the name "${name}"; each name is used once`))
+    }
+    if (this.#works.size >= STEPS_MAX) throw inOwnWords(new TypeError(`op.onRejected takes at most ${STEPS_MAX} works`))
+    if (this.#decided?.includes(name) === false) reportTooLate(this.#port, name)
+    const start = (op: Op<Tx>) =>
+      runStep(this, () => {
+        this.#running = { context: currentWork() as object, op }
+        return work()
+      })
+    // The work keeps the application's async context, such as its tenant or its trace.
+    this.#works.set(name, AsyncResource.bind(start))
+  }
+
+  /** The operation ends as rejected, and no other works than these will run. */
+  decide(names: readonly string[]): void {
+    this.#decided = names
+  }
+
+  /** Runs one work. `op` takes its steps. */
+  async run(name: string, op: Op<Tx>): Promise<void> {
+    await this.#works?.get(name)?.(op)
+  }
+}
+
+function reportTooLate({ reporter, operationId }: EffectPort, name: string): void {
+  const cause = `Operation ${operationId} was already rejected when its handler registered "${name}", so that work does not run`
+  const next =
+    'Undo the step by hand. Call op.onRejected directly after the step, and wait for parallel steps with Promise.allSettled'
+  reporter.trouble('compensation-too-late', `${cause}. ${next}`, operationId)
+}

@@ -1,0 +1,72 @@
+/**
+ * Rejection row: the stored decision to reject an operation whose handler has called `op.onRejected`.
+ *
+ * To a store it is a memo, so every store can keep, encrypt and erase it. Its position separates the steps of the handler from
+ * those of the compensation.
+ *
+ * @module
+ */
+
+import { type NewStep, REJECTION_VERSION, type StepRecord } from '../../../contracts/store/job.ts'
+import { stored } from '../../../shared/error-name.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { Ending, type KeptResponse } from '../../operation/ending.ts'
+import type { DoneOutcome, EncodedOutcome } from '../../operation/outcome.ts'
+
+/** Handlers cannot use this name. */
+const ROW_NAME = '#rejected'
+/** No step of a handler has this position, or a later one (STEPS_MAX). */
+export const REJECTION_POSITION = 1_000
+
+/** The beginning of the reason of an operation that has this row. */
+export const COMPENSATING = 'compensating'
+
+/** A rejection that is encoded already, so that the compensation cannot change it. */
+export class Rejection extends Ending {
+  readonly done: DoneOutcome
+  /** The names of the works, in the order of their registration. */
+  readonly works: readonly string[]
+
+  constructor(done: DoneOutcome, works: readonly string[], response: KeptResponse | undefined) {
+    super('rejected', undefined, response)
+    this.done = done
+    this.works = works
+  }
+}
+
+interface Content extends EncodedOutcome {
+  readonly works: readonly string[]
+  /** The bytes are base64. */
+  readonly response?: { readonly bytes: string; readonly retentionMs: number } | undefined
+}
+
+export function rejectionRow({ done, works, response }: Rejection): NewStep {
+  const kept = response && { ...response, bytes: Buffer.from(response.bytes).toString('base64') }
+  const result = JSON.stringify({ ...done.stored, works, response: kept } satisfies Content)
+  const row = { type: 'memo', state: 'done', result, resultVersion: REJECTION_VERSION } as const
+  return { name: ROW_NAME, position: REJECTION_POSITION, ...row }
+}
+
+/** @throws {OnceError} RESULT_UNAVAILABLE. */
+export function storedRejection(rows: readonly StepRecord[]): Rejection | undefined {
+  const row = rows.find(({ name }) => name === ROW_NAME)
+  if (row === undefined) return undefined
+  try {
+    const { outcome, outcomeVersion, works, response } = JSON.parse(row.result ?? '') as Content
+    const kept = response && { ...response, bytes: Buffer.from(response.bytes, 'base64') }
+    const encoded = { outcome, outcomeVersion }
+    return new Rejection({ stored: encoded, told: encoded }, [...works], kept)
+  } catch {
+    throw new OnceError('RESULT_UNAVAILABLE', 'The stored rejection cannot be read')
+  }
+}
+
+/** Needs no key: names are never encrypted. */
+export function isCompensating(rows: readonly StepRecord[]): boolean {
+  return rows.some(({ name }) => name === ROW_NAME)
+}
+
+export function compensatingReason(reason: string | null): string {
+  if (reason === null) return COMPENSATING
+  return reason.startsWith(COMPENSATING) ? reason : stored(`${COMPENSATING}: ${reason}`)
+}
