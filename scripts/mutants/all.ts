@@ -24,11 +24,13 @@ import { sqsMutants } from './sqs.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
 import { webhookMutants } from './webhooks.ts'
+import { workerMutants } from './worker.ts'
 
 export const mutants: readonly Mutant[] = [
   ...operationMutants,
   ...tenureMutants,
   ...leasedMutants,
+  ...workerMutants,
   ...joinedMutants,
   ...postgresJsMutants,
   ...messageMutants,

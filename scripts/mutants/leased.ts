@@ -107,18 +107,6 @@ export const leasedMutants: readonly Mutant[] = [
       'I15: an operation that has killed its owners is parked instead of claimed again, by a caller',
     ],
   }),
-  ...inStatement('leases', 'claim_due', {
-    'worker-keeps-the-fence': [
-      'job.fence + 1',
-      'job.fence',
-      'I12: a worker takes over the job of a silent owner, once its lease is over and not before',
-    ],
-    'worker-claims-not-counted': [
-      'job.claims + 1',
-      'job.claims',
-      'I15: a worker parks and returns a job that has killed its owners, and claims the others',
-    ],
-  }),
   ...inStatement('leases', 'release', {
     'hand-back-counts-as-death': [
       'job.claims - 1',

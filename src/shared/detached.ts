@@ -23,6 +23,16 @@ class Scope extends AsyncResource {
 const atImport = /* @__PURE__ */ processWide('context at import', () => new Scope())
 
 export function detached<T>(call: () => T): T {
+  return within(atImport, call)
+}
+
+/** Returns a function that makes calls in the context of this moment. */
+export function keptContext(): <T>(call: () => T) => T {
+  const kept = new Scope()
+  return (call) => within(kept, call)
+}
+
+function within<T>(scope: Scope, call: () => T): T {
   // A new resource for each call, because Node.js 20 writes the store of `run` and `enterWith` into the current one.
-  return atImport.runInAsyncScope(() => new Scope()).runInAsyncScope(call)
+  return scope.runInAsyncScope(() => new Scope()).runInAsyncScope(call)
 }

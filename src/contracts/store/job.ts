@@ -75,6 +75,31 @@ export interface DueJobs {
   readonly parked: readonly JobRecord[]
   /** Milliseconds until the next one of these kinds is due; null = none is known. */
   readonly nextDueInMs: number | null
+  readonly ahead?: readonly AheadJob[] | undefined
+  /** `sparesLast` has left a due job unclaimed. */
+  readonly hasSpared?: boolean | undefined
+}
+
+/** A store may ignore each of these. */
+export interface DueOptions {
+  /** Skips jobs that one more crash would park after an earlier one: those with `claimsMax - 1` claims, if that is not 0. */
+  readonly sparesLast?: boolean | undefined
+  /**
+   * After `limit` jobs, which may be 0, claims up to so many of the next ones ahead (./job-ahead.ts). It stops at the first
+   * job that was claimed before, has a large payload, or whose kind lacks `mayAhead`.
+   */
+  readonly ahead?: number | undefined
+}
+
+/** A job that is claimed ahead. `claims` includes this claim, although the store has not counted it. */
+export interface AheadJob extends DueJob {
+  /** Its due time before the claim, by the store's clock. */
+  readonly wasDueAtMs: number
+}
+
+export interface Settlement {
+  readonly job: AheadJob
+  readonly hasBegun: boolean
 }
 
 export interface TakeOver {
@@ -92,6 +117,7 @@ export interface ClaimableKind {
   readonly leaseMs: number
   /** With this many unreported claims, a job is parked instead of claimed. */
   readonly claimsMax: number
+  readonly mayAhead?: boolean | undefined
 }
 
 /**
@@ -374,7 +400,12 @@ export interface JobStore<Tx>
    * Claims up to `limit` due operations of these kinds and versions, oldest due first, without waiting for locks.
    * Exactly the rows that are returned were claimed (B30). Those that have killed too many owners come back as parked.
    */
-  claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs>
+  claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs>
+  /**
+   * Counts the claim of each job that has begun. The others become what they were before it: no owner has used their
+   * fence. Leaves a job as it is if it has moved on. Never waits for a lock. Optional: without it, nothing is claimed ahead.
+   */
+  settleAhead?(settlements: readonly Settlement[]): Promise<readonly ('settled' | 'locked')[]>
   /**
    * Renews leases, on a connection of its own that no other work can take. One statement per thousand leases; never
    * waits for a lock.

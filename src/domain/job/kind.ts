@@ -10,7 +10,7 @@ import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { FirstUse } from '../../shared/first-use.ts'
-import { AS_GIVEN, backoff, OptionTable } from '../../shared/option-table.ts'
+import { AS_GIVEN, backoff, integer, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
@@ -73,6 +73,8 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
    * Default none.
    */
   readonly ignoreMembers?: readonly string[] | undefined
+  /** Jobs of this kind that run at the same time in one worker. Default: as many as the worker allows; 1 to 1_000. */
+  readonly concurrency?: number | undefined
 }
 
 /** 30 days. */
@@ -80,13 +82,14 @@ const BACKOFF_MS_MAX = 2_592_000_000
 
 export const KIND_OPTIONS: OptionTable<
   KindOptions<unknown, unknown, unknown>,
-  'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers'
+  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers'
 > = /* @__PURE__ */ new OptionTable(() => ({
   handler: AS_GIVEN,
   earlier: AS_GIVEN,
   backoff: backoff(BACKOFF_DEFAULT, { minMs: BACKOFF_MS_MAX, maxMs: BACKOFF_MS_MAX }),
   encryption: AS_GIVEN,
   ignoreMembers: IGNORE_MEMBERS,
+  concurrency: integer(1, 1_000, undefined),
   ...LEASE_OPTIONS.rows(),
 }))
 
@@ -137,6 +140,7 @@ export interface Kind<Tx, Payload, Result> {
 export interface DefinedKind<Tx> {
   readonly name: string
   readonly settings: LeaseSettings
+  readonly concurrency?: number | undefined
   /** By version. */
   readonly handlers: ReadonlyMap<number, KindHandler<Tx, unknown, unknown>>
 }
@@ -236,7 +240,7 @@ export function defineKind<Tx, Payload, Result>(
       )
     },
   }
-  kinds.set(kind, { name, settings, handlers } as DefinedKind<unknown>)
+  kinds.set(kind, { name, settings, handlers, concurrency: checked.concurrency } as DefinedKind<unknown>)
   return kind
 }
 

@@ -152,9 +152,10 @@ export class Application {
 
   #defineKind() {
     const { history, played } = this.#world
-    const { leaseMs, delivery = 'keyed', compensates } = played.jobs ?? {}
+    const { leaseMs, kindConcurrency, delivery = 'keyed', compensates } = played.jobs ?? {}
     return this.#once.define('charge', {
       leaseMs,
+      concurrency: kindConcurrency,
       handler: async (op, { id: job, body }: JobMessage) => {
         await op.transaction('reserve', ({ tx }) => history.write(tx, { kind: 'step', job, step: 'reserve' }))
         await op.effect('charge', {

@@ -77,6 +77,7 @@ export interface Case {
     | {
         readonly delivery?: Exclude<Delivery, 'at-least-once'> | undefined
         readonly concurrency?: number | undefined
+        readonly kindConcurrency?: number | undefined
         readonly leaseMs?: number | undefined
         /** After its booking, every second owner rejects the job, and the others ship it. */
         readonly compensates?: true | undefined
@@ -123,6 +124,7 @@ export function drawCase(seed: number): Case {
   const jobs = maybe(0.35, {
     delivery: maybe(0.6, 'reconciled', 'at-most-once'),
     concurrency: maybe(0.5, 1, 2),
+    kindConcurrency: [undefined, 1, 3][seed % 3],
     leaseMs: oneOf(1_000, 3_000),
   })
   const step = (): Step => {

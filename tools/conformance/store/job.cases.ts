@@ -4,6 +4,7 @@
  * @module
  */
 
+import { jobAheadCases } from './job-ahead.cases.ts'
 import { jobCallCases } from './job-call.cases.ts'
 import { jobClaimCases } from './job-claim.cases.ts'
 import { jobDueCases } from './job-due.cases.ts'
@@ -23,6 +24,7 @@ const cases: readonly StoreCase[] = [
   ...jobStepCases,
   ...jobEffectCases,
   ...jobDueCases,
+  ...jobAheadCases,
   ...jobHandOverCases,
   ...jobParkCases,
   ...jobReplaceCases,

@@ -9,6 +9,7 @@ import type {
   ClaimableKind,
   DueJob,
   DueJobs,
+  DueOptions,
   FencedAnswer,
   JobRecord,
   JobStore,
@@ -87,7 +88,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     return { kind: 'claimed', fence, claims }
   }
 
-  async claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs> {
+  async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
     const kindOf = (job: JobRow) => kinds.find(({ kind, version }) => job.kind === kind && job.version === version)
     const waiting = () =>
       this.#table.records
@@ -96,14 +97,17 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         .sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs))
     const claimed: DueJob[] = []
     const parked: JobRecord[] = []
-    for (const job of waiting()
-      .filter(
-        ({ id, behind }) =>
-          !this.#table.locked.has(id) && !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
-      )
-      .slice(0, limit)) {
+    let hasSpared = false
+    for (const job of waiting().filter(
+      ({ id, behind }) =>
+        !this.#table.locked.has(id) && !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
+    )) {
       const kind = kindOf(job)
-      if (kind === undefined || Number(job.dueAtMs) > this.#table.now) break
+      if (kind === undefined || Number(job.dueAtMs) > this.#table.now || claimed.length + parked.length >= limit) break
+      if (options?.sparesLast === true && job.claims > 0 && job.claims === kind.claimsMax - 1) {
+        hasSpared = true
+        continue
+      }
       if (job.claims >= kind.claimsMax) {
         parked.push(recordOf(this.#park(job), this.#table.now))
         continue
@@ -113,7 +117,8 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       claimed.push({ ...recordOf(owned, this.#table.now), lease: { id, token, fence }, leaseMs: kind.leaseMs })
     }
     const next = waiting()[0]?.dueAtMs ?? null
-    return { claimed, parked, nextDueInMs: next === null ? null : Math.max(0, next - this.#table.now) }
+    const nextDueInMs = next === null ? null : Math.max(0, next - this.#table.now)
+    return { claimed, parked, nextDueInMs, ...(hasSpared && { hasSpared }) }
   }
 
   async renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {

@@ -50,6 +50,8 @@ export interface Claimed {
   readonly workerReporter?: Reporter
   /** A rejection from outside: the handler only replays, and is then compensated. A stored rejection comes first. */
   readonly rejectWith?: Ending | undefined
+  /** Called when only an outcome of so many characters is left to store, which waits for a returned promise. */
+  readonly onOutcome?: ((chars: number) => Promise<void> | undefined) | undefined
 }
 
 type Handler<Tx> = (op: Required<Op<Tx>>) => unknown
@@ -130,7 +132,8 @@ class JobAttempt<Tx> {
   async #handle(handler: Handler<Tx>): Promise<Ending | { readonly cause: unknown }> {
     const { job, lease, workerReporter, rejectWith } = this.#claimed
     const { unordered, timeoutMs, finishes = false } = this.#settings
-    const steps = job === undefined ? [] : await this.#engine.store.jobs.steps(lease.id)
+    // Only an owner stores steps, so the first one finds none.
+    const steps = job === undefined || lease.fence === 1n ? [] : await this.#engine.store.jobs.steps(lease.id)
     refuseEncrypted(steps)
     const rejection = storedRejection(steps)
     this.#isCompensating = rejection !== undefined
@@ -249,6 +252,8 @@ class JobAttempt<Tx> {
         : { ...plain, response: ending.response.bytes, responseRetentionMs: ending.response.retentionMs }
     const completed = { kind: 'completed', record: told === stored ? record : { ...record, ...told } } as const
     const { saveLater = false } = this.#settings
+    const gathered = this.#claimed.onOutcome?.((told.outcome?.length ?? 0) + (ending.response?.bytes.byteLength ?? 0))
+    if (gathered !== undefined) await gathered
     const sinceMs = performance.now()
     let unresolved = false
     for (let tries = 1; tries <= WRITES_MAX; tries++) {

@@ -30,6 +30,8 @@ const POLL = { minMs: 50, maxMs: 500 }
  * step of the former owner commits slowly.
  */
 const TURNS_MAX = 10
+/** Polls for a job that is claimed ahead: about two seconds. */
+const AHEAD_POLLS_MAX = 10
 
 /**
  * @throws {OnceError} IDEMPOTENCY_KEY_REUSED, OPERATION_IN_PROGRESS, OPERATION_PARKED, STEP_CHANGED (other version),
@@ -46,13 +48,21 @@ export async function claim<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: Ru
     }
     const left = untilMs - performance.now()
     const isGivenUp = settings.signal?.aborted === true || isEnding(engine, wanted)
-    if (settings.whenInProgress === 'reject' || left <= 0 || isGivenUp) {
+    const waits = settings.whenInProgress === 'wait' || (!changed && (await isAhead(engine, wanted, polls)))
+    if (!waits || left <= 0 || isGivenUp) {
       throw unfinished({ state: 'processing', leaseLeftMs: changed ? null : result.retryAfterMs })
     }
     polls += 1
     await waited(engine, wanted, Math.min(left, backoffMs(polls, POLL)), settings.signal)
   }
   return result
+}
+
+/** A job that is claimed ahead may not have begun. Its worker soon gives it back, finishes it, or counts the claim. */
+async function isAhead<Tx>({ store }: Engine<Tx>, { kind, attempt }: Wanted, polls: number): Promise<boolean> {
+  if (kind === null || store.jobs.settleAhead === undefined || polls >= AHEAD_POLLS_MAX) return false
+  const job = await store.jobs.find(attempt.id)
+  return job?.claims === 0 && (job.leaseLeftMs !== null || job.fence === 0n)
 }
 
 /** A stopping process waits only for its own attempts. */

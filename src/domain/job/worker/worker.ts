@@ -3,21 +3,22 @@
  *
  * It polls (./poll.ts), sleeps no longer than to the next due time, and is woken by jobs that this process starts. A lease
  * that ran out is due at that moment, so a killed owner's work starts again within lease + poll. (B34)
+ * ./claims.ts decides what each look asks for, and ./running.ts has the jobs that run.
  *
  * @module
  */
 
-import type { ClaimableKind, DueJob } from '../../../contracts/store/job.ts'
+import type { DueJob } from '../../../contracts/store/job.ts'
 import type { Attempt } from '../../../contracts/store/operation.ts'
 import { failureOf, tell } from '../../../shared/listener.ts'
 import { Loop } from '../../../shared/loop.ts'
 import { integerOption, refuseBound, waitOptions } from '../../../shared/options.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
-import { bounded, lookAgainMs, pause } from '../../../shared/waiting.ts'
-import type { Wake } from '../../../shared/wake.ts'
+import { bounded, lookAgainMs } from '../../../shared/waiting.ts'
+import { Wake } from '../../../shared/wake.ts'
 import { LeaseKeeper } from '../../lease/lease.ts'
 import { reportNotStored } from '../../lease/trouble.ts'
-import { finisherOf, finishingKind } from '../../operation/caller.ts'
+import { finisherOf } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { markServed } from '../../standstill/follow-up.ts'
 import { Outage } from '../../standstill/worker-or-schedule-outage.ts'
@@ -26,13 +27,18 @@ import { reportOtherSteps } from '../finish/trouble.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
 import { type DefinedKind, jobOf, type KindHandler } from '../kind.ts'
 import { endOutdated } from '../outdated.ts'
-import { type Attempted, runClaimed } from '../owner/attempt.ts'
+import { type Attempted, type Claimed, runClaimed } from '../owner/attempt.ts'
 import { Stopping } from '../owner/stopping.ts'
 import type { LeaseSettings } from '../settings.ts'
 import { reportCrashes, reportLost } from '../trouble.ts'
+import { Ahead } from './ahead.ts'
+import { type ClaimRequest, Claims, type Taken } from './claims.ts'
 import { type WorkerReport, workerEvent } from './events.ts'
+import { lastClaimOf } from './last-claim.ts'
 import type { DrainOptions, WorkerSettings } from './options.ts'
 import { IdlePoll } from './poll.ts'
+import { Running } from './running.ts'
+import { definedName, Slots } from './slots.ts'
 import { Unclaimed } from './unclaimed.ts'
 
 export interface Worker {
@@ -56,6 +62,7 @@ export interface Worker {
 
 export interface WorkerHealth {
   readonly state: 'idle' | 'running' | 'stopping' | 'stopped'
+  /** Jobs that have started and whose end is not stored yet, up to `concurrency`. */
   readonly running: number
   /** Milliseconds since the last answer of the database; null: none yet. */
   readonly lastAnswerAgeMs: number | null
@@ -63,6 +70,8 @@ export interface WorkerHealth {
 
 /** How often a drain looks whether it is over, milliseconds. */
 const DRAIN_POLL_MS = 20
+/** How often a worker looks whether it may claim again while a job waits to run alone, milliseconds. */
+const PAUSE_POLL_MS = 20
 /** How long an aborted handler is waited for before its lease is given back all the same. */
 const ABORTED_MS = 1_000
 
@@ -70,7 +79,6 @@ export class JobWorker<Tx> implements Worker {
   readonly #engine: Engine<Tx>
   readonly #wakes: Set<Wake>
   readonly #kinds: ReadonlyMap<string, DefinedKind<Tx>>
-  readonly #claimable: readonly ClaimableKind[]
   readonly #settings: WorkerSettings
   readonly #keeper: LeaseKeeper
   /** For failures that `onEvent` gets too. */
@@ -79,11 +87,17 @@ export class JobWorker<Tx> implements Worker {
   readonly #unclaimed: Unclaimed
   readonly #onEventFailed: (error: unknown) => void
   readonly #loop: Loop = new Loop('worker')
-  readonly #running: Set<Promise<void>> = new Set()
+  readonly #ahead: Ahead
+  readonly #running: Running
+  readonly #claims: Claims
   #answeredMs: number | null = null
   /** Number of the last look for due jobs, and of the last one that found nothing. */
   #look = 0
   #quietLook = 0
+  /** The last look that began before the end of a job, and so may have missed what that job has made due. */
+  #endedLook = 0
+  /** Ends the sleep of a drain. */
+  readonly #quiet: Wake = new Wake()
 
   constructor(
     engine: Engine<Tx>,
@@ -96,14 +110,22 @@ export class JobWorker<Tx> implements Worker {
     this.#kinds = kinds
     this.#settings = settings
     this.#keeper = new LeaseKeeper(engine.store.jobs, engine.reporter)
-    this.#claimable = [...kinds.values()].flatMap(({ name, handlers, settings: { leaseMs, claimsMax } }) =>
-      [...handlers.keys()].flatMap((version) =>
-        [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax })),
-      ),
-    )
     this.#unheard = engine.reporter.unlessHeardBy(settings.onEvent)
+    const slots = new Slots([...kinds.values()], settings.concurrency)
+    this.#ahead = new Ahead(engine.store.jobs, settings.concurrency, this.#unheard, () => {
+      this.#endedLook = this.#look
+      this.#loop.wake.ring()
+    })
+    const parts = { slots, ahead: this.#ahead, lastClaim: lastClaimOf(engine) }
+    this.#running = new Running({
+      ...parts,
+      signal: this.#loop.signal,
+      run: (job, startedMs, onOutcome) => this.#run(job, startedMs, onOutcome),
+      changed: (what) => this.#changed(what),
+    })
+    this.#claims = new Claims({ ...parts, running: this.#running, store: engine.store.jobs })
     this.#outage = new Outage('Jobs', engine.reporter, this.#unheard)
-    this.#unclaimed = new Unclaimed(engine.store.jobs, this.#claimable, this.#unheard, (event) => this.#emit(event))
+    this.#unclaimed = new Unclaimed(engine.store.jobs, slots.claimable, this.#unheard, (event) => this.#emit(event))
     this.#onEventFailed = failureOf('onEvent of once.worker', engine.reporter)
   }
 
@@ -121,33 +143,41 @@ export class JobWorker<Tx> implements Worker {
     const untilMs = performance.now() + timeoutMs
     // A poll that began before this call may have missed a job that the caller has just started.
     const before = this.#look
-    while (!(this.#quietLook > before && this.#running.size === 0)) {
+    while (!this.#isDrained(before)) {
       signal?.throwIfAborted()
       if (performance.now() > untilMs) throw new Error(`The worker still had work after ${timeoutMs} ms (timeoutMs)`)
       this.#loop.wake.ring()
-      await Promise.race([...this.#running, pause(DRAIN_POLL_MS)])
+      await this.#quiet.sleep(DRAIN_POLL_MS)
     }
+  }
+
+  #isDrained(before: number): boolean {
+    const after = this.#loop.state === 'running' ? Math.max(before, this.#endedLook) : before
+    return this.#quietLook > after && this.#running.size === 0 && this.#ahead.held === 0
   }
 
   async stop(...given: readonly never[]): Promise<void> {
     refuseBound('worker.stop', given, 'set stopTimeoutMs of once.worker instead')
     await this.#loop.stop(async () => {
-      await bounded(this.#idle(), this.#settings.stopTimeoutMs)
+      const givenBack = this.#ahead.giveBack()
+      await bounded(this.#idle(givenBack), this.#settings.stopTimeoutMs)
       this.#keeper.stop(new Stopping())
-      await bounded(this.#idle(), ABORTED_MS + this.#settings.stopTimeoutMs)
+      await bounded(this.#idle(givenBack), ABORTED_MS + this.#settings.stopTimeoutMs)
+      this.#ahead.close()
       this.#wakes.delete(this.#loop.wake)
     })
   }
 
   /** Also without calls that were given up and may still be answered. */
-  async #idle(): Promise<void> {
-    await Promise.all(this.#running)
+  async #idle(givenBack: Promise<void>): Promise<void> {
+    await Promise.all([this.#running.ended(), givenBack])
     await this.#keeper.pending.none()
   }
 
   health(): WorkerHealth {
     const lastAnswerAgeMs = this.#answeredMs === null ? null : performance.now() - this.#answeredMs
-    return { state: this.#loop.state, running: this.#running.size, lastAnswerAgeMs }
+    const running = Math.min(this.#running.size, this.#settings.concurrency)
+    return { state: this.#loop.state, running, lastAnswerAgeMs }
   }
 
   async #work(): Promise<void> {
@@ -158,17 +188,16 @@ export class JobWorker<Tx> implements Worker {
     while (this.#loop.state === 'running') {
       // The claim that follows reports a store that cannot be asked.
       if (this.#unclaimed.isDue) await this.#outage.watched(this.#unclaimed.look()).catch(() => {})
-      const free = this.#settings.concurrency - this.#running.size
-      let sleepMs = this.#settings.pollMs
-      if (free > 0) {
+      const request = this.#claims.next()
+      let sleepMs = request === 'pause' ? PAUSE_POLL_MS : this.#settings.pollMs
+      if (typeof request === 'object') {
         try {
-          const { taken, nextDueInMs } = await this.#outage.watched(this.#take(free))
+          const { taken, looksAgain, nextDueInMs } = await this.#outage.watched(this.#take(request))
           this.#outage.answered()
           failures = 0
           if (taken > 0) idle.reset()
           sleepMs = idle.next()
-          // Every free slot was filled, so more jobs may be due.
-          if (taken === free) continue
+          if (looksAgain) continue
           if (nextDueInMs !== null) sleepMs = Math.min(sleepMs, idle.untilDue(nextDueInMs))
         } catch (error) {
           failures += 1
@@ -179,33 +208,33 @@ export class JobWorker<Tx> implements Worker {
       }
       if (await this.#loop.wake.sleep(sleepMs)) idle.reset()
     }
+    this.#claims.end()
   }
 
-  async #take(free: number): Promise<{ readonly taken: number; readonly nextDueInMs: number | null }> {
+  async #take(request: ClaimRequest): Promise<Taken> {
     this.#look += 1
     const look = this.#look
-    const startedMs = performance.now()
-    const { claimed, parked, nextDueInMs } = await this.#engine.store.jobs.claimDue(this.#claimable, free)
+    const taken = await this.#claims.take(request)
     this.#answeredMs = performance.now()
-    for (const { id, kind, claims } of parked) this.#emit({ event: 'parked', id, kind, claims })
-    for (const job of parked) reportCrashes(this.#unheard, job)
-    for (const job of claimed) {
-      const run = this.#run(job, startedMs).finally(() => {
-        this.#running.delete(run)
-        this.#loop.wake.ring()
-      })
-      this.#running.add(run)
-    }
-    if (claimed.length === 0 && parked.length === 0) this.#quietLook = look
-    return { taken: claimed.length, nextDueInMs }
+    for (const { id, kind, claims } of taken.parked) this.#emit({ event: 'parked', id, kind, claims })
+    for (const job of taken.parked) reportCrashes(this.#unheard, job)
+    if (taken.isQuiet) this.#quietLook = look
+    if (this.#isDrained(0)) this.#quiet.ring()
+    return taken
   }
 
-  async #run(job: DueJob, startedMs: number): Promise<void> {
+  #changed(what: 'left' | 'ended'): void {
+    if (what === 'ended') this.#endedLook = this.#look
+    // The end of a job may let the one behind it start.
+    if (this.#claims.isWaiting || (what === 'ended' && this.#ahead.waiting === 0)) this.#loop.wake.ring()
+  }
+
+  async #run(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<void> {
     const name = job.kind ?? ''
     const facts = { id: job.id, kind: name, fence: job.lease.fence }
     let ended: Attempted
     try {
-      ended = await this.#attempt(job, startedMs)
+      ended = await this.#attempt(job, startedMs, onOutcome)
     } catch (error) {
       // The store has not learned of this end: the lease runs out by itself.
       reportNotStored(this.#unheard, job.id, 'start', error)
@@ -217,8 +246,8 @@ export class JobWorker<Tx> implements Worker {
     else this.#emit({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
   }
 
-  async #attempt(job: DueJob, startedMs: number): Promise<Attempted> {
-    const kind = this.#kinds.get(finisherOf(job.kind) ?? job.kind ?? '')
+  async #attempt(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<Attempted> {
+    const kind = this.#kinds.get(definedName(job.kind))
     const handler = kind?.handlers.get(job.version)
     if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
     // Its payload is outdated: it must not be done after this one.
@@ -246,6 +275,7 @@ export class JobWorker<Tx> implements Worker {
         job,
         key: work.key,
         workerReporter: this.#unheard,
+        onOutcome,
       },
       work.run,
       { ...work.settings, leaseMs: job.leaseMs },

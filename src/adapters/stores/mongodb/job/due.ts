@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClaimableKind, DueJob, DueJobs, JobRecord } from '../../../../contracts/store/job.ts'
+import type { ClaimableKind, DueJob, DueJobs, DueOptions, JobRecord } from '../../../../contracts/store/job.ts'
 import type { OverdueKind } from '../../../../contracts/store/overdue.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
@@ -40,7 +40,7 @@ export class MongoDueJobs {
     this.#leases = leases
   }
 
-  async claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs> {
+  async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
     await this.#forgetUnlocked()
     const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }))
@@ -48,12 +48,13 @@ export class MongoDueJobs {
     const candidates = await this.#first(filter, { 'job.dueAt': 1 }, limit * CANDIDATES_EACH + 1)
     const due = candidates.filter(({ dueInMs }) => dueInMs <= 0).map(({ _id }) => _id)
     const taken: (DueJob | JobRecord)[] = []
+    const spared: string[] | undefined = options?.sparesLast === true ? [] : undefined
     let hasProbed = false
     try {
       for (let at = 0; at < due.length && taken.length < limit; ) {
         const ids = due.slice(at, at + limit - taken.length)
         at += ids.length
-        await this.#takeAll(ids, kinds, taken)
+        await this.#takeAll(ids, kinds, taken, spared)
         // One transaction may hold many jobs, and a probe is faster than a wait for each.
         if (!hasProbed && ids.every((id) => this.#locked.has(id))) {
           hasProbed = true
@@ -74,6 +75,7 @@ export class MongoDueJobs {
       claimed: taken.filter((job) => 'lease' in job),
       parked: taken.filter(({ state }) => state === 'parked'),
       nextDueInMs: waits.length === 0 ? null : Math.min(...waits),
+      ...(spared !== undefined && spared.length > 0 && { hasSpared: true }),
     }
   }
 
@@ -101,22 +103,35 @@ export class MongoDueJobs {
   }
 
   /** Adds to `taken` in the order of `ids`, also if one of the claims throws. */
-  async #takeAll(ids: readonly string[], kinds: readonly ClaimableKind[], taken: JobRecord[]): Promise<void> {
+  async #takeAll(
+    ids: readonly string[],
+    kinds: readonly ClaimableKind[],
+    taken: JobRecord[],
+    spared?: string[],
+  ): Promise<void> {
     const found = await this.#unfinished(ids.filter((id) => !this.#locked.has(id)))
     const earlier = await this.#unfinished(found.flatMap(({ job }) => job.behind ?? []))
     const free = found
       .filter(({ job }) => !earlier.some((one) => one._id === job.behind && isHeld(one)))
       .sort((one, other) => ids.indexOf(one._id) - ids.indexOf(other._id))
-    const ends = await Promise.allSettled(free.map((job) => this.#take(job, kinds)))
+    const ends = await Promise.allSettled(free.map((job) => this.#take(job, kinds, spared)))
     for (const end of ends) if (end.status === 'fulfilled' && end.value !== undefined) taken.push(end.value)
     for (const end of ends) if (end.status === 'rejected') throw end.reason
   }
 
-  async #take(found: ReadJob, kinds: readonly ClaimableKind[]): Promise<DueJob | JobRecord | undefined> {
+  async #take(
+    found: ReadJob,
+    kinds: readonly ClaimableKind[],
+    spared?: string[],
+  ): Promise<DueJob | JobRecord | undefined> {
     const job = jobRecordOf(found)
     const kind = kinds.find(({ kind, version }) => kind === job.kind && version === job.version)
     if (kind === undefined || job.dueInMs !== 0 || job.leaseLeftMs !== null || job.state === 'parked') return undefined
     const { leaseMs, claimsMax } = kind
+    if (spared !== undefined && job.claims > 0 && job.claims === claimsMax - 1) {
+      spared.push(job.id)
+      return undefined
+    }
     const lease = { id: job.id, token: randomUUID(), fence: job.fence + 1n }
     const answer = await this.#leases.take(found, lease.token, leaseMs, claimsMax)
     if (answer === 'locked' || answer === 'committing') this.#remember(job.id)

@@ -23,7 +23,7 @@ import { MongoSteps } from './steps.ts'
 import { unlessBusy } from './transactions.ts'
 import { MongoUnaccounted } from './unaccounted.ts'
 
-export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'ownOpen'>>
+export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'ownOpen' | 'settleAhead'>>
 
 export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
   const { database } = host
@@ -53,7 +53,7 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     renew: (renewals) => renew(database, renewals),
     complete: (lease, record) => leases.complete(lease, record),
     release: (lease, release) => leases.release(lease, release),
-    claimDue: (kinds, limit) => due.claimDue(kinds, limit),
+    claimDue: (kinds, limit, options) => due.claimDue(kinds, limit, options),
     overdue: () => due.overdue(),
 
     steps: (id, options) => steps.steps(id, options?.mayBeStale),

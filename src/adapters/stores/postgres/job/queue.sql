@@ -1,5 +1,6 @@
 -- Starting, replacing, parking and ending jobs. These statements can run on the caller's connection, so they are not prepared.
 -- With a transactionId they do nothing in any other transaction.
+-- With `waits` they answer `ahead`, and lock nothing, while only a worker knows whether the job has begun.
 
 -- name: job.transaction_id
 -- prepared: no
@@ -19,28 +20,28 @@ select nullif(:schema.job_keep_digests(:schema.enqueue(
 
 -- name: job.replace
 -- prepared: no
-select :schema.job_keep_digests(:schema.job_replace(
+select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else :schema.job_keep_digests(:schema.job_replace(
   :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode, :keyId::text,
   :fingerprint::bytea, :kind::text, :version::integer, :payload::text, :dueInMs::bigint
-), :id::uuid, :token::uuid, :memberDigests::bytea) as answer
+), :id::uuid, :token::uuid, :memberDigests::bytea) end as answer
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: job.latest
 -- prepared: no
 -- In the caller's transaction it waits for other transactions with the same key.
-select :schema.job_keep_digests(:schema.job_want_latest(
+select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else :schema.job_keep_digests(:schema.job_want_latest(
   :id::uuid, :keyLock::bigint, :transactionId::xid8 is not null, :spareId::uuid, :token::uuid,
   :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea, :scope::text, :kind::text,
   :version::integer, :payload::text, :dueInMs::bigint
-), :id::uuid, :token::uuid, :memberDigests::bytea) as answer
+), :id::uuid, :token::uuid, :memberDigests::bytea) end as answer
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: job.end
 -- prepared: no
-select :schema.job_end(
+select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else :schema.job_end(
   :id::uuid, :token::uuid, :state:: :schema.operation_state, :outcomeVersion::integer, :outcome::text,
   :retentionMs::bigint, :by::text
-) as answer
+) end as answer
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: job.park

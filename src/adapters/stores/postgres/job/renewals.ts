@@ -18,7 +18,7 @@ import { Connections } from '../connection/connections.ts'
 import { SLOW_SERVER } from '../connection/diagnosis.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
-import { serverAt } from '../connection/place.ts'
+import { isEmbedded, serverAt } from '../connection/place.ts'
 import { repeated } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
@@ -81,6 +81,16 @@ export class JobRenewals {
     return await this.#bound.during(answerMs, () => this.#renew(leases))
   }
 
+  /** The connections of an embedded database share one session. */
+  get hasOwnConnection(): boolean {
+    return this.#pinned && !isEmbedded(this.#settings)
+  }
+
+  /** Sends another statement that must not wait for the pool. It must not wait for a lock, and may be sent twice. */
+  ask(statement: PgStatement, doing: string): Promise<PgResult> {
+    return this.#bound.during(this.#settings.answerTimeoutMs, () => this.#answer(statement, doing))
+  }
+
   async #renew(leases: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
     this.#keptMs = Math.min(
       IDLE_MS,
@@ -104,10 +114,14 @@ export class JobRenewals {
 
   async #positions(sql: Statements['renew'], leases: readonly Renewal[]): Promise<ReadonlySet<number>> {
     const statement = sql(columnsOf(leases.map(({ lease, leaseMs }) => ({ ...leaseValues(lease), leaseMs }))))
+    return positionsOf(await this.#answer(statement, DOING))
+  }
+
+  async #answer(statement: PgStatement, doing: string): Promise<PgResult> {
     try {
-      return positionsOf(await this.#queued(() => repeated(this.#settings, statement, 1, (sent) => this.#send(sent))))
+      return await this.#queued(() => repeated(this.#settings, statement, 1, (sent) => this.#send(sent)))
     } catch (error) {
-      throw toOnceError(error, DOING, this.#settings)
+      throw toOnceError(error, doing, this.#settings)
     }
   }
 

@@ -11,6 +11,7 @@ import type {
   ClaimAnswer,
   ClaimableKind,
   DueJobs,
+  DueOptions,
   EffectAnswer,
   EffectChange,
   FencedAnswer,
@@ -22,12 +23,14 @@ import type {
   OpenStep,
   Release,
   RenewAnswer,
+  Settlement,
   StepOpenOptions,
   StepRecord,
   StepTransaction,
   TakeOver,
   TakeOverAnswer,
 } from '../../../../contracts/store/job.ts'
+import { whenSettled } from '../../../../contracts/store/job-ahead.ts'
 import {
   type EndAnswer,
   type LatestAnswer,
@@ -47,6 +50,7 @@ import type { PostgresMoves } from '../move/store.ts'
 import { LookupGroup } from '../operation/lookup.ts'
 import { PostgresTransaction } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
+import { JobClaims } from './claims.ts'
 import * as effects from './effects.sql.ts'
 import { FrozenSteps } from './frozen-steps.ts'
 import { Group } from './group.ts'
@@ -56,7 +60,7 @@ import * as leases from './leases.sql.ts'
 import { PostgresJobOperator } from './operator.ts'
 import * as queue from './queue.sql.ts'
 import { JobRenewals } from './renewals.ts'
-import { flagsOf, fromPrimary, positionsOf, toDueJob, toJob, toStep } from './rows.ts'
+import { flagsOf, fromPrimary, positionsOf, toJob, toStep } from './rows.ts'
 import { STEP_ISOLATION, stepGuard } from './step.ts'
 import * as steps from './steps.sql.ts'
 import {
@@ -73,7 +77,9 @@ import {
 
 type NowOrLater<A> = A | Promise<A>
 /** A statement of ./queue.sql. */
-type QueueStatement<V> = (values: NoInfer<V> & { readonly transactionId: string | null }) => PgStatement
+type QueueStatement<V> = (
+  values: NoInfer<V> & { readonly transactionId: string | null; readonly waits: boolean },
+) => PgStatement
 type StepAnswer = FencedAnswer | 'exists'
 
 /** Letters of the statements over several rows. */
@@ -85,6 +91,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   readonly #sql: effects.Statements & leases.Statements & queue.Statements & steps.Statements
   readonly #runner: StatementRunner<C>
   readonly #renewals: JobRenewals
+  readonly #claims: JobClaims<C>
   readonly #frozen: FrozenSteps
   readonly #locks: SchemaLocks
   readonly #moves: PostgresMoves | undefined
@@ -115,6 +122,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     }
     this.#runner = runner
     this.#renewals = new JobRenewals(pool, poolMax, settings, this.#sql)
+    this.#claims = new JobClaims(runner, this.#renewals, schema)
     this.#frozen = new FrozenSteps(pool, settings, this.#sql)
     this.#locks = new SchemaLocks(schema)
     this.#finds = new LookupGroup((ids) => this.#find(ids))
@@ -191,26 +199,14 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return { kind: 'claimed', fence: BigInt(String(row['fence'])), claims: Number(row['claims']) }
   }
 
-  async claimDue(kinds: readonly ClaimableKind[], limit: number): Promise<DueJobs> {
+  async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
     await this.#moves?.requireEnvironment()
-    const statement = this.#sql.claimDue({
-      kind: kinds.map(({ kind }) => kind),
-      version: kinds.map(({ version }) => version),
-      leaseMs: kinds.map(({ leaseMs }) => leaseMs),
-      claimsMax: kinds.map(({ claimsMax }) => claimsMax),
-      limit,
-    })
-    const { rows } = await this.#runner.ask(statement, 'claiming jobs that are due')
-    const taken = rows.filter((row) => row['id'] !== null)
-    const claimed = taken.filter((row) => row['state'] === 'processing').map(toDueJob)
-    const parked = taken.filter((row) => row['state'] === 'parked').map(toJob)
-    const next = rows[0]?.['next_due_in_ms']
-    const waits = [
-      ...claimed.flatMap(({ dueInMs }) => dueInMs ?? []),
-      ...(typeof next === 'number' ? [Math.max(0, next)] : []),
-    ]
-    return { claimed, parked, nextDueInMs: waits.length === 0 ? null : Math.min(...waits) }
+    return await this.#claims.claimDue(kinds, limit, options)
+  }
+
+  settleAhead(settlements: readonly Settlement[]): Promise<readonly ('settled' | 'locked')[]> {
+    return this.#claims.settleAhead(settlements)
   }
 
   renew(renewals: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {
@@ -269,9 +265,11 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return jobValues(job, this.#locks.keyOf(jobsIn(tx)?.lockedFor(job.id) ?? job.id), 0, delayMs)
   }
 
-  async #ask<V, Answer>(sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
-    const { rows } = await this.#runner.ask(sql({ ...values, transactionId: null }), doing)
-    return rows[0]?.['answer'] as Answer
+  #ask<V, Answer>(sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
+    return whenSettled(async (waits) => {
+      const { rows } = await this.#runner.ask(sql({ ...values, transactionId: null, waits }), doing)
+      return rows[0]?.['answer'] as Answer
+    })
   }
 
   async #askIn<V, Answer>(tx: C, sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
@@ -283,7 +281,9 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       const known: { transactionId?: string | undefined } = jobsIn(tx) ?? {}
       known.transactionId ??= String((await tx.query(owned(this.#sql.transactionId()))).rows[0]?.['xid'])
       const { transactionId } = known
-      answer = (await tx.query(owned(sql({ ...values, transactionId })))).rows[0]?.['answer']
+      answer = await whenSettled(
+        async (waits) => (await tx.query(owned(sql({ ...values, transactionId, waits })))).rows[0]?.['answer'],
+      )
     } catch (error) {
       throw inYourTransaction(error, doing, this.#settings)
     }

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
+import * as claims from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as effects from '../../../../../src/adapters/stores/postgres/job/effects.sql.ts'
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
@@ -30,6 +31,7 @@ const FINISHED = 60_000
 const UNFINISHED = 5_000
 const schema = '"effectively_once"'
 const sql = {
+  ...claims.statements(schema),
   ...effects.statements(schema),
   ...inserts.statements(schema),
   ...leases.statements(schema),
@@ -71,13 +73,14 @@ afterAll(() => database.close())
 
 const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
 const job = newJob({ kind: 'k1', payload: '{}' })
-const insert = { ...jobValues(job, '1', 1_000, 0), transactionId: null }
+const insert = { ...jobValues(job, '1', 1_000, 0), transactionId: null, waits: true }
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const act = { actor: 'a', reason: 'r' }
 const verdict = { verdict: 'store', proof: 'done', operation: 'free', seen: '', listedKey: 'k', listedApplied: false }
-const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2 })))
-const claimOf7 = sql.claimDue({ ...kinds, kind: ['k1', 'k2', 'k3'], limit: 7 })
+const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2, mayAhead: true })))
+const claim = { ...kinds, kind: ['k1', 'k2', 'k3'], limit: 7, ahead: 0, aheadBytesMax: 100, sparesLast: false }
+const claimOf7 = sql.claimDue(claim)
 const hundred = <T extends object>(one: T) => columnsOf(Array.from({ length: 100 }, () => one))
 
 const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
@@ -88,7 +91,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['writeStep', sql.writeStep(step)],
   ['held', sql.held(columnsOf([outcome]))],
   ['takeOver', sql.takeOver({ id: lease.id, former: lease.token, token: randomUUID(), leaseMs: 1_000, claimsMax: 3 })],
-  ['claimDue', claimOf7],
+  ['settleAhead', sql.settleAhead(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
   ['handOver', sql.handOver({ ...lease, kind: 'k', payload: '1', actor: 'a', reason: 'r' })],
   ['release', sql.release({ ...step, state: 'processing', dueInMs: 1, failures: 1, reason: 'r', event: 'failed' })],
   ['effectAttempt', sql.effectAttempt({ ...step, attempt: 2, keyAgeMaxMs: 1 })],
@@ -126,6 +129,7 @@ test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name,
 
 /** Statements that are one call of a function of ours; its scans are counted. */
 const CALLS: readonly (readonly [string, () => PgStatement])[] = [
+  ['claimDue', () => claimOf7],
   ['discardPlans', () => sql.discardPlans()],
   ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7 })],
   ['seal', () => sql.seal({ ...step, transactionId: null })],
@@ -133,7 +137,7 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['enqueueIn', () => sql.enqueueIn(insert)],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
-  ['end', () => sql.end({ ...outcome, by: 'b', transactionId: null })],
+  ['end', () => sql.end({ ...outcome, by: 'b', transactionId: null, waits: true })],
   ['complete of 100', () => sql.complete(hundred(outcome))],
   ['writeSteps of 100', () => sql.writeSteps(hundred(step))],
   ['renew of 100', () => sql.renew(hundred({ ...step, leaseMs: 1_000 }))],
@@ -200,17 +204,13 @@ test.each([
     for (const setting of settings) await client.query(setting)
     const before = await changes(client)
     const { rows } = await client.query(claimOf7)
-    expect(new Set(rows.map((row) => row.id)).size).toBe(7)
+    expect(new Set(rows.flatMap((row) => row.id ?? [])).size).toBe(7)
     expect((await changes(client)) - before).toBe(7)
     const { rows: claimed } = await client.query(
       `select count(*)::int as n from effectively_once.operation where lease_until > clock_timestamp() and state = 'processing'`,
     )
     expect(claimed[0].n).toBe(7)
     await client.query('rollback')
-    const plan = await planOf(claimOf7, settings)
-    // One node locks, below the part that is computed once.
-    expect(plan.match(/LockRows/g)).toHaveLength(1)
-    expect(plan).toMatch(/CTE due\n.*\n?.*LockRows/)
   } finally {
     client.release(true)
   }
@@ -220,16 +220,75 @@ test('a claim does not walk over due jobs of other kinds', async () => {
   const client = await database.admin.connect()
   try {
     await client.query('begin')
-    const { text, values } = sql.claimDue({ ...kinds, kind: ['no', 'such', 'kind'], limit: 5 })
-    const { rows } = await client.query<{ 'QUERY PLAN': unknown }>(`explain (analyze, format json) ${text}`, values)
-    const plan = JSON.stringify(rows[0]?.['QUERY PLAN'])
-    expect(plan).toContain('operation_due')
-    expect(plan).not.toMatch(/"Rows Removed by Filter": ?[1-9]/)
+    expect(await rowsRead(client, sql.claimDue({ ...claim, kind: ['no', 'such', 'kind'] }))).toBe(0)
     await client.query('rollback')
   } finally {
     client.release(true)
   }
 })
+
+test.each(['while it was empty', 'when it was full'])(
+  'a claim is planned once and reads no delayed jobs, if the table was analyzed %s',
+  async (when) => {
+    const fresh = await openJobs()
+    const client = await fresh.admin.connect()
+    const add = (count: number, dueIn: string) =>
+      client.query(
+        `insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at,
+           fence, due_at, claims, failures, kind, kind_version, payload)
+         select gen_random_uuid(), gen_random_uuid(), 'processing', 'canonical', '\\x00', '[]', 0, 'infinity', 0, now() + $2::interval,
+           0, 0, 'k1', 1, '1' from generate_series(1, $1)`,
+        [count, dueIn],
+      )
+    try {
+      const statement = sql.claimDue({ ...claim, ahead: 3 })
+      await client.query('alter table effectively_once.operation set (autovacuum_enabled = false); analyze')
+      for (let times = 0; times < 8; times++)
+        await add(times < 7 ? 0 : 10, '-1 hour').then(() => client.query(statement))
+      await add(20_000, '1 day')
+      if (when === 'when it was full') await client.query('analyze')
+      for (const due of [0, 1, 5_000]) {
+        await add(due, '-1 hour')
+        await client.query('begin')
+        expect(await rowsRead(client, statement), `${due} due`).toBeLessThan(200)
+        await client.query('commit')
+      }
+      // With this setting the server sends a notice for each plan that it makes.
+      let plans = 0
+      client.on('notice', ({ message }) => {
+        if (message === 'plan:') plans += 1
+      })
+      await client.query('set debug_print_plan = on; set client_min_messages = log')
+      const plansFor = async (sent: PgStatement) => {
+        plans = 0
+        await client.query(sent)
+        return plans
+      }
+      expect(await plansFor(sql.transactionId())).toBe(1)
+      // Much DDL in other databases makes the server discard its plans, so one claim without a new plan is enough.
+      const counts: number[] = []
+      while (counts.length < 20 && !counts.includes(0)) counts.push(await plansFor(statement))
+      expect(counts).toContain(0)
+    } finally {
+      client.release(true)
+      await fresh.close()
+    }
+  },
+)
+
+/** Rows and index entries of operations that the statement reads, inside a transaction. */
+async function rowsRead(client: pg.PoolClient, statement: PgStatement): Promise<number> {
+  const read = async () => {
+    const { rows } = await client.query(
+      `select sum(pg_stat_get_xact_tuples_returned(oid))::int as n from pg_class
+       where relnamespace = 'effectively_once'::regnamespace and relname like 'operation%'`,
+    )
+    return Number(rows[0].n)
+  }
+  const before = await read()
+  await client.query(statement)
+  return (await read()) - before
+}
 
 async function planOf(statement: PgStatement, settings: readonly string[]): Promise<string> {
   const client = await database.admin.connect()

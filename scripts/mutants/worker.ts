@@ -1,0 +1,52 @@
+/** Mutants of a worker's claims: counting, claiming ahead, last claims and the concurrency of a kind. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const SUITE = 'test/tools/conformance/job.test.ts'
+const on = (name: string): string => `postgres, pipelined pool ${name}`
+
+export const workerMutants: readonly Mutant[] = [
+  ...inFile('sql/postgres/0025_job_claim.sql', {
+    'worker-keeps-the-fence': [
+      'job.fence + 1',
+      'job.fence',
+      SUITE,
+      on('I12: a worker takes over the job of a silent owner, once its lease is over and not before'),
+    ],
+    'worker-claims-not-counted': [
+      'job.claims + (not v_is_ahead)::integer',
+      'job.claims',
+      SUITE,
+      on('I15: a worker parks and returns a job that has killed its owners, and claims the others'),
+    ],
+    'begun-job-claimed-ahead': [
+      'v_candidate.may_ahead and job.fence = 0',
+      'v_candidate.may_ahead',
+      SUITE,
+      on('a claim ahead keeps the order, and stops at a job that is large, was begun, or whose kind does not allow it'),
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/job/claims.ts', {
+    'begun-job-given-back': [
+      'hasBegun ? null : job.wasDueAtMs',
+      'job.wasDueAtMs',
+      SUITE,
+      on('SC52: a job that is claimed ahead and has begun is not replaced'),
+    ],
+  }),
+  ...inFile('src/domain/job/worker/claims.ts', {
+    'last-claim-beside-others': [
+      'sparesLast: !isLastTurn',
+      'sparesLast: false',
+      'test/domain/job/poison.heavy.test.ts',
+      'I15: the jobs that ran beside a poison job are not parked',
+    ],
+  }),
+  ...inFile('src/domain/job/worker/slots.ts', {
+    'concurrency-of-a-kind-ignored': [
+      'Math.min(this.free, room)',
+      'this.free',
+      'test/domain/job/slots.test.ts',
+      'a full kind runs no more than its concurrency',
+    ],
+  }),
+]

@@ -1,0 +1,47 @@
+-- The claims of workers. ./leases.sql explains the order of locks.
+
+-- name: job.claim_due
+-- Returns the claimed and the parked jobs, and a last row without an id, which has `next_due_in_ms` and `has_spared`.
+select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode, job.fingerprint_key, job.fingerprint,
+  job.kind, job.kind_version, job.payload,
+  extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000 as lease_left_ms,
+  extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000 as due_in_ms,
+  job.claims, job.failures, job.reason, job.behind,
+  extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
+  r_lease_ms as lease_ms, extract(epoch from r_was_due_at) * 1000 as was_due_at_ms,
+  extract(epoch from r_next_due_at - pg_catalog.clock_timestamp()) * 1000 as next_due_in_ms, r_has_spared as has_spared
+from :schema.job_claim(
+  :kind::text[], :version::integer[], :leaseMs::bigint[], :claimsMax::integer[], :mayAhead::boolean[],
+  :limit::integer, :ahead::integer, :aheadBytesMax::integer, :sparesLast::boolean
+) taken
+cross join lateral (select (taken.r_job).*) job;
+
+-- name: job.settle_ahead
+-- prepared: no
+-- columns: done
+-- A job with `wasDueAtMs` becomes what it was before its claim. The claim of any other is counted.
+-- Returns the positions, from 1, of the jobs that are locked and still unsettled.
+with unsettled as materialized (
+  select given.*
+  from unnest(:id::uuid[], :token::uuid[], :wasDueAtMs::float8[]) with ordinality as given (id, token, was_due_at_ms, place)
+  where (select job.token = given.token and job.claims = 0 and job.lease_until is not null
+    from :schema.operation job where job.id = given.id)
+), free as materialized (
+  select unsettled.*
+  from unsettled
+  cross join lateral (
+    select from :schema.operation job
+    where job.id = unsettled.id and job.token = unsettled.token and job.fence = 1 and job.claims = 0 and job.lease_until is not null
+    for no key update skip locked
+  ) locked
+), settled as (
+  update :schema.operation job
+  set claims = (was_due_at_ms is null)::integer, fence = (was_due_at_ms is null)::integer,
+    lease_until = case when was_due_at_ms is null then job.lease_until end,
+    due_at = coalesce(pg_catalog.to_timestamp(was_due_at_ms / 1000), job.due_at)
+  from free
+  where job.id = free.id and job.id = any(:id::uuid[])
+)
+select pg_catalog.string_agg(place::text, ',') as done
+from unsettled
+where place not in (select place from free);

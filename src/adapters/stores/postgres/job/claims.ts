@@ -1,0 +1,64 @@
+/**
+ * Claims: the polls of workers, and the jobs that they claim ahead of need.
+ *
+ * @module
+ */
+
+import type { ClaimableKind, DueJobs, DueOptions, Settlement } from '../../../../contracts/store/job.ts'
+import { AHEAD_BYTES_MAX } from '../../../../contracts/store/job-ahead.ts'
+import type { PgClient } from '../connection/handle.ts'
+import type { StatementRunner } from '../connection/run.ts'
+import { type Statements, statements } from './claims.sql.ts'
+import type { JobRenewals } from './renewals.ts'
+import { positionsOf, toDueJob, toJob } from './rows.ts'
+
+export class JobClaims<C extends PgClient> {
+  readonly #runner: StatementRunner<C>
+  readonly #renewals: JobRenewals
+  readonly #sql: Statements
+
+  constructor(runner: StatementRunner<C>, renewals: JobRenewals, schema: string) {
+    this.#runner = runner
+    this.#renewals = renewals
+    this.#sql = statements(schema)
+  }
+
+  async claimDue(kinds: readonly ClaimableKind[], limit: number, options: DueOptions = {}): Promise<DueJobs> {
+    const statement = this.#sql.claimDue({
+      kind: kinds.map(({ kind }) => kind),
+      version: kinds.map(({ version }) => version),
+      leaseMs: kinds.map(({ leaseMs }) => leaseMs),
+      claimsMax: kinds.map(({ claimsMax }) => claimsMax),
+      mayAhead: kinds.map(({ mayAhead }) => mayAhead === true),
+      limit,
+      // Without a connection of its own, a worker whose handlers hold all others could not give the jobs back.
+      ahead: this.#renewals.hasOwnConnection ? (options.ahead ?? 0) : 0,
+      aheadBytesMax: AHEAD_BYTES_MAX,
+      sparesLast: options.sparesLast === true,
+    })
+    const { rows } = await this.#runner.ask(statement, 'claiming jobs that are due')
+    const last = rows.find((row) => row['id'] === null)
+    const leased = rows.filter((row) => row['state'] === 'processing')
+    const ahead = leased
+      .filter((row) => row['was_due_at_ms'] !== null)
+      .map((row) => Object.assign(toDueJob(row), { claims: 1, wasDueAtMs: Number(row['was_due_at_ms']) }))
+    const next = last?.['next_due_in_ms']
+    return {
+      claimed: leased.filter((row) => row['was_due_at_ms'] === null).map(toDueJob),
+      parked: rows.filter((row) => row['state'] === 'parked').map(toJob),
+      nextDueInMs: typeof next === 'number' ? Math.max(0, next) : null,
+      ...(ahead.length > 0 && { ahead }),
+      ...(last?.['has_spared'] === true && { hasSpared: true }),
+    }
+  }
+
+  async settleAhead(settlements: readonly Settlement[]): Promise<readonly ('settled' | 'locked')[]> {
+    const statement = this.#sql.settleAhead({
+      id: settlements.map(({ job }) => job.id),
+      token: settlements.map(({ job }) => job.token),
+      wasDueAtMs: settlements.map(({ job, hasBegun }) => (hasBegun ? null : job.wasDueAtMs)),
+    })
+    const locked = positionsOf(await this.#renewals.ask(statement, 'settling jobs that were claimed ahead'))
+    return settlements.map((_, index) => (locked.has(index + 1) ? 'locked' : 'settled'))
+  }
+}

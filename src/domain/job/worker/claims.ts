@@ -1,0 +1,129 @@
+/**
+ * Claims: what a worker asks the store for next, and where the claimed jobs go.
+ *
+ * A claim names only kinds that have room, and asks for no more jobs than the fullest of them can take. If it gets them
+ * all, the next claim leaves that kind out and fills the other slots. So any store keeps the `concurrency` of a kind.
+ *
+ * @module
+ */
+
+import type { DueJob, DueJobs, JobStore } from '../../../contracts/store/job.ts'
+import type { Ahead } from './ahead.ts'
+import type { LastClaim } from './last-claim.ts'
+import type { Running } from './running.ts'
+import type { Slots, Wanted } from './slots.ts'
+
+export interface ClaimRequest extends Wanted {
+  readonly ahead: number
+  /** It may take a job on its last claim. */
+  readonly isLastTurn: boolean
+}
+
+export interface Taken extends Pick<DueJobs, 'parked' | 'nextDueInMs'> {
+  readonly taken: number
+  /** More jobs may be due that the worker can take now. */
+  readonly looksAgain: boolean
+  /** No job of any kind was due. */
+  readonly isQuiet: boolean
+}
+
+interface Parts {
+  readonly store: Pick<JobStore<unknown>, 'claimDue'>
+  readonly slots: Slots
+  readonly ahead: Ahead
+  readonly running: Running
+  readonly lastClaim: LastClaim
+}
+
+export class Claims {
+  readonly #parts: Parts
+  /** The next claim leaves out the kinds that have no more room than this. */
+  #above = 0
+  /** The last claim got all that it wanted ahead. Otherwise the next job needs a free slot, or there is none. */
+  #hasMore = false
+  #lacksSlot = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Whether a job that leaves its slot is a reason to claim. */
+  get isWaiting(): boolean {
+    const { ahead, slots } = this.#parts
+    if (ahead.waiting > 0) return this.#hasMore && ahead.wanted > 0
+    return this.#lacksSlot && slots.free > 0
+  }
+
+  /** `pause`: a job is to run alone. `full`: the end of a job changes the answer. */
+  next(): ClaimRequest | 'pause' | 'full' {
+    const { slots, ahead, lastClaim } = this.#parts
+    const turn = lastClaim.turnOf(this)
+    if (turn === 'pause') return turn
+    const isLastTurn = turn === 'last'
+    const narrow = slots.wanted(isLastTurn ? 0 : this.#above)
+    const wanted = narrow.limit > 0 ? narrow : slots.wanted(0)
+    this.#above = 0
+    this.#lacksSlot = true
+    if (ahead.waiting > 0) {
+      const refills = !isLastTurn && this.isWaiting
+      return refills ? { ...slots.wanted(0), limit: 0, isNarrowed: false, ahead: ahead.wanted, isLastTurn } : 'full'
+    }
+    if (wanted.limit === 0) return 'full'
+    if (isLastTurn) return { ...wanted, limit: 1, isNarrowed: false, ahead: 0, isLastTurn }
+    // Jobs that are claimed ahead take every free slot, so a kind that is left out would never get one.
+    const isWhole = wanted.kinds.length === slots.wanted(0).kinds.length
+    return { ...wanted, ahead: isWhole ? ahead.wanted : 0, isLastTurn }
+  }
+
+  /** @throws The errors of the store. */
+  async take(request: ClaimRequest): Promise<Taken> {
+    const { slots, ahead, running, lastClaim } = this.#parts
+    const { kinds, limit, isLastTurn } = request
+    const startedMs = performance.now()
+    const { claimed, parked, nextDueInMs, ahead: early = [], hasSpared = false } = await this.#ask(request)
+    for (const job of claimed) {
+      const isLast = this.#isLast(job)
+      const ended = running.start(job, startedMs, isLast)
+      if (isLast && isLastTurn) lastClaim.runs(ended)
+    }
+    if (isLastTurn) lastClaim.withdraw(this)
+    if (hasSpared) lastClaim.ask(this)
+    if (early.length > 0) ahead.add(early, startedMs)
+    running.startWaiting()
+    const taken = claimed.length + early.length
+    const isFull = claimed.length === limit
+    const isWhole = kinds.length === slots.claimable.length
+    this.#hasMore = request.ahead > 0 && early.length === request.ahead
+    this.#above = isFull && request.isNarrowed ? limit : 0
+    this.#lacksSlot = isFull || !isWhole
+    return {
+      taken,
+      parked,
+      nextDueInMs,
+      looksAgain:
+        isFull || (hasSpared && lastClaim.turnOf(this) !== 'usual') || kinds.length < slots.wanted(0).kinds.length,
+      isQuiet: isWhole && limit > 0 && taken + parked.length === 0 && !hasSpared,
+    }
+  }
+
+  end(): void {
+    this.#parts.lastClaim.withdraw(this)
+  }
+
+  async #ask({ kinds, limit, ahead, isLastTurn }: ClaimRequest): Promise<DueJobs> {
+    const { store, lastClaim } = this.#parts
+    lastClaim.busy += 1
+    try {
+      return await store.claimDue(kinds, limit, { ahead, sparesLast: !isLastTurn })
+    } catch (error) {
+      lastClaim.withdraw(this)
+      throw error
+    } finally {
+      lastClaim.busy -= 1
+    }
+  }
+
+  #isLast({ kind, claims }: DueJob): boolean {
+    return this.#parts.slots.claimable.some((one) => one.kind === kind && claims >= one.claimsMax)
+  }
+}

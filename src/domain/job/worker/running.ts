@@ -1,0 +1,101 @@
+/**
+ * Running: the jobs of a worker, from their start until their end is stored. A job leaves its slot when only its outcome is
+ * left to store.
+ *
+ * @module
+ */
+
+import type { DueJob } from '../../../contracts/store/job.ts'
+import { keptContext } from '../../../shared/detached.ts'
+import { pause } from '../../../shared/waiting.ts'
+import type { Claimed } from '../owner/attempt.ts'
+import type { Ahead } from './ahead.ts'
+import type { LastClaim } from './last-claim.ts'
+import type { Slots } from './slots.ts'
+
+/** Most jobs that store their outcome without a slot, and the most characters in the payload and outcome of each. */
+const STORING_MAX = 200
+const STORING_CHARS_MAX = 32_768
+/** While jobs wait for slots, outcomes gather for this long and share a commit, milliseconds. */
+const GATHER_MS = 10
+
+export interface RunningParts {
+  readonly slots: Slots
+  readonly ahead: Ahead
+  readonly lastClaim: LastClaim
+  /** Aborted when no waiting job may start any more. */
+  readonly signal: AbortSignal
+  /** Never rejects. */
+  run(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<void>
+  /** A job has left its slot, or has ended. */
+  changed(what: 'left' | 'ended'): void
+}
+
+export class Running {
+  readonly #parts: RunningParts
+  readonly #jobs: Set<Promise<void>> = new Set()
+  /** One job starts the next, which must not inherit its async context. */
+  readonly #inWorker: ReturnType<typeof keptContext> = keptContext()
+  #gathering: Promise<void> | undefined
+
+  constructor(parts: RunningParts) {
+    this.#parts = parts
+  }
+
+  get size(): number {
+    return this.#jobs.size
+  }
+
+  async ended(): Promise<void> {
+    await Promise.all(this.#jobs)
+  }
+
+  /** Fills the free slots with jobs that were claimed ahead. */
+  startWaiting(): void {
+    const { slots, ahead, signal } = this.#parts
+    while (slots.free > 0 && !signal.aborted) {
+      const next = ahead.next()
+      if (next === undefined) return
+      void this.start(next.job, next.startedMs, false)
+    }
+  }
+
+  /** @param isLast - One more crash parks the job, so no other job takes its slot before its outcome is stored. */
+  start(job: DueJob, startedMs: number, isLast: boolean): Promise<void> {
+    const { slots, ahead, lastClaim } = this.#parts
+    const sinceMs = performance.now()
+    let hasSlot = true
+    const leave = () => {
+      if (!hasSlot) return
+      hasSlot = false
+      slots.leave(job.kind)
+      ahead.measured(performance.now() - sinceMs)
+      this.startWaiting()
+    }
+    const onOutcome = (chars: number) => {
+      const isLarge = chars + (job.payload?.length ?? 0) > STORING_CHARS_MAX
+      if (isLast || isLarge || this.#jobs.size - slots.used >= STORING_MAX) return undefined
+      leave()
+      this.#parts.changed('left')
+      return ahead.waiting > 0 ? this.#gathered() : undefined
+    }
+    slots.take(job.kind)
+    lastClaim.busy += 1
+    const run = this.#inWorker(() => this.#parts.run(job, startedMs, onOutcome)).finally(() => {
+      this.#jobs.delete(run)
+      lastClaim.busy -= 1
+      ahead.ended(job)
+      leave()
+      this.#parts.changed('ended')
+    })
+    this.#jobs.add(run)
+    return run
+  }
+
+  #gathered(): Promise<void> {
+    this.#gathering ??= pause(GATHER_MS).then(() => {
+      this.#gathering = undefined
+    })
+    return this.#gathering
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Slots: how many handlers run in a worker, in total and of each kind, and what the next claim may ask for.
+ *
+ * @module
+ */
+
+import type { ClaimableKind } from '../../../contracts/store/job.ts'
+import { finisherOf, finishingKind } from '../../operation/caller.ts'
+import type { DefinedKind } from '../kind.ts'
+
+/** The arguments of one claim. */
+export interface Wanted {
+  readonly kinds: readonly ClaimableKind[]
+  readonly limit: number
+  /** The room of one kind has made `limit` smaller than the number of free slots. */
+  readonly isNarrowed: boolean
+}
+
+export class Slots {
+  readonly claimable: readonly ClaimableKind[]
+  readonly #max: number
+  /** Free slots of each kind that has its own `concurrency`. */
+  readonly #rooms: Map<string, number> = new Map()
+  #used = 0
+
+  constructor(kinds: readonly DefinedKind<never>[], max: number) {
+    this.#max = max
+    this.claimable = kinds.flatMap(({ name, handlers, concurrency = max, settings: { leaseMs, claimsMax } }) => {
+      if (concurrency < max) this.#rooms.set(name, concurrency)
+      // With `claimsMax: 1` a crash must park the job, so its claim has to count from the start.
+      const mayAhead = concurrency >= max && claimsMax > 1
+      return [...handlers.keys()].flatMap((version) =>
+        [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax, mayAhead })),
+      )
+    })
+  }
+
+  get used(): number {
+    return this.#used
+  }
+
+  get free(): number {
+    return this.#max - this.#used
+  }
+
+  /** The kinds that have room for more than `above` jobs. Any one of them may get all jobs of the claim. */
+  wanted(above: number): Wanted {
+    const kinds = this.claimable.filter(({ kind }) => this.#roomOf(kind) > above)
+    const room = Math.min(...kinds.map(({ kind }) => this.#roomOf(kind)))
+    return { kinds, limit: kinds.length === 0 ? 0 : Math.min(this.free, room), isNarrowed: room < this.free }
+  }
+
+  take(kind: string | null): void {
+    this.#change(kind, 1)
+  }
+
+  leave(kind: string | null): void {
+    this.#change(kind, -1)
+  }
+
+  #roomOf(kind: string): number {
+    return this.#rooms.get(definedName(kind)) ?? Number.POSITIVE_INFINITY
+  }
+
+  #change(kind: string | null, by: number): void {
+    this.#used += by
+    const name = definedName(kind)
+    const room = this.#rooms.get(name)
+    if (room !== undefined) this.#rooms.set(name, room - by)
+  }
+}
+
+/** The name in `once.define` of a stored kind. */
+export function definedName(kind: string | null): string {
+  return finisherOf(kind) ?? kind ?? ''
+}

@@ -1,0 +1,33 @@
+/** Two workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it claims ahead. */
+import { writeSync } from 'node:fs'
+import pg from 'pg'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce, type Op } from '../../../src/index.ts'
+import { pause } from '../../../src/shared/waiting.ts'
+
+const [, , connectionString, claimsMax] = process.argv
+const pool = new pg.Pool({ connectionString, pipeline: true })
+const store = postgres(pool)
+const claimDue = store.jobs.claimDue.bind(store.jobs)
+store.jobs.claimDue = async (...given) => {
+  const due = await claimDue(...given)
+  if (due.ahead?.some(({ payload }) => payload?.includes('poison')) === true) writeSync(1, 'ahead')
+  return due
+}
+const once = createOnce({ store, quiet: true })
+async function handler(op: Op<pg.PoolClient>, takesMs: number): Promise<void> {
+  if (takesMs > 0) await pause(takesMs)
+  if (op.key === 'poison') process.kill(process.pid, 'SIGKILL')
+  if (op.key.startsWith('warm')) return
+  await op.transaction(
+    'book',
+    async ({ tx }) => void (await tx.query('insert into bookings (ref) values ($1)', [op.key])),
+  )
+}
+const workers = ['one', 'other'].map((name) =>
+  once.worker({ kinds: [once.define(name, { handler, claimsMax: Number(claimsMax) })], concurrency: 4 }),
+)
+await Promise.all(workers.map((worker) => worker.start()))
+await Promise.all(workers.map((worker) => worker.drain()))
+await Promise.all(workers.map((worker) => worker.stop()))
+process.exit(0)

@@ -1,0 +1,141 @@
+/**
+ * The options of a worker's claim: sparing a job's last claim, and claiming ahead. A store may ignore each of them.
+ *
+ * @module
+ */
+
+import assert from 'node:assert/strict'
+import type { AheadJob, NewJob } from '../../../src/contracts/store/job.ts'
+import { AHEAD_BYTES_MAX } from '../../../src/contracts/store/job-ahead.ts'
+import {
+  again,
+  CLAIMS_MAX,
+  type JobBench,
+  jobOf,
+  KIND,
+  present,
+  recordOf,
+  releaseOf,
+  still,
+  withJobs,
+} from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
+
+const KINDS = [{ ...KIND, mayAhead: true }]
+const idsOf = (jobs: readonly { readonly id: string }[] = []) => jobs.map(({ id }) => id)
+
+/** Stores the jobs so that they are due in this order. */
+async function enqueue({ jobs, opened }: JobBench, ...all: readonly NewJob[]): Promise<void> {
+  for (const job of all) {
+    await jobs.enqueue(job, 0)
+    await opened.advance(10)
+  }
+}
+
+/** Runs `check` with the second of two jobs claimed ahead, unless the store claims nothing ahead. */
+function withAhead(check: (bench: JobBench, held: AheadJob, job: NewJob) => Promise<void>): StoreCase['run'] {
+  return (harness) =>
+    withJobs(harness, async (bench) => {
+      const job = jobOf()
+      await enqueue(bench, jobOf(), job)
+      const [held] = (await bench.jobs.claimDue(KINDS, 1, { ahead: 5 })).ahead ?? []
+      if (held !== undefined) await check(bench, held, job)
+    })
+}
+
+export const jobAheadCases: readonly StoreCase[] = [
+  {
+    name: 'I15: a claim that spares a job on its last claim says so, and takes the others',
+    run: (harness) =>
+      withJobs(harness, async (bench) => {
+        const { jobs, claim, expire, successor, find, claimDue } = bench
+        const { id } = await claim()
+        for (let claims = 1; claims < CLAIMS_MAX - 1; claims++) await expire().then(() => successor(id))
+        await expire()
+        const other = jobOf()
+        await enqueue(bench, other)
+        const { claimed, hasSpared } = await jobs.claimDue(KINDS, 1, { sparesLast: true })
+        if (idsOf(claimed).includes(id)) return
+        assert.deepEqual([idsOf(claimed), hasSpared, (await find(id)).claims], [[other.id], true, CLAIMS_MAX - 1])
+        assert.deepEqual(idsOf(await claimDue()), [id])
+      }),
+  },
+  {
+    name: 'a claim ahead keeps the order, and stops at a job that is large, was begun, or whose kind does not allow it',
+    run: (harness) =>
+      withJobs(harness, async (bench) => {
+        const { jobs, claim } = bench
+        const kinds = [...KINDS, { ...KIND, kind: 'limited' }]
+        const [first, second, third, fourth, last] = [jobOf(), jobOf(), jobOf(), jobOf(), jobOf()]
+        const [large, limited] = [jobOf({ payload: `"${'x'.repeat(AHEAD_BYTES_MAX)}"` }), jobOf({ kind: 'limited' })]
+        await enqueue(bench, first, second, large, third, limited, fourth)
+        const begun = await claim()
+        await jobs.release(begun, releaseOf())
+        await bench.opened.advance(10)
+        await enqueue(bench, last)
+        for (const [counted, early] of [
+          [first, second],
+          [large, third],
+          [limited, fourth],
+          [begun, last],
+        ] as const) {
+          const { claimed, ahead } = await jobs.claimDue(kinds, 1, { ahead: 10 })
+          if (ahead === undefined && counted === first) return
+          assert.deepEqual([idsOf(claimed), idsOf(ahead)], [[counted.id], [early.id]])
+        }
+      }),
+  },
+  {
+    name: 'a job that was claimed ahead and is given back has its former place, and no trace of that claim',
+    run: withAhead(async (bench, held) => {
+      const { jobs, find, claimDue, happened } = bench
+      await enqueue(bench, jobOf())
+      assert.deepEqual(await jobs.settleAhead?.([{ job: held, hasBegun: false }]), ['settled'])
+      const { fence, claims, leaseLeftMs } = await find(held.id)
+      assert.deepEqual([fence, claims, leaseLeftMs], [0n, 0, null])
+      const next = present((await claimDue(1))[0])
+      assert.deepEqual([next.id, next.fence, await happened(held.id)], [held.id, 1n, []])
+      assert.equal(await jobs.complete(held.lease, recordOf(held, held.token)), 'fenced')
+    }),
+  },
+  {
+    name: 'a late repeat of giving a job back leaves its next claim ahead alone',
+    run: withAhead(async ({ jobs, find }, held) => {
+      await jobs.settleAhead?.([{ job: held, hasBegun: false }])
+      assert.deepEqual(idsOf((await jobs.claimDue(KINDS, 0, { ahead: 1 })).ahead), [held.id])
+      const before = still(await find(held.id))
+      assert.deepEqual(await jobs.settleAhead?.([{ job: held, hasBegun: false }]), ['settled'])
+      assert.deepEqual(still(await find(held.id)), before)
+    }),
+  },
+  {
+    name: 'I15: a crash does not count against a job that was only claimed ahead',
+    run: withAhead(async ({ jobs, expire, claimDue, find }, held) => {
+      assert.deepEqual(await claimDue(), [])
+      await expire()
+      await jobs.claimDue(KINDS, 2, { ahead: 5 })
+      const { claims, fence } = await find(held.id)
+      assert.deepEqual([claims, fence], [1, 2n])
+    }),
+  },
+  {
+    name: 'I15: the claim of a job that was claimed ahead and has begun is counted once, and its lease goes on',
+    run: withAhead(async ({ jobs, find, runStep }, held) => {
+      for (let times = 0; times < 2; times++) await jobs.settleAhead?.([{ job: held, hasBegun: true }])
+      assert.equal((await find(held.id)).claims, 1)
+      assert.equal(await runStep(held.lease, 'write'), 'committed')
+    }),
+  },
+  ...([false, true] as const).map((hasBegun) => ({
+    name: `SC52: a job that is claimed ahead and has ${hasBegun ? 'begun is not' : 'not begun is'} replaced`,
+    run: withAhead(async ({ jobs, find }, held, job) => {
+      const [answer] = await Promise.all([
+        jobs.replace({ ...again(job), payload: '"newer"' }, 0),
+        // A look-up first, so that the replacement usually comes before the worker's word.
+        find(held.id).then(() => jobs.settleAhead?.([{ job: held, hasBegun }])),
+      ])
+      const expected = hasBegun ? ['started', job.payload] : ['replaced', '"newer"']
+      assert.deepEqual([answer, (await find(held.id)).payload], expected)
+    }),
+  })),
+]
