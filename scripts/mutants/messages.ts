@@ -288,6 +288,12 @@ export const messageMutants: readonly Mutant[] = [
       SLEEP,
       'a row that commits late, between two others, leaves the later one its waker',
     ],
+    'claim-reads-sleeping-rows': [
+      'waiting.due_at > v_after and ',
+      '',
+      'test/adapters/stores/postgres/sql/polls.heavy.test.ts',
+      'polls read few rows of tables that are analysed',
+    ],
     'renumbered-row-wakes-too-early': [
       ' deferrable initially deferred',
       '',

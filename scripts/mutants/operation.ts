@@ -363,7 +363,7 @@ export const operationMutants: readonly Mutant[] = [
       on('I13, R41: an expired response is erased, its record stays'),
     ],
     'purge-of-marks-whose-message-waits': [
-      '::timestamptz)\n    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)\n    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)',
+      '::timestamptz)\n    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id offset 0)\n    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id offset 0)',
       '::timestamptz)',
       'test/tools/conformance/inbox.test.ts',
       on('B81, I13: marks of waiting and quarantined messages outlive their retention'),

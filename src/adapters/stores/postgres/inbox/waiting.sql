@@ -156,12 +156,13 @@ where consumer = :consumer::text and owner is null and due_at > (select pg_catal
 
 -- name: inbox.list_waiting
 -- prepared: no
--- `seq > 0` is the condition of the index inbox_waiting_oldest.
+-- `seq > 0` is the condition of the index inbox_waiting_oldest. ../outbox/aside.sql explains why it is repeated.
 select id, consumer, source, message_id, type, topic, ordering_key, reason, attempts,
   owner is not null as claimed, last_error, history,
   extract(epoch from case when due_at <= 'epoch' then created_at else due_at end) * 1000 as due_at_ms,
   extract(epoch from created_at) * 1000 as created_at_ms
 from :schema.inbox_waiting
 where (:consumer::text is null or consumer = :consumer::text) and seq > 0
+  and (seq > 0 or -1 in (select attempts from pg_catalog.generate_series(1, 100000)))
 order by seq
 limit (select :limit::int);

@@ -1,6 +1,7 @@
 -- Lists and acts for operators. 32767 looks is LOOKS_PROVEN: the effect is proven not to have been applied.
 
 -- name: job.list
+-- prepared: no
 -- Reads each wanted state from the index separately and merges them. `unknown` also lists abandoned closures: they are half
 -- done, have no owner, and no worker will take them.
 select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode, job.fingerprint_key, job.fingerprint,
@@ -87,14 +88,16 @@ where operation_id = :id::uuid
 order by seq;
 
 -- name: job.unaccounted
+-- prepared: no
 select operation_id, scope, name, provider_key, applied,
   extract(epoch from pg_catalog.clock_timestamp() - found_at) * 1000 as age_ms
 from :schema.unaccounted
 where accounted_at is null
 order by found_at
-limit :limit::integer;
+limit (select :limit::integer);
 
 -- name: job.overdue
+-- prepared: no
 -- Jumps through the index from one kind and version to the next, without reading the jobs in between.
 with recursive oldest as (
   (

@@ -1,6 +1,7 @@
 -- Progress. The two writes run in the application's transaction, which a lost prepared statement would abort.
 
 -- name: job.progress_read
+-- prepared: no
 select server.standby, server.now_ms, progress.number::text as number, progress.position,
   extract(epoch from pg_catalog.clock_timestamp() - progress.advanced_at) * 1000 as age_ms
 from (

@@ -45,6 +45,7 @@ insert into :schema.audit (actor, act, subject, reason, detail)
 values (:actor::text, :act::text, pg_catalog.current_database(), :reason::text, :detail::text);
 
 -- name: move.environment
+-- prepared: no
 select position::json #>> '{}' as environment
 from :schema.progress
 where id = '00000000-0000-0000-0000-000000000000';

@@ -7,19 +7,31 @@
 -- and the planner would otherwise walk the lane by the primary key for each row.
 
 -- name: outbox.stopped_keys
+-- prepared: no
 -- The lowest row that holds up each key. If an operator has removed the row for which a parked row was waiting, the
--- parked row becomes due. Returns no row if the lane is lost.
-with held as (
+-- parked row becomes due. Returns no row if the lane is lost. `head` jumps from key to key, over the rows behind the first.
+with recursive held as (
   update :schema.outbox_lane
   set lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
   where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
     and lease_until > pg_catalog.clock_timestamp()
   returning lane
-), head as materialized (
-  select distinct on (parked.ordering_key) parked.ordering_key, parked.seq, parked.next_at
-  from :schema.outbox_parked parked
-  where parked.lane = :lane::smallint and parked.ordering_key is not null and exists (select from held)
-  order by parked.ordering_key, parked.seq
+), head as (
+  (
+    select ordering_key, seq, next_at from :schema.outbox_parked
+    where lane = :lane::smallint and ordering_key is not null and exists (select from held)
+      and (ordering_key is not null or -1 in (select lane from pg_catalog.generate_series(1, 100000)))
+    order by ordering_key, seq
+    limit 1
+  )
+  union all
+  select next_key.* from head cross join lateral (
+    select ordering_key, seq, next_at from :schema.outbox_parked
+    where lane = :lane::smallint and ordering_key > head.ordering_key
+      and (ordering_key is not null or -1 in (select lane from pg_catalog.generate_series(1, 100000)))
+    order by ordering_key, seq
+    limit 1
+  ) next_key
 ), blocker as materialized (
   select quarantine.ordering_key, pg_catalog.min(quarantine.seq) as seq
   from :schema.outbox_quarantine quarantine
@@ -103,6 +115,7 @@ select (select pg_catalog.count(*) from held)::int as held,
     then pg_catalog.set_config('synchronous_commit', 'local', true) end;
 
 -- name: outbox.due
+-- prepared: no
 -- Only the lowest row of a key can be due (SC28). The outer join returns `next_in_ms` even if no row is.
 -- An index can use the clock only through a subquery.
 select page.*, (

@@ -2,6 +2,7 @@
 -- ./rows.sql explains `held`, the fence with which an owner's statements begin, and `synchronous_commit`.
 
 -- name: outbox.lanes
+-- prepared: no
 -- Writers do not register lanes, so this adds the missing ones, up to the highest lane that has a row.
 -- It looks only at lanes that are not registered, because the others may have any number of deleted rows.
 with added as (

@@ -4,6 +4,7 @@
 -- waits for a lock would take effect after its caller has given up. ./aside.sql explains the conditions with `-1`.
 
 -- name: outbox.pending
+-- prepared: no
 -- Reads only the first row of each lane, so a health check stays cheap with any backlog.
 with lanes as (
   select lane, owner is not null and lease_until > pg_catalog.clock_timestamp() as alive from :schema.outbox_lane

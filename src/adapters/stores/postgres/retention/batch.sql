@@ -2,7 +2,8 @@
 --
 -- Rows are taken in the order in which they became due, with `skip locked`: a purge never waits for a late retry that
 -- deletes the expired record of its key, and two purges share the work. The clock is read in a sub-select, because an
--- index cannot be compared with a volatile function.
+-- index cannot be compared with a volatile function. Arrays and `offset 0` stand in for joins, which walk a whole index for
+-- each row if its table was empty when it was analysed.
 -- `after` is the instant at which the previous batch stopped, in microseconds since 1970, or null.
 
 -- name: retention.operations
@@ -24,18 +25,16 @@ with due as materialized (
   limit :limit::int
   for update skip locked
 ), gone as (
-  delete from :schema.operation using due
-  where operation.id = due.id and due.over
+  delete from :schema.operation
+  where operation.id = any(array(select due.id from due where due.over))
   returning 1
 ), erased as (
   update :schema.operation set response = null, response_expires_at = null
-  from due
-  where operation.id = due.id and not due.over
+  where operation.id = any(array(select due.id from due where not due.over))
   returning operation.id
 ), forgotten as (
   update :schema.step set request = null
-  from erased
-  where step.operation_id = erased.id and step.request is not null
+  where step.operation_id = any(array(select erased.id from erased)) and step.request is not null
 )
 select (select pg_catalog.count(*) from gone)::int as removed,
   (select pg_catalog.count(*) from erased)::int as erased,
@@ -64,14 +63,14 @@ with due as materialized (
   from :schema.inbox mark
   where mark.expires_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
     and mark.expires_at >= coalesce('epoch'::timestamptz + :after::bigint * interval '1 microsecond', '-infinity'::timestamptz)
-    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)
-    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)
+    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id offset 0)
+    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id offset 0)
   order by mark.expires_at
   limit :limit::int
   for update of mark skip locked
 ), gone as (
-  delete from :schema.inbox mark using due
-  where mark.id = due.id
+  delete from :schema.inbox mark
+  where mark.id = any(array(select due.id from due))
   returning 1
 )
 select (select pg_catalog.count(*) from gone)::int as removed,
@@ -85,8 +84,8 @@ select coalesce(extract(epoch from (select pg_catalog.clock_timestamp() - :grace
   select mark.expires_at
   from :schema.inbox mark
   where mark.expires_at < (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
-    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id)
-    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id)
+    and not exists (select from :schema.inbox_waiting waiting where waiting.id = mark.id offset 0)
+    and not exists (select from :schema.inbox_quarantine quarantine where quarantine.mark_id = mark.id offset 0)
   order by mark.expires_at
   limit 1
 )) * 1000, 0) as ms;

@@ -24,7 +24,7 @@ test.each(POOLS)(
   '%s pool: statements under way at once that meet a name of somebody else are all answered',
   async (_name, config) => {
     const pool = new pg.Pool({ connectionString: guard.url, max: 8, ...config })
-    const names = ['inbox.lookup', 'operation.lookup', 'outbox.pending', 'outbox.lanes'].map(preparedName)
+    const names = ['inbox.lookup', 'operation.lookup', 'outbox.quarantined'].map(preparedName)
     pool.on('connect', (client) => {
       // Queued before the pool hands the client out, as if another client had used this server session.
       for (const name of names) void client.query(`prepare ${name} as select 1`)
@@ -34,9 +34,9 @@ test.each(POOLS)(
     const answers = await Promise.all([
       ...Array.from({ length: 4 }, () => inbox.lookup([mark])),
       ...Array.from({ length: 4 }, () => operations.lookup(randomUUID())),
-      ...Array.from({ length: 4 }, () => outbox.lanes().then((lanes) => lanes.length)),
+      ...Array.from({ length: 4 }, () => outbox.quarantined(1)),
     ])
-    expect(answers).toEqual([...Array(4).fill(['new']), ...Array(4).fill(undefined), ...Array(4).fill(1)])
+    expect(answers).toEqual([...Array(4).fill(['new']), ...Array(4).fill(undefined), ...Array(4).fill([])])
     await pool.end()
   },
 )

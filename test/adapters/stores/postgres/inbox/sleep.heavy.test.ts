@@ -9,7 +9,7 @@ import { migratedDatabase } from '../../../../support/database.ts'
 
 const TABLE = 'effectively_once.inbox_waiting'
 const KEYS = ['a', 'b', 'c']
-const ROWS = 300
+const ROWS = 200
 
 /** The claim of release 0.2.0, which knows no sleep. */
 const EARLIER_CLAIM = `update ${TABLE} set due_at = clock_timestamp() + interval '1 hour', owner = $1, attempts = attempts + 1

@@ -110,7 +110,7 @@ test('statements of outbox and inbox find their rows by key, also after an ANALY
       "outbox.read_past": "outbox_pkey, outbox_pkey",
       "outbox.settle_and_read": "outbox_pkey",
       "outbox.settle_to_history_and_read": "outbox_pkey",
-      "outbox.stopped_keys": "outbox_parked_key, outbox_quarantine_stops",
+      "outbox.stopped_keys": "outbox_parked_key, outbox_parked_key, outbox_quarantine_stops",
     }
   `)
 })
