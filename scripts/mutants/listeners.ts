@@ -2,8 +2,33 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const LISTEN = 'test/domain/listener/listen.test.ts'
+const BATCH = 'test/domain/listener/batch.test.ts'
 
 export const listenerMutants: readonly Mutant[] = [
+  ...inFile('src/domain/inbox/apply/attempt.ts', {
+    'listener-trusts-old-check': [
+      'this.#envelopes.some(isCheckOld)',
+      'false',
+      BATCH,
+      'I9: no handler starts for an event that was applied long after its claim',
+    ],
+  }),
+  ...inFile('src/domain/inbox/message/envelope.ts', {
+    'listener-runs-unchecked-event': [
+      'isPlain && claimed.checked === true',
+      'isPlain',
+      BATCH,
+      'I8: only the bad events of a batch are quarantined',
+    ],
+  }),
+  ...inFile('src/domain/inbox/dispatch/dispatcher.ts', {
+    'listener-keeps-events-that-do-not-start': [
+      'this.#ahead?.watch(claim.owner)',
+      'void 0',
+      BATCH,
+      'events that were claimed ahead and do not start go back without an attempt',
+    ],
+  }),
   ...inFile('src/domain/listener/fan-out.ts', {
     'listener-parked-message-overtaken': [
       'stoppedKeys.has(queued.message.orderingKey)',

@@ -190,8 +190,7 @@ test('claims whose renewal failed are renewed before the lease ends, and a faile
     purgeMax: 10,
   }
   const holder: ClaimHolder = {
-    claimRoom: () => 0,
-    claimOptions: () => ({ ...settings, owner: 'me', except: [] }),
+    nextClaim: () => undefined,
     addClaimed: () => {},
     claims: () => [{ id: 'a', owner: 'me', attempts: 1 }],
     loseClaims: () => {},

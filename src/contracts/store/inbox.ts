@@ -47,13 +47,19 @@ export type { InboxVerdict } from './transaction.ts'
 export interface WaitingClaim {
   readonly id: string
   readonly owner: string
+  /** The number of this attempt. */
   readonly attempts: number
+  /** Claimed `ahead`: the row has one attempt less, until `postpone` after a failure or `quarantineClaimed` stores this one. */
+  readonly uncounted?: boolean | undefined
 }
 
 /** One message about to be applied. */
 export interface InboxRun {
   readonly mark: InboxMark
-  /** Set for a claimed waiting row. The transaction commits only if it can delete that row. */
+  /**
+   * Set for a claimed waiting row. The transaction commits only if it can delete that row. Only `uncounted` claims share a
+   * transaction. A run is not `behind` the row of an earlier run, and the row of a run that is not `new` stays.
+   */
   readonly claim?: WaitingClaim | undefined
   /** Set to refuse the message (`behind`) while an earlier one of this key waits. */
   readonly stopKey?: string | undefined
@@ -122,6 +128,8 @@ export interface ClaimedWaiting {
   readonly override: boolean
   /** The claim before this one was never given back: its consumer vanished while it ran. */
   readonly suspect: boolean
+  /** The claim has seen that the row is the first of its key, and that its message has no mark. */
+  readonly checked?: boolean | undefined
   /** Never set by a store: why the row cannot be decrypted although its key is here. */
   readonly unreadable?: string | undefined
 }
@@ -155,6 +163,16 @@ export interface ClaimDueOptions {
   readonly except: readonly string[]
   /** Lets `claimDue` look only at this many rows, those that are due first. A store may ignore it. */
   readonly among?: number | undefined
+  /** Asks for `checked`. A store may ignore it. */
+  readonly checks?: boolean | undefined
+  /**
+   * Asks for `uncounted` claims with this owner and limit. No further row is claimed after `bytesMax` of bodies. A row without
+   * attempts brings the next rows of its key that have none, up to `perKey` in all. A store may ignore this; each message of a
+   * listener then runs alone. After a store has followed it, the other `limit` may be 0.
+   */
+  readonly ahead?:
+    | { readonly owner: string; readonly limit: number; readonly bytesMax: number; readonly perKey: number }
+    | undefined
 }
 
 export interface WaitingEntry {

@@ -35,7 +35,6 @@ export interface ConsumerSettings<Tx>
   readonly stopTimeoutMs: number
   readonly onEvent: ((event: ConsumerReport) => void) | undefined
   readonly warnAfterMs: number
-  /** Types that have a handler; undefined if no message waits for one. */
   readonly types: readonly string[] | undefined
   /** A mark that no message has, for asking whether the store answers. */
   readonly probe: InboxMark

@@ -12,7 +12,7 @@ import { failureOf, tell } from '../../shared/listener.ts'
 import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import type { Wake } from '../../shared/wake.ts'
 import { ConsumerShell } from '../inbox/consumer.ts'
-import type { HandlerContext, HandlerOf } from '../inbox/options.ts'
+import type { BatchContext, HandlerContext, HandlerOf } from '../inbox/options.ts'
 import { checkedSettings } from '../inbox/settings.ts'
 import { unprocessable } from '../inbox/unprocessable.ts'
 import { DIGESTS } from '../job/kind.ts'
@@ -48,6 +48,8 @@ export interface ListenerParts<Tx> extends Topics {
 const KNOWN: readonly (keyof Listener<unknown>)[] = [
   'topics',
   'handle',
+  'handleBatch',
+  'batchMax',
   'job',
   'retired',
   'concurrency',
@@ -92,16 +94,18 @@ export function createListener<Tx>(host: ListenerHost<Tx>, name: string, listene
   }
 }
 
-function check<Tx>({ topics = [], retired = [], handle, job, onEvent, decode, alreadyDone }: Listener<Tx>): void {
+function check<Tx>(listener: Listener<Tx>): void {
+  const { topics = [], retired = [], handle, handleBatch, job, onEvent, decode, alreadyDone } = listener
   checkTopics('topics', topics)
   checkTopics('retired', retired)
   functionOption('handle', handle)
+  functionOption('handleBatch', handleBatch)
   functionOption('onEvent', onEvent)
   if (topics.length + retired.length === 0) throw new TypeError('topics needs at least one topic')
   const both = topics.find((topic) => retired.includes(topic))
   if (both !== undefined) throw new TypeError(`"${both}" is in both topics and retired; remove it from one`)
-  if (topics.length > 0 && (handle === undefined) === (job === undefined)) {
-    throw new TypeError('give exactly one of handle and job')
+  if (topics.length > 0 && [handle, handleBatch, job].filter((given) => given !== undefined).length !== 1) {
+    throw new TypeError('give exactly one of handle and job, or handleBatch')
   }
   if (job === undefined) return
   if (typeof job?.startIn !== 'function') throw new TypeError('job takes a kind from once.define()')
@@ -120,33 +124,40 @@ export function checkTopics(option: string, topics: readonly string[]): void {
 
 function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): ConsumerShell<Tx> {
   const { store, reporter, outboxLimits, horizons } = host.engine
-  const { topics = [], retired = [], handle, job, concurrency = HANDLERS_DEFAULT, ...options } = listener
+  const { topics = [], retired = [], handle, handleBatch, job, concurrency = HANDLERS_DEFAULT, ...options } = listener
   // With `keep`, an old message only gets here after a redrive, so its job must not be kept again for the age of the id.
   const madeAt = () => (options.whenExpired === 'keep' ? new Date(store.nowMs?.() ?? Date.now()) : undefined)
   const work = job === undefined ? handle : startingJob(host.engine, name, job, madeAt)
   const onOtherFailure = (error: unknown) => {
     if (host.onError !== undefined) reportError(host, name, error)
   }
-  const handler: HandlerOf<HandlerContext<Tx>> = async (context) => {
-    // The inbox counts every waiting row as delivered before.
-    Object.assign(context.message, { redelivered: context.message.attempt > 1 })
+  const call = async <Context>(own: HandlerOf<Context> | undefined, context: Required<Context>) => {
     try {
-      await work?.call(listener, context)
+      await own?.call(listener, context)
     } catch (error) {
       // The consumer decides first whether the error means "already done".
       if (settings.constraints === undefined) onOtherFailure(error)
       throw error
     }
   }
+  const handler: HandlerOf<HandlerContext<Tx>> = (context) => {
+    correctRedelivered(context.message)
+    return call<HandlerContext<Tx>>(work, context)
+  }
+  const batchHandler: HandlerOf<BatchContext<Tx>> = (context) => {
+    const messages = context.messages.filter(({ type }) => !retired.includes(type))
+    for (const message of messages) correctRedelivered(message)
+    return messages.length === 0 ? undefined : call<BatchContext<Tx>>(handleBatch, Object.assign(context, { messages }))
+  }
   const skip: HandlerOf<HandlerContext<Tx>> = () => {}
+  const types = [...topics, ...retired]
+  const handlers = Object.fromEntries(types.map((topic) => [topic, retired.includes(topic) ? skip : handler]))
   const settings = checkedSettings<Tx>(
     {
       ...options,
       name: consumerOf(name),
       source: NO_SOURCE,
-      handlers: Object.fromEntries(
-        [...topics, ...retired].map((topic) => [topic, retired.includes(topic) ? skip : handler]),
-      ),
+      ...(handleBatch === undefined ? { handlers } : { handleBatch: batchHandler }),
       orderBy: true,
       concurrency: job === undefined ? concurrency : HANDLERS_DEFAULT,
       stopTimeoutMs: host.stopTimeoutMs,
@@ -156,7 +167,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
         return options.onEvent?.(event)
       },
     },
-    { horizons },
+    { horizons, traits: { batches: host.engine.flow.traits?.batches } },
   )
   const afterCommit = () => store.outbox.bell.ring()
   const { secrets, flow } = host.engine
@@ -170,7 +181,13 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
   }
   const part = listenerPart(name, host.onError !== undefined)
   const reporters = reportersOf(reporter, options.onEvent)
-  return new ConsumerShell({ ...settings, expectsBacklog: true, onOtherFailure }, consumerHost, part, reporters)
+  const own = { types: settings.types ?? types, expectsBacklog: true, onOtherFailure }
+  return new ConsumerShell({ ...settings, ...own }, consumerHost, part, reporters)
+}
+
+/** The inbox counts every waiting row as delivered before. */
+function correctRedelivered(message: HandlerContext<unknown>['message']): void {
+  Object.assign(message, { redelivered: message.attempt > 1 })
 }
 
 function startingJob<Tx>(

@@ -6,7 +6,7 @@
 
 import type { Broker } from '../../contracts/broker/contract.ts'
 import { AS_GIVEN, CALLBACK, integer, OptionTable } from '../../shared/option-table.ts'
-import type { ConsumerHealth, ConsumerOptions, HandlerContext, HandlerOf } from '../inbox/options.ts'
+import type { BatchContext, ConsumerHealth, ConsumerOptions, HandlerContext, HandlerOf } from '../inbox/options.ts'
 import type { Job } from '../job/kind.ts'
 import type { DrainOptions } from '../job/worker/options.ts'
 import type { WorkerHealth } from '../job/worker/worker.ts'
@@ -33,6 +33,7 @@ export interface Listener<Tx>
   extends Pick<
     ConsumerOptions<Tx>,
     | 'alreadyDone'
+    | 'batchMax'
     | 'decode'
     | 'inflatedBytesMax'
     | 'attemptsMax'
@@ -49,13 +50,15 @@ export interface Listener<Tx>
   > {
   /** The topics that the listener takes, by their full names. */
   readonly topics?: readonly string[] | undefined
-  /** Processes a message in a transaction, which commits once. Give either `handle` or `job`. */
+  /** Processes a message in a transaction, which commits once. Give one of `handle`, `handleBatch` and `job`. */
   readonly handle?: HandlerOf<HandlerContext<Tx>> | undefined
+  /** Processes several messages in one transaction, those of one key in their order. */
+  readonly handleBatch?: HandlerOf<BatchContext<Tx>> | undefined
   /** A kind from `once.define`, for calls to other services. The listener runs one job of it for each message. */
   readonly job?: ListenerJob<Tx> | undefined
   /** Topics that the listener no longer takes. Their subscriptions end, and messages that still wait are skipped. */
   readonly retired?: readonly string[] | undefined
-  /** Messages or jobs that run at the same time in this process. Default 2 with `handle`, 10 with `job`; 1 to 1_000. */
+  /** Messages, batches or jobs that run at the same time in this process. Default 2, or 10 with `job`; 1 to 1_000. */
   readonly concurrency?: number | undefined
 }
 

@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { pglite } from '../../../src/adapters/stores/pglite/index.ts'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 import { programOf } from '../../support/processes/program.ts'
@@ -71,6 +73,42 @@ test(
   async () => {
     const kills = await Promise.all(LINES.map(killAfterQueries))
     expect(kills.reduce((sum, count) => sum + count)).toBeGreaterThan(50 / STEP)
+  },
+)
+
+test.for(['handle', 'handleBatch'])(
+  'I15: with %s, an event that kills its process is the only one that uses up attempts',
+  LONG,
+  async (kind) => {
+    const database = await migratedDatabase()
+    const pool = new pg.Pool({ connectionString: database.url })
+    onTestFinished(() => pool.end().then(() => database.drop()))
+    await pool.query('create table stock (number int, attempt int)')
+    const once = createOnce({ store: postgres(pool), quiet: true })
+    const numbers = [...Array(100).keys()]
+    await (await once.listen({ stock: { topics: ['placed'], handle() {} } })).stop()
+    await once.transaction({ scope: 'shop', key: 'all', payload: null }, ({ outbox }) =>
+      outbox.add(numbers.map((payload) => ({ topic: 'placed', payload, orderingKey: String(payload % 70) }))),
+    )
+    // A relay that is killed would store the event again after its quarantine.
+    const other = await once.listen({ other: { topics: ['other'], handle() {} } })
+    await other.drain()
+    await other.stop()
+    const program = await programOf('listener-poison.ts')
+    const url = new URL(database.url)
+    url.searchParams.set('application_name', 'killed')
+    const sessions = `select from pg_stat_activity where application_name = 'killed' and datname = current_database()`
+    let kills = 0
+    for (; kills < 10 && (await isKilled([program, url.href, kind, '60'])); kills += 1) {
+      await eventually('the sessions end', async () => (await pool.query(sessions)).rowCount === 0)
+      await advance(pool, 600_000)
+    }
+    // The first start is not counted if the event was claimed ahead, which depends on the speed of `handle`.
+    expect(kind === 'handle' ? [2, 3] : [3]).toContain(kills)
+    expect((await once.admin.quarantined()).inbox).toMatchObject([{ orderingKey: '60', reason: 'exhausted' }])
+    expect((await pool.query('select * from stock order by number')).rows).toEqual(
+      numbers.filter((number) => number !== 60).map((number) => ({ number, attempt: 1 })),
+    )
   },
 )
 

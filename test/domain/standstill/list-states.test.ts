@@ -107,7 +107,9 @@ describe.for(await sized(inQuickRun, onMongo)())(
     test('an absent listener and a hanging one are listed, each with its own state', async (context) => {
       const scene = await open(context)
       await (await scene.once.listen({ gone: { topics: ['paid'], handle: () => {} } })).stop()
-      const listeners = await scene.once.listen({ slow: { topics: ['paid'], handle: () => never } })
+      const listeners = await scene.once.listen({
+        slow: { topics: ['paid'], handle: ({ now }) => now().then(() => never) },
+      })
       context.onTestFinished(() => listeners.stop())
       const never: Promise<void> = hanging(context)
       await scene.add('paid o-1', 'paid o-1')

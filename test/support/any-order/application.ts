@@ -105,13 +105,7 @@ export class Application {
     const common: InboxOptions<MemoryTx> = {
       ...options,
       name: QUEUE,
-      ...(options.batchMax === undefined
-        ? { handle: (one) => this.#apply(QUEUE, one) }
-        : {
-            handleBatch: async ({ messages, tx, outbox }) => {
-              for (const message of messages) await this.#apply(QUEUE, { tx, outbox, message })
-            },
-          }),
+      ...this.#handling(QUEUE, options.batchMax),
     }
     const consumer = () => this.#once.consumer({ ...common, source, prefetch, stopTimeoutMs })
     if (host === undefined) return [consumer()]
@@ -122,11 +116,12 @@ export class Application {
 
   #listeners(broker: ReturnType<typeof remoteBroker>): Part {
     const { listeners, relay, jobs, brokerTopics } = this.#world.played
-    const { withoutBroker, ...options } = listeners ?? {}
+    const { withoutBroker, batchMax, ...options } = listeners ?? {}
+    const handling = { ...this.#handling('listener:audit', batchMax), ...(batchMax && { batchMax }) }
     const listening = () =>
       this.#once.listen(
         {
-          audit: { ...options, topics: ['order', 'mail'], handle: (one) => this.#apply('listener:audit', one) },
+          audit: { ...options, topics: ['order', 'mail'], ...handling },
           ...(jobs && { mail: { ...options, topics: ['mail'], job: this.#kind } }),
         },
         { relay, broker: withoutBroker ? null : broker, brokerTopics: brokerTopics && ['order', 'mail'] },
@@ -138,6 +133,15 @@ export class Application {
         return started
       },
       stop: async () => await (await started?.catch(() => undefined))?.stop(),
+    }
+  }
+
+  #handling(by: string, batchMax: number | undefined): Pick<InboxOptions<MemoryTx>, 'handle' | 'handleBatch'> {
+    if (batchMax === undefined) return { handle: (one) => this.#apply(by, one) }
+    return {
+      handleBatch: async ({ messages, tx, outbox }) => {
+        for (const message of messages) await this.#apply(by, { tx, outbox, message })
+      },
     }
   }
 

@@ -72,7 +72,9 @@ export interface Case {
         readonly beside?: true | undefined
       }
     | undefined
-  readonly listeners?: (Handling & { readonly withoutBroker?: true | undefined }) | undefined
+  readonly listeners?:
+    | (Handling & { readonly withoutBroker?: true | undefined; readonly batchMax?: number | undefined })
+    | undefined
   readonly jobs?:
     | {
         readonly delivery?: Exclude<Delivery, 'at-least-once'> | undefined
@@ -188,6 +190,9 @@ export function drawCase(seed: number): Case {
   const hosting = { whenFailed: maybe(0.5, 'store'), receiveAll: maybe(0.6, 2, 10), beside: maybe(0.35, true) }
   const host = consumer && maybe(0.35, hosting)
   const compensates = maybe(0.4, true)
+  const listening = listeners && { ...listeners, batchMax: maybe(0.5, 2, 5, 50) }
   // Without the members that are undefined.
-  return JSON.parse(JSON.stringify({ ...drawn, jobs: jobs && { ...jobs, compensates }, host, steps })) as Case
+  return JSON.parse(
+    JSON.stringify({ ...drawn, jobs: jobs && { ...jobs, compensates }, host, steps, listeners: listening }),
+  ) as Case
 }

@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ClaimedWaiting, WaitingClaim } from '../../../src/contracts/store/inbox.ts'
+import { aheadCases } from './inbox-ahead.cases.ts'
 import {
   ACT,
   CONSUMER,
@@ -495,6 +496,6 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
-export const inboxWaitingCases: readonly StoreCase[] = requiring(['inbox'], cases)
+export const inboxWaitingCases: readonly StoreCase[] = requiring(['inbox'], [...cases, ...aheadCases])
 
 const idsOfEntries = (entries: readonly { readonly id: string }[]): string[] => entries.map(({ id }) => id)

@@ -33,7 +33,7 @@ interface InboxTables {
   readonly locks: Map<string, Promise<void>>
   held(claim: WaitingClaim): unknown
   known(mark: InboxMark): InboxVerdict | undefined
-  isBehind(mark: InboxMark, stopKey: string | undefined): boolean
+  isBehind(mark: InboxMark, stopKey: string | undefined, passed: ReadonlySet<string>): boolean
 }
 
 export function inboxTransaction(
@@ -80,8 +80,8 @@ class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined
   }
 
   record(): 'committed' | 'fenced' {
-    const claim = this.#runs[0]?.claim
-    if (claim !== undefined && this.#store.held(claim) === undefined) return 'fenced'
+    const claims = this.#runs.flatMap(({ claim }, index) => (this.#verdicts?.[index] === 'new' && claim) || [])
+    if (claims.some((claim) => this.#store.held(claim) === undefined)) return 'fenced'
     const expiresAtMs = this.#store.database.now() + this.#options.retentionMs
     for (const { mark } of this.#marked()) {
       this.#store.marks.set(mark.id, {
@@ -93,18 +93,21 @@ class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined
       })
     }
     for (const [name, version] of this.#versions) this.#store.versions.set(name, version)
-    if (claim !== undefined) this.#store.waiting.delete(claim.id)
+    for (const claim of claims) this.#store.waiting.delete(claim.id)
     return 'committed'
   }
 
   ask(): readonly InboxVerdict[] {
     const own = new Map<string, InboxMark>()
-    const verdicts = this.#runs.map(({ mark, stopKey, override }): InboxVerdict => {
+    const passed = new Set<string>()
+    const verdicts = this.#runs.map(({ mark, claim, stopKey, override }): InboxVerdict => {
       const twin = own.get(mark.id)
       if (twin !== undefined) return sameBytes(twin.fingerprint, mark.fingerprint) ? 'duplicate' : 'mismatch'
-      if (this.#options.unmarked === true) return this.#store.isBehind(mark, stopKey) ? 'behind' : 'new'
+      const isBehind = this.#store.isBehind(mark, stopKey, passed)
+      if (claim !== undefined && !isBehind) passed.add(mark.id)
+      if (this.#options.unmarked === true) return isBehind ? 'behind' : 'new'
       if (this.#store.working.has(mark.id)) return 'busy'
-      if (this.#store.isBehind(mark, stopKey)) return 'behind'
+      if (isBehind) return 'behind'
       const known = this.#store.known(mark)
       if (known !== undefined && !(known === 'expired' && override === true)) return known
       own.set(mark.id, mark)

@@ -30,6 +30,7 @@ import type {
 import { asLegacyInbox } from '../../../src/contracts/store/legacy.ts'
 import type { WorkFailure } from '../../../src/contracts/store/operation.ts'
 import type { PurgeBatch, Purged } from '../../../src/contracts/store/retention.ts'
+import { storedAttempts } from '../../../src/contracts/store/stored-attempts.ts'
 import type { InboxTransaction } from '../../../src/contracts/store/transaction.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
@@ -107,8 +108,8 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
 
   async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<MemoryTx>> {
     if (runs.length === 0) throw new TypeError('an inbox transaction needs at least one run')
-    if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
-      throw new TypeError('a claimed message runs in a transaction of its own')
+    if (runs.length > 1 && runs.some((run) => run.claim !== undefined && run.claim.uncounted !== true)) {
+      throw new TypeError('a message with a counted claim runs in a transaction of its own')
     }
     return inboxTransaction(this.#host, this, runs, options)
   }
@@ -165,12 +166,40 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
   async claimDue(options: ClaimDueOptions): Promise<ClaimedDue> {
     const due = this.#due(options)
     const suspects = due.some(({ owner }) => owner !== undefined)
-    const claimed = due
-      .filter(({ owner }) => owner === undefined)
-      .slice(0, options.limit)
+    const { ahead, leaseMs } = options
+    const free = due.filter(({ owner }) => owner === undefined)
+    const rows = ahead === undefined ? free.slice(0, options.limit) : this.#ahead(free, ahead)
+    const claimed = rows
       .sort((a, b) => a.seq - b.seq)
-      .map((row) => this.#claim(row, options))
+      .map((row) => {
+        const one = this.#claim(row, { owner: ahead?.owner ?? options.owner, leaseMs }, ahead !== undefined)
+        if (options.checks !== true) return one
+        return { ...one, checked: !this.marks.has(row.mark.id) && !this.isBehind(row.mark, row.delivery.orderingKey) }
+      })
     return { claimed, suspects }
+  }
+
+  #ahead(free: readonly Waiting[], { limit, bytesMax, perKey }: NonNullable<ClaimDueOptions['ahead']>): Waiting[] {
+    const rows = new Set(free.slice(0, limit))
+    for (const { mark, delivery, attempts, seq } of perKey > 1 ? [...rows] : []) {
+      if (attempts > 0 || delivery.orderingKey === undefined) continue
+      const later = this.#rowsOf(mark.consumer, delivery.orderingKey).filter((row) => row.seq > seq)
+      for (const row of later.slice(0, perKey - 1)) {
+        if (row.owner === undefined && row.attempts === 0 && row.reason === 'behind') rows.add(row)
+      }
+    }
+    let bytes = 0
+    return [...rows].slice(0, limit).filter(({ delivery }) => {
+      const fits = bytes < bytesMax
+      bytes += delivery.body.length
+      return fits
+    })
+  }
+
+  #rowsOf(consumer: string, key: string): Waiting[] {
+    return [...this.waiting.values()]
+      .filter((row) => row.mark.consumer === consumer && row.delivery.orderingKey === key)
+      .sort((a, b) => a.seq - b.seq)
   }
 
   async claimSuspect(options: Omit<ClaimDueOptions, 'limit'>): Promise<ClaimedWaiting | undefined> {
@@ -199,6 +228,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
   ): Promise<'waiting' | 'fenced'> {
     const row = this.held(claim)
     if (row === undefined) return 'fenced'
+    row.attempts = claim.attempts
     if (next.error !== undefined) this.#failed(row, next.error)
     if (next.reason !== 'failed') row.attempts -= 1
     row.reason = next.reason
@@ -211,7 +241,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
     for (const claim of claims) {
       const row = this.held(claim)
       if (row === undefined) continue
-      row.attempts -= 1
+      row.attempts = claim.attempts - 1
       row.owner = undefined
       row.dueAtMs = this.database.now() + dueInMs
     }
@@ -230,7 +260,8 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
     const row = this.held(claim)
     if (row === undefined) return 'fenced'
     this.waiting.delete(claim.id)
-    const { mark, delivery, attempts, history, createdAtMs } = row
+    const { mark, delivery, history, createdAtMs } = row
+    const { attempts } = claim
     this.#shutAway({ mark, delivery, attempts, history, createdAtMs, ...why, error: why.error ?? row.lastError })
     return 'quarantined'
   }
@@ -373,19 +404,23 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
     return there.expiresAtMs <= this.database.now() ? 'expired' : 'duplicate'
   }
 
-  /** Whether an earlier message of the key waits. */
-  isBehind(mark: InboxMark, key: string | undefined): boolean {
+  /** Whether an earlier message of the key waits, other than those with the ids `passed`. */
+  isBehind(mark: InboxMark, key: string | undefined, passed?: ReadonlySet<string>): boolean {
     if (key === undefined) return false
     const own = this.waiting.get(mark.id)?.seq ?? Number.POSITIVE_INFINITY
     return [...this.waiting.values()].some(
-      (row) => row.mark.consumer === mark.consumer && row.delivery.orderingKey === key && row.seq < own,
+      (row) =>
+        row.mark.consumer === mark.consumer &&
+        row.delivery.orderingKey === key &&
+        row.seq < own &&
+        !passed?.has(row.mark.id),
     )
   }
 
   /** The row, while the claim on it is the newest. */
   held(claim: WaitingClaim): Waiting | undefined {
     const row = this.waiting.get(claim.id)
-    return row?.owner === claim.owner && row.attempts === claim.attempts ? row : undefined
+    return row?.owner === claim.owner && row.attempts === storedAttempts(claim) ? row : undefined
   }
 
   #due({ consumer, types, headsOnly, except }: Omit<ClaimDueOptions, 'limit'>): Waiting[] {
@@ -397,13 +432,18 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
       .sort((a, b) => a.dueAtMs - b.dueAtMs || a.seq - b.seq)
   }
 
-  #claim(row: Waiting, { owner, leaseMs }: Pick<ClaimDueOptions, 'owner' | 'leaseMs'>): ClaimedWaiting {
+  #claim(
+    row: Waiting,
+    { owner, leaseMs }: Pick<ClaimDueOptions, 'owner' | 'leaseMs'>,
+    uncounted = false,
+  ): ClaimedWaiting {
     const { mark, delivery, reason, override } = row
     const suspect = row.owner !== undefined
-    row.attempts += 1
+    const claim = { id: mark.id, owner, attempts: row.attempts + 1, ...(uncounted && { uncounted }) }
+    row.attempts = storedAttempts(claim)
     row.owner = owner
     row.dueAtMs = this.database.now() + leaseMs
-    return { mark, claim: { id: mark.id, owner, attempts: row.attempts }, delivery, reason, override, suspect }
+    return { mark, claim, delivery, reason, override, suspect }
   }
 
   #put(

@@ -8,9 +8,10 @@
  */
 
 import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox.ts'
+import { storedAttempts } from '../../../contracts/store/stored-attempts.ts'
 import type { Shelf } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'
-import { inGroups } from './in-groups.ts'
+import { inGroups, REQUESTS_MAX } from './in-groups.ts'
 import type { HeldMessages } from './messages.ts'
 import { toDelivery, toMark, withEvent } from './rows.ts'
 import type { Row, WaitingRows } from './waiting.ts'
@@ -37,24 +38,38 @@ export class DueClaims {
     const nowMs = await this.#documents.nowMs()
     const shelves: Shelf[] = options.headsOnly ? ['ready', 'no-handler'] : ['ready', 'no-handler', 'blocked']
     const suspects = (await this.#page(options, ['claimed'], nowMs, PAGE_EXTRA)).free.length > 0
-    const won: [seq: number, claimed: ClaimedWaiting][] = []
-    const room = () => options.limit - won.length
+    const { limit, bytesMax = Number.POSITIVE_INFINITY, perKey = 1 } = { ...options, ...options.ahead }
+    const won: [row: Row, claimed: ClaimedWaiting][] = []
+    let bytes = 0
+    const room = () => (bytes < bytesMax ? limit - won.length : 0)
+    const claimAll = async (rows: Row[]) => {
+      while (rows.length > 0 && room() > 0) {
+        // The size of a row is only known after its claim, so the groups start small.
+        const count = options.ahead === undefined ? room() : Math.min(room(), REQUESTS_MAX, won.length + 1)
+        await inGroups(rows.splice(0, count), async (row) => {
+          const claimed = await this.#claim(row, options)
+          if (claimed === undefined) return
+          won.push([row, claimed])
+          bytes += claimed.delivery.body.length
+        })
+      }
+    }
     try {
       for (let page = 0; page < PAGES_MAX && room() > 0; page += 1) {
         const { free, isFull } = await this.#page(options, shelves, nowMs, room() + PAGE_EXTRA)
-        while (free.length > 0 && room() > 0) {
-          await inGroups(free.splice(0, room()), async (row) => {
-            const claimed = await this.#claim(row, options)
-            if (claimed !== undefined) won.push([row.seq, claimed])
-          })
-        }
+        await claimAll(free)
         if (!isFull) break
+      }
+      for (const [{ key, attempts }] of perKey > 1 ? [...won] : []) {
+        if (key === null || attempts > 0 || room() <= 0) continue
+        const rows = (await this.#documents.firstOf?.(key, Math.min(perKey, room() + 1))) ?? []
+        await claimAll(rows.filter((row) => row.owner === null && row.attempts === 0 && row.reason === 'behind'))
       }
     } catch (error) {
       // A claim that its owner never gets would count as a crash.
       if (won.length === 0) throw error
     }
-    return { suspects, claimed: won.sort(([a], [b]) => a - b).map(([, claimed]) => claimed) }
+    return { suspects, claimed: won.sort(([a], [b]) => a.seq - b.seq).map(([, claimed]) => claimed) }
   }
 
   async claimSuspect(options: Options): Promise<ClaimedWaiting | undefined> {
@@ -96,18 +111,21 @@ export class DueClaims {
   }
 
   /** The attempt is counted by the write that claims the row, so it stays counted if the message kills its process. (I15) */
-  async #claim(seen: Row, { owner, leaseMs }: Options): Promise<ClaimedWaiting | undefined> {
+  async #claim(seen: Row, options: Options): Promise<ClaimedWaiting | undefined> {
+    const { ahead, leaseMs } = options
+    const { owner } = ahead ?? options
     const row = await this.#messages.read('waiting', seen.id)
     if (row === undefined || row.leaving !== null || !isUnchanged(seen, row)) return undefined
     const { id, reason, override } = row
     const nowMs = await this.#documents.nowMs()
     const suspect = row.owner !== null
-    const attempts = row.attempts + 1
+    const claim = { id, owner, attempts: row.attempts + 1, ...(ahead && { uncounted: true }) }
+    const attempts = storedAttempts(claim)
     const history = suspect ? withEvent(row.history, nowMs, { attempt: row.attempts, event: 'vanished' }) : row.history
     const members = { owner, attempts, history, shelf: 'claimed', dueAtMs: nowMs + leaseMs } as const
     if (!(await this.#documents.patch('waiting', id, row.version, members))) return undefined
     const mark = toMark(id, row.messageId, row)
-    return { mark, claim: { id, owner, attempts }, delivery: toDelivery(row), reason, override, suspect }
+    return { mark, claim, delivery: toDelivery(row), reason, override, suspect }
   }
 }
 

@@ -58,6 +58,8 @@ export interface HoldingDocuments {
   notDue(consumer: string, nowMs: number, limit: number): Promise<readonly Read<WaitingDocument>[]>
   /** For each of the keys that has rows, the one with the lowest or the highest `seq`; in any order. */
   endsOf(keys: readonly string[], end: 'first' | 'last'): Promise<readonly Read<WaitingDocument>[]>
+  /** `key = @key ORDER BY seq`. Only a store with batches needs it. */
+  firstOf?(key: string, limit: number): Promise<readonly Read<WaitingDocument>[]>
   /** `consumer = @consumer ORDER BY seq`; of all consumers if it is undefined. */
   waiting(consumer: string | undefined, limit: number): Promise<readonly Read<WaitingDocument>[]>
   quarantined(query: QuarantineQuery): Promise<readonly Read<QuarantineDocument>[]>

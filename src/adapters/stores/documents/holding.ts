@@ -77,14 +77,36 @@ export class Holding {
     const keys = runs.map(({ mark, stopKey }) => (stopKey === undefined ? null : keyOf(mark.consumer, stopKey)))
     const firsts = await this.#rows.ends(keys, 'first')
     const answers: boolean[] = []
+    const passed = new Set<string>()
     for (const [index, { mark, claim }] of runs.entries()) {
-      const first = firsts.get(keys[index] ?? null)
+      const key = keys[index] ?? null
+      const first = firsts.get(key)
+      if (key !== null && claim !== undefined && first?.id === mark.id) await this.#pass(runs, keys, key, passed)
+      if (passed.has(mark.id)) {
+        answers.push(false)
+        continue
+      }
       const isOther = first !== undefined && first.id !== mark.id
       // Rows that two processes stored at once may have one `seq`. Polls take both, so neither is behind.
       const own = isOther && claim !== undefined ? await this.#documents.get('waiting', mark.id) : undefined
       answers.push(isOther && (own === undefined || first.seq < own.seq))
     }
     return answers
+  }
+
+  /** Adds the ids of the key's runs for as long as they are its first rows, in their order. */
+  async #pass(
+    runs: readonly InboxRun[],
+    keys: readonly (string | null)[],
+    key: string,
+    into: Set<string>,
+  ): Promise<void> {
+    const ids = runs.filter((_, index) => keys[index] === key).map(({ mark }) => mark.id)
+    const rows = ids.length > 1 ? await this.#documents.firstOf?.(key, ids.length) : undefined
+    for (const [index, { id }] of (rows ?? []).entries()) {
+      if (id !== ids[index]) return
+      into.add(id)
+    }
   }
 
   /** Whether the claim is still the newest. */
@@ -159,10 +181,10 @@ export class Holding {
 
   async postpone(claim: WaitingClaim, next: Parameter<'postpone'>[1]): Promise<'waiting' | 'fenced'> {
     const isChanged = await this.#change(claim, (row, nowMs) => ({
-      ...withFailure(row, next.error, nowMs),
+      ...withFailure({ ...row, attempts: claim.attempts }, next.error, nowMs),
       owner: null,
       reason: next.reason,
-      attempts: next.reason === 'failed' ? row.attempts : row.attempts - 1,
+      attempts: next.reason === 'failed' ? claim.attempts : claim.attempts - 1,
       dueAtMs: after(nowMs, next.dueInMs),
     }))
     return isChanged ? 'waiting' : 'fenced'
@@ -172,7 +194,7 @@ export class Holding {
     await inGroups(claims, (claim) =>
       this.#change(claim, (row, nowMs) => ({
         owner: null,
-        attempts: row.attempts - 1,
+        attempts: claim.attempts - 1,
         dueAtMs: after(nowMs, dueInMs),
       })),
     )
@@ -182,8 +204,10 @@ export class Holding {
     return (await this.#rows.leave(claim.id, isOf(claim))) ? 'discarded' : 'fenced'
   }
 
-  async quarantineClaimed(claim: WaitingClaim, why: Why): Promise<'quarantined' | 'fenced'> {
-    return (await this.#rows.leave(claim.id, isOf(claim), why)) ? 'quarantined' : 'fenced'
+  async quarantineClaimed(claim: WaitingClaim, why: Omit<Why, 'attempts'>): Promise<'quarantined' | 'fenced'> {
+    return (await this.#rows.leave(claim.id, isOf(claim), { ...why, attempts: claim.attempts }))
+      ? 'quarantined'
+      : 'fenced'
   }
 
   async quarantine(rows: readonly NewQuarantine[]): Promise<void> {

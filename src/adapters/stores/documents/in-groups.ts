@@ -5,7 +5,7 @@
  */
 
 /** Most requests at a time of one call, so that handlers keep their connections. */
-const REQUESTS_MAX = 8
+export const REQUESTS_MAX = 8
 
 /** A failure is thrown after the other requests of its group have ended. */
 export async function inGroups<Item, Result>(

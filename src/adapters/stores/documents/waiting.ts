@@ -9,6 +9,7 @@
  */
 
 import type { InboxQuarantineReason, WaitingClaim } from '../../../contracts/store/inbox.ts'
+import { storedAttempts } from '../../../contracts/store/stored-attempts.ts'
 import type { Content, WaitingDocument } from './documents.ts'
 import type { HoldingDocuments, Read } from './holding-documents.ts'
 import { contended, type HeldMessages, TURNS_MAX } from './messages.ts'
@@ -22,6 +23,7 @@ export type Added = 'waiting' | 'stored' | 'mismatch'
 export interface Why {
   readonly reason: InboxQuarantineReason
   readonly error?: string | undefined
+  readonly attempts: number
 }
 
 export class WaitingRows {
@@ -151,9 +153,9 @@ export class WaitingRows {
     const leaving = { key: row.key, reason: why?.reason ?? null }
     const members = { leaving, key: null, shelf: 'claimed', reason: 'claimed' } as const
     if (why === undefined) return members
-    const event = { attempt: row.attempts, event: 'quarantined', reason: why.reason, error: why.error ?? null }
+    const event = { attempt: why.attempts, event: 'quarantined', reason: why.reason, error: why.error ?? null }
     const history = withEvent(row.history, await this.#documents.nowMs(), event)
-    return { ...members, history, lastError: why.error ?? row.lastError }
+    return { ...members, history, attempts: why.attempts, lastError: why.error ?? row.lastError }
   }
 
   /** Undefined: the row that was in the way has left or changed. */
@@ -167,6 +169,6 @@ export class WaitingRows {
 }
 
 /** Accepts the row of a claim that was not taken over, even if that row is leaving. */
-export function isOf({ owner, attempts }: WaitingClaim): (row: Row) => boolean {
-  return (row) => row.owner === owner && row.attempts === attempts
+export function isOf(claim: WaitingClaim): (row: Row) => boolean {
+  return (row) => row.owner === claim.owner && row.attempts === storedAttempts(claim)
 }

@@ -41,7 +41,7 @@ export type AttemptResult =
   | { readonly kind: 'trouble' | 'unfit'; readonly error: unknown }
   | { readonly kind: 'unresolved' | 'fenced' | 'stopped' }
 
-/** Ends that call for a new transaction. `doubtful`: a batch that did not wait for its marks has a known message. */
+/** Ends that call for a new transaction. `doubtful`: a message that did not wait for its mark may be known. */
 type Repeat = { readonly kind: 'doubtful' } | { readonly kind: 'conflict'; readonly error: unknown }
 
 export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'>, Pick<BodySettings, 'decode'> {
@@ -147,7 +147,9 @@ export class Attempts<Tx> implements StopSource {
     if (careful) this.#carefulBatches -= 1
     const { eager, stopKeyOnWaiting } = this.#settings
     if (this.#host.traits?.asksFirst === true) return true
-    return careful || eager || stopKeyOnWaiting || envelopes.some((envelope) => envelope.marksFirst)
+    const waits = ({ marksFirst, checkedUntilMs }: Envelope) =>
+      marksFirst || (stopKeyOnWaiting && checkedUntilMs === undefined)
+    return careful || eager || envelopes.some(waits)
   }
 
   listen(listener: (reason: Error) => void): void {
@@ -201,7 +203,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
       mark: envelope.mark,
       // The waiting row of a request stays until its reply is sent. The mark alone keeps other owners from applying it.
       claim: this.stop.replies?.isRequest(envelope) === true ? undefined : envelope.claim,
-      stopKey: stopKeyOnWaiting ? envelope.key : undefined,
+      stopKey: stopKeyOnWaiting && this.#marksFirst ? envelope.key : undefined,
       override: envelope.override,
     }))
     const marksFirst = this.#marksFirst
@@ -210,6 +212,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
 
   work(context: Required<WorkContext<Tx>>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
     this.#verdicts = verdicts
+    if (verdicts === undefined && this.#envelopes.some(isCheckOld)) throw CHECK_IS_OLD
     if (verdicts !== undefined && overtakesBusy(this.#envelopes, verdicts)) throw OVERTAKES
     const fresh =
       verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
@@ -248,6 +251,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
       case 'failed':
       case 'timedOut':
       case 'endedByWork':
+        if (end.error === CHECK_IS_OLD) return { kind: 'doubtful' }
         if (end.error === OVERTAKES) return { kind: 'refused', verdicts: this.#envelopes.map(() => 'busy' as const) }
         return { kind: 'failed', error: end.error }
       case 'storeFailed':
@@ -280,6 +284,12 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     if (!newer) this.#stale = true
     return newer
   }
+}
+
+const CHECK_IS_OLD = new Error('another process may have applied the message since its claim')
+
+function isCheckOld({ checkedUntilMs }: Envelope): boolean {
+  return checkedUntilMs !== undefined && performance.now() >= checkedUntilMs
 }
 
 const OVERTAKES = new Error('an earlier message of the key is busy')

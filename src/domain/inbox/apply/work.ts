@@ -31,6 +31,8 @@ export interface WorkSettings<Tx> {
   readonly batch: { readonly max: number; readonly handle: HandlerOf<BatchContext<Tx>> } | undefined
   readonly handlerFor: (type: string) => HandlerOf<HandlerContext<Tx>> | undefined
   readonly otherTypes: keyof typeof OTHER_TYPES
+  /** Types that have a handler; undefined if no message waits for one. */
+  readonly types: readonly string[] | undefined
 }
 
 /** The handlers of a consumer as the works of attempts. */
@@ -48,7 +50,7 @@ export class Works<Tx> {
 
   /** Undefined if a message of this type has to wait for a handler. */
   forType(type: string): Work<Tx> | undefined {
-    if (this.batch !== undefined) return this.batch
+    if (this.batch !== undefined) return this.#settings.types?.includes(type) === false ? undefined : this.batch
     const handler = this.#settings.handlerFor(type)
     if (handler === undefined) return OTHER_TYPES[this.#settings.otherTypes]
     return this.#byHandler.get(handler) ?? this.#add(handler)

@@ -19,7 +19,7 @@ export interface BatchHost<Tx> {
 
 type Dispositions = Map<Envelope, Disposition>
 
-/** Adds a disposition to `into` for each message that was tried. None of the messages may be claimed. */
+/** Adds a disposition to `into` for each message that was tried. Either all of them are claimed, or none. */
 export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope[], into: Dispositions): Promise<void> {
   const [first] = batch
   if (first === undefined) return
@@ -72,10 +72,12 @@ function isHeld({ expired }: Envelope): boolean {
   return expired?.isHeld === true
 }
 
-/** True if one message may block the others: it is busy elsewhere, the store rejects it, or it keeps ending the session. */
+/** True if one message may block the others: it is busy or claimed elsewhere, the store rejects it, or it keeps ending the session. */
 function isBlockedByOne(result: AttemptResult, losses: number): boolean {
   if (result.kind === 'committed' || result.kind === 'refused') return result.verdicts.includes('busy')
-  return result.kind === 'unfit' || (result.kind === 'connectionLost' && losses >= LOSSES_MAX)
+  return (
+    result.kind === 'unfit' || result.kind === 'fenced' || (result.kind === 'connectionLost' && losses >= LOSSES_MAX)
+  )
 }
 
 /** Removes messages with unreadable bodies. Otherwise runs the two halves. */

@@ -21,6 +21,7 @@ import { MessageEvents } from '../fallback/message-events.ts'
 import { type Envelope, envelopeOfClaimed, type Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
+import { Ahead } from './ahead.ts'
 import { runBatch } from './batch.ts'
 import { LocalQueue } from './local-queue.ts'
 import { type DispatchState, LINGER_MS, next } from './next.ts'
@@ -65,6 +66,8 @@ export class Dispatcher<Tx> implements ClaimHolder {
   readonly #events: MessageEvents
   readonly #suspects: Suspects<Tx>
   readonly #queue = new LocalQueue()
+  /** Only a listener has it. */
+  readonly #ahead: Ahead | undefined
   #refusals: Refusal[] = []
   #running = 0
   #isRefusing = false
@@ -85,12 +88,24 @@ export class Dispatcher<Tx> implements ClaimHolder {
     this.#attempts = new Attempts(consumer, settings, this.#replies)
     this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined)
     this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
+    // On a store that asks first, each row of a claim costs its own requests, so only batches gain from it.
+    if (settings.expectsBacklog === true && (settings.batch !== undefined || consumer.traits?.asksFirst !== true)) {
+      this.#ahead = new Ahead(settings, this.#queue, {
+        release: (claims) => this.#store.release(claims, 0),
+        released: () => {
+          host.pollSoon()
+          this.schedule()
+        },
+        after: (ms, act) => this.#afterPause(ms, act),
+        isSuspended: () => this.#isSuspended,
+      })
+    }
     this.#suspects = new Suspects(this.#queue, this.#fallback, {
       mayStart: () => this.#mayStart(),
       claim: (envelope) => this.#fallback.claim(envelope, this.#owner, settings.leaseMs),
       claimStored: async () => {
         const row = await this.#store
-          .claimSuspect(this.claimOptions())
+          .claimSuspect(this.#filter())
           .then(async (claimed) => claimed && (await host.readable([claimed]))[0])
           .catch(host.storeFailed)
         return row === undefined ? undefined : envelopeOfClaimed(row, settings)
@@ -166,11 +181,11 @@ export class Dispatcher<Tx> implements ClaimHolder {
     const work = this.#works.batch
     const [first] = envelopes
     if (first === undefined) return
-    if (work === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first))
+    if (work === undefined || envelopes.length === 1) return this.#occupySlot(this.#processOne(first), 1)
     const host = { attempts: this.#attempts, fallback: this.#fallback, events: this.#events, work }
     const dispositions = new Map<Envelope, Disposition>()
     const finish = () => this.#finish(envelopes, (envelope) => dispositions.get(envelope))
-    this.#occupySlot(runBatch(host, envelopes, dispositions).then(finish))
+    this.#occupySlot(runBatch(host, envelopes, dispositions).then(finish), envelopes.length)
   }
 
   #processOne(envelope: Envelope): Promise<void> {
@@ -192,10 +207,15 @@ export class Dispatcher<Tx> implements ClaimHolder {
     })
   }
 
-  #occupySlot(work: Promise<void>): void {
+  /** @param count - The messages whose handler runs in the slot. */
+  #occupySlot(work: Promise<void>, count = 0): void {
+    const ahead = count > 0 ? this.#ahead : undefined
+    const startedMs = ahead === undefined ? 0 : performance.now()
     this.#running += 1
     const free = () => {
       this.#running -= 1
+      ahead?.ended(performance.now() - startedMs, count)
+      if (ahead?.isStocked === false) this.#host.pollSoon()
       this.schedule()
     }
     // Not `finally`, which makes three more promises for each message.
@@ -216,8 +236,8 @@ export class Dispatcher<Tx> implements ClaimHolder {
       } else unfinished.push(envelope)
     }
     if (done.length > 0) this.#acknowledge(this.#queue.settle(done))
-    // The next waiting row of its key may run now.
-    if (done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
+    // The next waiting row of its key may run now. A listener looks when the slot is free.
+    if (this.#ahead === undefined && done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
     if (unfinished.length > 0) this.#keep(unfinished, dispositionOf)
   }
 
@@ -294,21 +314,28 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   // ---- called by the poller
 
-  claimOptions(): Omit<ClaimDueOptions, 'limit'> {
-    const { consumer, leaseMs, types, stopKeyOnWaiting: headsOnly } = this.#settings
-    return { consumer, owner: this.#owner, leaseMs, types, headsOnly, except: this.#queue.startedIds() }
+  nextClaim(): ClaimDueOptions | undefined {
+    if (this.#suspects.isRunning || !this.#mayStart()) return undefined
+    const limit = Math.max(0, this.#settings.concurrency - this.#queue.claimCount)
+    const ahead = this.#ahead?.request(this.#running)
+    if (limit === 0 && ahead === undefined) return undefined
+    return { ...this.#filter(), limit, ...(this.#ahead && { checks: true, ahead }) }
   }
 
-  claimRoom(): number {
-    return this.#suspects.isRunning || !this.#mayStart() ? 0 : this.#settings.concurrency - this.claims().length
+  #filter(): Omit<ClaimDueOptions, 'limit'> {
+    const { consumer, leaseMs, types, stopKeyOnWaiting: headsOnly } = this.#settings
+    return { consumer, owner: this.#owner, leaseMs, types, headsOnly, except: this.#queue.startedIds() }
   }
 
   claims(): readonly WaitingClaim[] {
     return this.#queue.claims()
   }
 
-  addClaimed({ claimed, suspects }: ClaimedDue): void {
-    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings))
+  addClaimed({ claimed, suspects }: ClaimedDue, askedAtMs: number): void {
+    const heldUntilMs = askedAtMs + this.#settings.leaseMs / 2
+    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings, heldUntilMs))
+    const claim = claimed[0]?.claim
+    if (claim?.uncounted === true) this.#ahead?.watch(claim.owner)
     this.#suspects.inStore ||= suspects
     this.schedule()
   }
@@ -330,7 +357,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   /** `lastSettledMs` is monotonic time, and undefined before the first message. */
   load(): { running: number; queued: number; isIdle: boolean; lastSettledMs: number | undefined } {
     const queued = this.#queue.size + this.#refusals.length
-    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore
+    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore && !this.#ahead?.returning.size
     return { running: this.#running, queued, isIdle, lastSettledMs: this.#lastSettledMs }
   }
 
@@ -360,6 +387,8 @@ export class Dispatcher<Tx> implements ClaimHolder {
       await bounded(this.#runningEnds(), ABORT_BOUND_MS)
     }
     const claims = [...notStarted, ...this.clear()].flatMap((envelope) => envelope.claim ?? [])
+    claims.push(...(this.#ahead?.returning ?? []))
+    this.#ahead?.returning.clear()
     if (claims.length > 0) await this.#store.release(claims, 0).catch(this.#host.notReleased)
     this.#host.outlet.flush()
     if (this.#replies !== undefined) await bounded(Promise.allSettled([this.#replies.close()]), ABORT_BOUND_MS)

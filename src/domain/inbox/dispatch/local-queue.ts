@@ -36,7 +36,7 @@ export class LocalQueue {
   /** Deliveries that can still be acknowledged. */
   readonly #deliveries = new Map<Delivery, Envelope>()
   /** Claims to renew, by mark id. */
-  readonly #claims = new Map<string, WaitingClaim>()
+  readonly #claims = new Map<string, { readonly claim: WaitingClaim; readonly bytes: number }>()
   readonly #lostClaims = new WeakSet<WaitingClaim>()
 
   /** Messages in line, including those that wait for their key. */
@@ -67,7 +67,18 @@ export class LocalQueue {
   }
 
   claims(): readonly WaitingClaim[] {
-    return [...this.#claims.values()]
+    return Array.from(this.#claims.values(), ({ claim }) => claim)
+  }
+
+  get claimCount(): number {
+    return this.#claims.size
+  }
+
+  /** Size of the bodies of the claimed messages. */
+  get claimedBytes(): number {
+    let sum = 0
+    for (const { bytes } of this.#claims.values()) sum += bytes
+    return sum
   }
 
   add(envelope: Envelope): void {
@@ -84,8 +95,7 @@ export class LocalQueue {
       const envelope = this.#front.pop()
       if (envelope === undefined) break
       if (this.#waitsForKey(envelope)) continue
-      // A claimed message needs a transaction of its own.
-      const alone = envelope.claim !== undefined
+      const alone = envelope.claim !== undefined && envelope.joins !== true
       if (alone && taken.length > 0) {
         this.#front.push(envelope)
         break
@@ -172,7 +182,7 @@ export class LocalQueue {
   setClaim(envelope: Envelope, claim: WaitingClaim): void {
     envelope.claim = claim
     envelope.message.attempt = claim.attempts
-    this.#claims.set(claim.id, claim)
+    this.#claims.set(claim.id, { claim, bytes: envelope.message.bytes.length })
   }
 
   /** If the message still has its delivery, it runs as a suspect, which claims it again. */
@@ -185,6 +195,22 @@ export class LocalQueue {
   /** No message starts under these claims. One that is running already fails at its COMMIT. */
   loseClaims(claims: readonly WaitingClaim[]): void {
     for (const claim of claims) this.#lostClaims.add(claim)
+  }
+
+  /** Removes the messages in line whose claims have this owner. @returns those claims. */
+  dropInLine(owner: string): readonly WaitingClaim[] {
+    const claims: WaitingClaim[] = []
+    const stays = (envelope: Envelope) => {
+      if (envelope.claim?.owner !== owner) return true
+      claims.push(envelope.claim)
+      this.#stopRenewing(envelope)
+      return false
+    }
+    for (const [key, waiting] of this.#keys) if (waiting.length > 0) this.#keys.set(key, waiting.filter(stays))
+    this.#waitingForKey -= claims.length
+    this.#front = this.#front.filter(stays)
+    this.#back = this.#back.filter(stays)
+    return claims
   }
 
   holds(delivery: Delivery): boolean {
@@ -250,7 +276,7 @@ export class LocalQueue {
   }
 
   #stopRenewing({ claim }: Envelope): void {
-    if (claim !== undefined && this.#claims.get(claim.id) === claim) this.#claims.delete(claim.id)
+    if (claim !== undefined && this.#claims.get(claim.id)?.claim === claim) this.#claims.delete(claim.id)
   }
 
   /** Frees the id and the key. Messages that waited for the key go first, so later ones cannot overtake them. */

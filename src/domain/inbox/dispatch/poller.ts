@@ -2,8 +2,8 @@
  * Poller: a consumer's background work on the store. It claims waiting rows when they are due, renews the claims, and
  * purges old marks. It holds no messages.
  *
- * A claim is committed and counted before its message runs (I15). It lasts until its owner settles it, gives it back, or
- * stops renewing it for longer than the lease (B77).
+ * A claim is committed before its message runs, and counted unless it is made ahead (I15). It lasts until its owner settles it,
+ * gives it back, or stops renewing it for longer than the lease (B77).
  *
  * @module
  */
@@ -37,10 +37,10 @@ export interface PollerSettings {
 
 /** The dispatcher, as the poller sees it. */
 export interface ClaimHolder {
-  /** How many more claims it can take now. */
-  claimRoom(): number
-  claimOptions(): Omit<ClaimDueOptions, 'limit'>
-  addClaimed(due: ClaimedDue): void
+  /** Undefined if it can take no more claims now. */
+  nextClaim(): ClaimDueOptions | undefined
+  /** `askedAtMs`: the monotonic time before the store was asked. */
+  addClaimed(due: ClaimedDue, askedAtMs: number): void
   /** The claims to renew. */
   claims(): readonly WaitingClaim[]
   loseClaims(claims: readonly WaitingClaim[]): void
@@ -98,20 +98,21 @@ export class Poller {
     while (!loop.signal.aborted) {
       const claimed = (await this.claimNow()) ?? 0
       if (performance.now() >= this.#nextPurgeMs && !loop.signal.aborted) await this.purgeNow()
-      if (claimed === 0 || holder.claimRoom() <= 0) await loop.wake.sleep(withJitter(this.#settings.pollMs))
+      if (claimed === 0 || holder.nextClaim() === undefined) await loop.wake.sleep(withJitter(this.#settings.pollMs))
     }
   }
 
   async #claim(): Promise<number | undefined> {
     const { holder, storeFailed } = this.#host
-    const limit = holder.claimRoom()
-    if (limit <= 0) return undefined
-    const due = await this.#claimRows({ ...holder.claimOptions(), limit })
+    const options = holder.nextClaim()
+    if (options === undefined) return undefined
+    const askedAtMs = performance.now()
+    const due = await this.#claimRows(options)
       .then(async (all) => ({ ...all, claimed: (await this.#host.readable?.(all.claimed)) ?? all.claimed }))
       .catch(storeFailed)
     if (due === undefined) return undefined
     this.#host.storeAnswered?.()
-    holder.addClaimed(due)
+    holder.addClaimed(due, askedAtMs)
     return due.claimed.length
   }
 

@@ -86,6 +86,7 @@ export class Fallback<Tx> {
   /** Stores messages that must wait for earlier ones of their keys: in one statement, in their order. */
   async waitTogether(envelopes: readonly Envelope[], into: Map<Envelope, Disposition>): Promise<void> {
     const wait = { kind: 'wait', reason: 'behind', dueInMs: this.#settings.pollMs } as const
+    if (envelopes[0]?.claim !== undefined) return await this.#releaseTogether(envelopes, into)
     if (this.#settings.whenFailed === 'throw') {
       for (const envelope of envelopes) into.set(envelope, await this.#wait(envelope, wait))
       return
@@ -106,6 +107,16 @@ export class Fallback<Tx> {
         )
       }
     }
+  }
+
+  /** These were claimed with an earlier message of their key, and are due as soon as that one has left. */
+  async #releaseTogether(envelopes: readonly Envelope[], into: Map<Envelope, Disposition>): Promise<void> {
+    const claims = envelopes.flatMap(({ claim }) => claim ?? [])
+    const disposition = await this.#store.release(claims, 0).then(
+      () => WAITING,
+      (error: unknown) => this.#storeFailed(error),
+    )
+    for (const envelope of envelopes) into.set(envelope, disposition)
   }
 
   /** Quarantines unusable deliveries together, or one by one if the store rejects one of them. */
@@ -216,7 +227,8 @@ export class Fallback<Tx> {
     if (verdict === 'duplicate' && this.isRequest(envelope)) {
       return await this.#answer(envelope, await this.#replies?.storedFor(envelope))
     }
-    return await this.#carryOut(envelope, afterVerdict(verdict, envelope.busy, this.#settings.pollMs))
+    const behindMs = verdict === 'behind' && envelope.claim?.uncounted === true ? 0 : this.#settings.pollMs
+    return await this.#carryOut(envelope, afterVerdict(verdict, envelope.busy, behindMs))
   }
 
   /** If the reply cannot be sent now, the request waits uncounted, and comes again as a duplicate. */

@@ -45,6 +45,11 @@ export interface Envelope {
   /** Set if it arrived later than the retention. */
   readonly expired?: ExpiredMessage | undefined
 
+  /** It may share a transaction although it is claimed. */
+  readonly joins?: boolean | undefined
+  /** Until this monotonic time its claim vouches that it is new and first in its key, so its handler need not wait for the gate. */
+  readonly checkedUntilMs?: number | undefined
+
   // Changed only by the local queue.
   /** Set while the message is a claimed row of the waiting table. */
   claim: WaitingClaim | undefined
@@ -75,6 +80,7 @@ export interface EnvelopeSettings extends ContentSettings {
   readonly consumer: string
   readonly constraints?: readonly string[] | undefined
   readonly handlers?: object | undefined
+  readonly types?: readonly string[] | undefined
   readonly identify: Identify | undefined
   readonly typeOf: ((message: ReceivedMessage) => string) | undefined
   readonly partition?: ((message: ReceivedMessage) => string) | undefined
@@ -141,8 +147,8 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
   }
 }
 
-/** Uses the stored identity, even if `identify` has changed since. */
-export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSettings): Envelope {
+/** Uses the stored identity, even if `identify` has changed since. `heldUntilMs`: no other process has the row before then. */
+export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSettings, heldUntilMs?: number): Envelope {
   const delivery = retoStored(claimed.delivery)
   const { claim } = claimed
   const event = structuredOrNone(delivery, settings)
@@ -154,6 +160,8 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
   message.redelivered = true
   const mark = withPartition(claimed.mark, message, settings)
   const content = contentOrNone(message, delivery, framed, settings, mark)
+  const isPlain = claim.attempts === 1 && !claimed.override && settings.types?.includes(message.type) !== false
+  const checkedUntilMs = isPlain && claimed.checked === true ? heldUntilMs : undefined
   return {
     mark: content?.memberDigests === undefined ? mark : { ...mark, memberDigests: content.memberDigests },
     content,
@@ -164,8 +172,10 @@ export function envelopeOfClaimed(claimed: ClaimedWaiting, settings: EnvelopeSet
     claim,
     override: claimed.override,
     expired: settings.expiry && expiredInStore(claimed, storedAgeMs(claimed.delivery), settings.expiry),
+    joins: isPlain && claim.uncounted === true,
+    checkedUntilMs,
     suspect: claimed.suspect,
-    marksFirst: true,
+    marksFirst: checkedUntilMs === undefined,
     busy: 0,
     losses: 0,
   }

@@ -8,9 +8,16 @@
  */
 
 import { hash } from 'node:crypto'
-import type { InboxMark, InboxOpenOptions, InboxRun, InboxVerdict } from '../../../../contracts/store/inbox.ts'
+import type {
+  InboxMark,
+  InboxOpenOptions,
+  InboxRun,
+  InboxVerdict,
+  WaitingClaim,
+} from '../../../../contracts/store/inbox.ts'
 import { sameBytes } from '../../../../shared/bytes.ts'
 import type { Holding } from '../../documents/holding.ts'
+import { inGroups } from '../../documents/in-groups.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'
@@ -37,6 +44,8 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
   readonly #parts: InboxParts
   readonly #runs: readonly InboxRun[]
   readonly #options: InboxOpenOptions
+  /** The claims of the messages that are new, by their keys and in their order. */
+  readonly #claims: Map<string, WaitingClaim[]> = new Map()
 
   constructor(parts: InboxParts, runs: readonly InboxRun[], options: InboxOpenOptions) {
     this.#parts = parts
@@ -46,6 +55,16 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
   }
 
   async ask(session: MongoSession): Promise<Verdicts> {
+    const verdicts = await this.#verdicts(session)
+    this.#claims.clear()
+    for (const [index, { mark, claim, stopKey = mark.id }] of this.#runs.entries()) {
+      if (claim === undefined || verdicts[index] !== 'new') continue
+      this.#claims.set(stopKey, [...(this.#claims.get(stopKey) ?? []), claim])
+    }
+    return verdicts
+  }
+
+  async #verdicts(session: MongoSession): Promise<Verdicts> {
     const runs = this.#runs
     // Read before the snapshot is taken, which then has the writes of every earlier message that no longer waits.
     const behind = runs.some((run) => run.stopKey !== undefined) ? await this.#parts.holding.behind(runs) : []
@@ -67,13 +86,19 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
       })
       await this.#parts.database.collection(MARKS).bulkWrite(writes, { session })
     }
-    const claim = this.#runs[0]?.claim
-    return claim === undefined || (await this.#parts.holding.holds(claim)) ? undefined : 'fenced'
+    const held = await inGroups([...this.#claims.values()].flat(), (claim) => this.#parts.holding.holds(claim))
+    return held.includes(false) ? 'fenced' : undefined
   }
 
   ended(isCommitted: boolean): Promise<void> | undefined {
-    const claim = this.#runs[0]?.claim
-    return isCommitted && claim !== undefined ? this.#parts.holding.applied(claim) : undefined
+    return isCommitted && this.#claims.size > 0 ? this.#removeRows() : undefined
+  }
+
+  /** A row that leaves unblocks the next one of its key, so those of one key leave one after the other. */
+  async #removeRows(): Promise<void> {
+    await inGroups([...this.#claims.values()], async (claims) => {
+      for (const claim of claims) await this.#parts.holding.applied(claim)
+    })
   }
 
   async ifNewer(session: MongoSession, consumer: string, entity: string, version: bigint): Promise<boolean> {

@@ -135,6 +135,10 @@ export class MongoHolding implements HoldingDocuments {
     return found.map(fromStored<Read<WaitingDocument>>)
   }
 
+  firstOf(key: string, limit: number): Promise<readonly Read<WaitingDocument>[]> {
+    return this.#find('waiting', { key }, { sort: { key: 1, seq: 1 }, limit, hint: 'key' })
+  }
+
   waiting(consumer: string | undefined, limit: number): Promise<readonly Read<WaitingDocument>[]> {
     return this.#find('waiting', consumer === undefined ? {} : { consumer }, {
       sort: { seq: 1 },

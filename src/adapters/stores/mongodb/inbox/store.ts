@@ -42,8 +42,8 @@ export class MongoInbox extends Holding implements InboxStore<MongoTx> {
 
   async openGuarded(runs: readonly InboxRun[], options: InboxOpenOptions): Promise<InboxTransaction<MongoTx>> {
     if (runs.length === 0) throw new TypeError('an inbox transaction needs at least one run')
-    if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
-      throw new TypeError('a claimed message runs in a transaction of its own')
+    if (runs.length > 1 && runs.some((run) => run.claim !== undefined && run.claim.uncounted !== true)) {
+      throw new TypeError('a message with a counted claim runs in a transaction of its own')
     }
     await this.#host.database.checked()
     const guard = new InboxGuard(this.#parts, runs, options)

@@ -51,11 +51,7 @@ with marked as (
     end,
     :consumer::text, :source::text, :messageId::text, :fingerprint::bytea, :memberDigests::bytea,
     pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
-  where :stopKey::text is null or not exists (
-    select from :schema.inbox_waiting earlier
-    where earlier.consumer = :consumer::text and earlier.ordering_key = :stopKey::text
-      and earlier.seq < coalesce((select own.seq from :schema.inbox_waiting own where own.id = :id::uuid), 9223372036854775807)
-  )
+  where :stopKey::text is null or :schema.inbox_behind(:consumer::text, array[:id::uuid], array[:stopKey::text], true) = '{}'
   on conflict (id) do nothing
   returning 1
 )
@@ -86,11 +82,7 @@ with marked as (
     end,
     :consumer::text, :source::text, :messageId::text, :fingerprint::bytea, :memberDigests::bytea,
     pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
-  where :stopKey::text is null or not exists (
-    select from :schema.inbox_waiting earlier
-    where earlier.consumer = :consumer::text and earlier.ordering_key = :stopKey::text
-      and earlier.seq < coalesce((select own.seq from :schema.inbox_waiting own where own.id = :id::uuid), 9223372036854775807)
-  )
+  where :stopKey::text is null or :schema.inbox_behind(:consumer::text, array[:id::uuid], array[:stopKey::text], true) = '{}'
   on conflict (id) do update set handled_at = pg_catalog.clock_timestamp(), expires_at = excluded.expires_at
     where mark.expires_at <= pg_catalog.clock_timestamp() and mark.fingerprint = excluded.fingerprint
   returning 1
@@ -127,7 +119,7 @@ from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::
 
 -- name: inbox.mark_many_first
 -- columns: xid, marks
--- The gate of a batch that waits for its verdicts. It skips existing marks, and messages whose key has a waiting row.
+-- The gate of a batch that waits for its verdicts. It skips existing marks, and messages that are behind a waiting row.
 with opened as materialized (
   select
     :schema.open(:idleTimeoutMs::text),
@@ -139,12 +131,9 @@ with opened as materialized (
 ), marked as (
   insert into :schema.inbox (id, consumer, source, message_id, fingerprint, member_digests, expires_at)
   select given.id, :consumer::text, given.source, given.message_id, given.fingerprint, given.member_digests, opened.expires_at
-  from opened, unnest(:ids::uuid[], :messageIds::text[], :fingerprints::bytea[], :memberDigests::bytea[], :sources::text[], :stopKeys::text[])
-    as given(id, message_id, fingerprint, member_digests, source, key)
-  where given.key is null or not exists (
-    select from :schema.inbox_waiting earlier where earlier.consumer = :consumer::text and earlier.ordering_key = given.key
-    offset 0
-  )
+  from opened, unnest(:ids::uuid[], :messageIds::text[], :fingerprints::bytea[], :memberDigests::bytea[], :sources::text[])
+    as given(id, message_id, fingerprint, member_digests, source)
+  where given.id <> all((select :schema.inbox_behind(:consumer::text, :ids::uuid[], :stopKeys::text[], :claimed::boolean))::uuid[])
   order by given.id
   on conflict (id) do nothing
   returning 1
@@ -158,11 +147,9 @@ from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::
 -- columns: xid, letters
 -- The gate of a consumer whose own table is the mark. It writes nothing, and returns the letters of inbox.verdicts.
 select :schema.open(:idleTimeoutMs::text) as xid, (
-  select pg_catalog.string_agg(case when given.key is not null and exists (
-    select from :schema.inbox_waiting earlier
-    where earlier.consumer = :consumer::text and earlier.ordering_key = given.key
-      and earlier.seq < coalesce((select own.seq from :schema.inbox_waiting own where own.id = given.id), 9223372036854775807)
-  ) then 'b' else 'n' end, '' order by given.position)
+  select pg_catalog.string_agg(case when given.key is not null
+    and given.id = any((select :schema.inbox_behind(:consumer::text, :ids::uuid[], :stopKeys::text[], true))::uuid[])
+  then 'b' else 'n' end, '' order by given.position)
   from unnest(:ids::uuid[], :stopKeys::text[]) with ordinality as given(id, key, position)
 ) as letters;
 
@@ -182,6 +169,9 @@ left join lateral (select id, xmin, fingerprint, expires_at from :schema.inbox w
 -- name: inbox.seal_claim
 -- transaction.seal for a claimed message. It also deletes the waiting row, and fails if the claim was taken over.
 select :schema.inbox_seal(:transactionId::text, :id::uuid, :owner::uuid, :attempts::int);
+
+-- name: inbox.seal_claims
+select :schema.inbox_seal_many(:transactionId::text, :ids::uuid[], :owners::uuid[], :attempts::int[]);
 
 -- name: inbox.keep_results
 -- Changes no row if the work has ended the transaction that wrote the marks.

@@ -7,6 +7,7 @@
 
 import { hash } from 'node:crypto'
 import type { InboxMark, InboxOpenOptions, InboxRun, InboxVerdict } from '../../../../contracts/store/inbox.ts'
+import { storedAttempts } from '../../../../contracts/store/stored-attempts.ts'
 import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
@@ -17,7 +18,7 @@ import { PgArray } from '../connection/wire/array.ts'
 import { failureOf } from '../transaction/failure.ts'
 import { type GuardSession, type PostgresGuard, PostgresTransaction } from '../transaction/transaction.ts'
 import { type Statements, statements } from './marks.sql.ts'
-import { digestsColumn } from './rows.ts'
+import { claimColumns, digestsColumn } from './rows.ts'
 
 /** Letters of the statement `verdicts`. */
 const LETTERS: Readonly<Record<string, InboxVerdict>> = {
@@ -62,8 +63,8 @@ export class InboxOpener<C extends PgClient> {
     if (!options.marksFirst && runs.some((run) => run.stopKey !== undefined || run.override === true)) {
       throw new TypeError('only messages without conditions may start before their verdicts')
     }
-    if (runs.length > 1 && runs.some((run) => run.claim !== undefined)) {
-      throw new TypeError('a claimed message runs in a transaction of its own')
+    if (runs.length > 1 && runs.some((run) => run.claim !== undefined && run.claim.uncounted !== true)) {
+      throw new TypeError('a message with a counted claim runs in a transaction of its own')
     }
     // Without `marksFirst`, a mark that occurs twice fails the gate like an existing one.
     const distinct = options.marksFirst ? distinctRuns(runs) : runs
@@ -125,7 +126,8 @@ export class InboxOpener<C extends PgClient> {
       lockTimeoutMs: LOCK_TIMEOUT_MS,
     }
     if (!options.marksFirst) return this.#sql.markMany(values)
-    return this.#sql.markManyFirst({ ...values, stopKeys: runs.map((run) => run.stopKey ?? null) })
+    const stopKeys = runs.map((run) => run.stopKey ?? null)
+    return this.#sql.markManyFirst({ ...values, stopKeys, claimed: runs[0]?.claim !== undefined })
   }
 }
 
@@ -145,6 +147,8 @@ class InboxGuard implements PostgresGuard<Verdicts, undefined> {
   readonly #sql: Statements
   readonly #settings: PostgresSettings
   #results: ReadonlyMap<string, string> | undefined
+  /** Undefined if the gate has found all messages new. */
+  #verdicts: Verdicts | undefined
 
   constructor(work: InboxWork, sql: Statements, settings: PostgresSettings) {
     this.#work = work
@@ -173,8 +177,7 @@ class InboxGuard implements PostgresGuard<Verdicts, undefined> {
   }
 
   record(_record: undefined, transactionId: string | undefined): PgStatement[] {
-    const claim = this.#work.runs[0]?.claim
-    const last = claim === undefined ? [] : [this.#sql.sealClaim({ ...claim, transactionId: transactionId ?? null })]
+    const last = this.#seal(transactionId ?? null)
     if (this.#results === undefined) return last
     const columns = { ids: [...this.#results.keys()], results: [...this.#results.values()] }
     return [...last, this.#sql.keepResults({ ...columns, transactionId: transactionId ?? null })]
@@ -194,6 +197,18 @@ class InboxGuard implements PostgresGuard<Verdicts, undefined> {
     return rowCount === 1
   }
 
+  #seal(transactionId: string | null): PgStatement[] {
+    const claims = this.#work.runs.flatMap(
+      ({ claim }, index) => ((this.#verdicts?.[index] ?? 'new') === 'new' && claim) || [],
+    )
+    const [first] = claims
+    if (first === undefined) return []
+    if (claims.length === 1) {
+      return [this.#sql.sealClaim({ id: first.id, owner: first.owner, attempts: storedAttempts(first), transactionId })]
+    }
+    return [this.#sql.sealClaims({ ...claimColumns(claims.sort((a, b) => (a.id < b.id ? -1 : 1))), transactionId })]
+  }
+
   /** A statement of its own, so that its snapshot includes the rows that the insert met (B83). */
   async #askEach(session: GuardSession): Promise<Verdicts> {
     const { distinct } = this.#work
@@ -207,7 +222,8 @@ class InboxGuard implements PostgresGuard<Verdicts, undefined> {
   }
 
   #ofLetters(letters: unknown): Verdicts {
-    return this.#spread(Array.from(String(letters), (letter) => LETTERS[letter] ?? 'busy'))
+    this.#verdicts = this.#spread(Array.from(String(letters), (letter) => LETTERS[letter] ?? 'busy'))
+    return this.#verdicts
   }
 
   async #lookUp(session: GuardSession): Promise<Verdicts> {

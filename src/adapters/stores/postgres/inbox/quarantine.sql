@@ -43,10 +43,10 @@ insert into :schema.inbox_quarantine (
   mark_id, reason, received_at, consumer, message_id, source, fingerprint, attempts,
   queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
 )
-select id, :reason::text, created_at, consumer, message_id, source, fingerprint, attempts,
+select id, :reason::text, created_at, consumer, message_id, source, fingerprint, :attempt::int,
   queue, topic, type, content_type, ordering_key, sent_at, transport, body, coalesce(:error::text, last_error),
   :schema.inbox_history(history, pg_catalog.jsonb_build_object(
-    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text, 'error', :error::text
+    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text, 'error', :error::text
   ))
 from moved;
 

@@ -14,6 +14,7 @@ import type {
   WaitingClaim,
   WaitingEntry,
 } from '../../../../contracts/store/inbox.ts'
+import { storedAttempts } from '../../../../contracts/store/stored-attempts.ts'
 import { PgArray } from '../connection/wire/array.ts'
 import type { Statements } from './waiting.sql.ts'
 
@@ -144,6 +145,11 @@ export function claimColumns(claims: readonly WaitingClaim[]): { ids: string[]; 
   return {
     ids: claims.map((claim) => claim.id),
     owners: claims.map((claim) => claim.owner),
-    attempts: claims.map((claim) => claim.attempts),
+    attempts: claims.map(storedAttempts),
   }
+}
+
+/** `attempts` is the fence, and `attempt` the number of the attempt. */
+export function claimValues(claim: WaitingClaim): { id: string; owner: string; attempts: number; attempt: number } {
+  return { id: claim.id, owner: claim.owner, attempts: storedAttempts(claim), attempt: claim.attempts }
 }

@@ -43,10 +43,13 @@ import { sessionError } from '../schema/session.ts'
 import { failureOf } from '../transaction/failure.ts'
 import { NamedConstraints } from './constraints.ts'
 import * as marksSql from './marks.sql.ts'
+import * as nextSql from './next.sql.ts'
+import { claimNext } from './next.ts'
 import { InboxOpener, sameBytes } from './open.ts'
 import * as quarantineSql from './quarantine.sql.ts'
 import {
   claimColumns,
+  claimValues,
   digestsColumn,
   messageColumns,
   sleepColumns,
@@ -68,6 +71,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   readonly #locks: SchemaLocks
   readonly #marks: marksSql.Statements
   readonly #waiting: waitingSql.Statements
+  readonly #next: nextSql.Statements
   readonly #quarantine: quarantineSql.Statements
   readonly #retention: PostgresRetention<C>
   readonly #moves: PostgresMoves
@@ -80,6 +84,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     this.#locks = new SchemaLocks(settings.schema)
     this.#marks = marksSql.statements(settings.schema)
     this.#waiting = waitingSql.statements(settings.schema)
+    this.#next = nextSql.statements(settings.schema)
     this.#quarantine = quarantineSql.statements(settings.schema)
     this.#retention = new PostgresRetention(connections, settings)
     this.#constraints = new NamedConstraints(settings.schema, (statement, doing) => this.#ask(statement, doing))
@@ -178,6 +183,10 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
 
   async claimDue(options: ClaimDueOptions): Promise<ClaimedDue> {
     await this.#moves.requireEnvironment()
+    if (options.headsOnly && (options.checks === true || options.ahead !== undefined)) {
+      const next = await claimNext(this.#next, options, (sent) => this.#ask(sent, 'claiming messages that are due'))
+      if (next !== undefined) return next
+    }
     const rows = await this.#claimRows(options)
     return {
       suspects: rows[0]?.['suspects'] === true,
@@ -216,18 +225,22 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     },
   ): Promise<'waiting' | 'fenced'> {
     const { reason, error = null } = next
-    const statement = this.#waiting.postpone({ ...claim, reason, error, dueInMs: wholeMs(next.dueInMs) })
+    const statement = this.#waiting.postpone({ ...claimValues(claim), reason, error, dueInMs: wholeMs(next.dueInMs) })
     const { rowCount } = await this.#ask(statement, 'postponing a message')
     return rowCount === 1 ? 'waiting' : 'fenced'
   }
 
   async release(claims: readonly WaitingClaim[], dueInMs: number): Promise<void> {
-    const statement = this.#waiting.release({ ...claimColumns(claims), dueInMs: wholeMs(dueInMs) })
+    const before = claims.map((claim) => claim.attempts - 1)
+    const statement = this.#waiting.release({ ...claimColumns(claims), before, dueInMs: wholeMs(dueInMs) })
     if (claims.length > 0) await this.#ask(statement, 'giving claims back')
   }
 
   async discard(claim: WaitingClaim): Promise<'discarded' | 'fenced'> {
-    const { rowCount } = await this.#ask(this.#waiting.discard(claim), 'settling a message that was applied before')
+    const { rowCount } = await this.#ask(
+      this.#waiting.discard(claimValues(claim)),
+      'settling a message that was applied before',
+    )
     return rowCount === 1 ? 'discarded' : 'fenced'
   }
 
@@ -235,7 +248,11 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
     claim: WaitingClaim,
     why: { readonly reason: InboxQuarantineReason; readonly error?: string | undefined },
   ): Promise<'quarantined' | 'fenced'> {
-    const statement = this.#quarantine.quarantineClaimed({ ...claim, reason: why.reason, error: why.error ?? null })
+    const statement = this.#quarantine.quarantineClaimed({
+      ...claimValues(claim),
+      reason: why.reason,
+      error: why.error ?? null,
+    })
     const { rowCount } = await this.#ask(statement, 'quarantining a message')
     return rowCount === 1 ? 'quarantined' : 'fenced'
   }

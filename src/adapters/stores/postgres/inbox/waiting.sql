@@ -109,25 +109,25 @@ returning waiting.id, consumer, source, message_id, fingerprint, reason, attempt
 
 -- name: inbox.renew
 -- prepared: no
--- Returns the claims that were not taken over.
+-- Returns the claims that were not taken over. It locks in the order of the ids, like the seal of a batch.
 update :schema.inbox_waiting waiting
 set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond'
 from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[]) as claim(id, owner, attempts)
-where waiting.id = any(:ids::uuid[])
+where waiting.id = any(array(select id from :schema.inbox_waiting where id = any(:ids::uuid[]) order by id for update))
   and waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts
 returning waiting.id;
 
 -- name: inbox.postpone
 -- prepared: no
--- The claim has counted an attempt. Only a failure keeps it.
+-- Only a failure counts as an attempt.
 update :schema.inbox_waiting
 set owner = null,
   reason = :reason::text,
   due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond',
-  attempts = case when :reason::text = 'failed' then attempts else attempts - 1 end,
+  attempts = case when :reason::text = 'failed' then :attempt::int else :attempt::int - 1 end,
   last_error = coalesce(:error::text, last_error),
   history = case when :error::text is null then history else :schema.inbox_history(history, pg_catalog.jsonb_build_object(
-    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', :error::text
+    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', :error::text
   )) end
 where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
 
@@ -135,9 +135,9 @@ where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
 -- prepared: no
 -- Gives claims back, together with the attempts that they counted.
 update :schema.inbox_waiting waiting
-set owner = null, attempts = waiting.attempts - 1,
+set owner = null, attempts = claim.before,
   due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
-from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[]) as claim(id, owner, attempts)
+from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[], :before::int[]) as claim(id, owner, attempts, before)
 where waiting.id = any(:ids::uuid[])
   and waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts;
 

@@ -51,6 +51,7 @@ describe('gates', () => {
       lockLow: locks,
       stopKey,
       stopKeys: [stopKey],
+      claimed: false,
     }
   }
   const SINGLE = ['mark', 'markFirst', 'markOverride'] as const

@@ -1,0 +1,119 @@
+/**
+ * Ahead: how many waiting rows a listener claims before a slot is free, and their way back if they do not start soon.
+ *
+ * Such a claim counts no attempt, so a crash costs its row none. The row then returns as a suspect, and from there on each
+ * attempt is counted. (I15)
+ *
+ * @module
+ */
+
+import type { ClaimDueOptions, WaitingClaim } from '../../../contracts/store/inbox.ts'
+import { randomUUID } from '../../../shared/crypto.ts'
+import type { LocalQueue } from './local-queue.ts'
+
+/** Work for this long is claimed ahead, milliseconds. */
+const AHEAD_MS = 100
+/** A message that has not started after this time goes back, so that another process can take it. */
+const STALE_MS = 250
+/** Most messages that are claimed ahead. With batches it is one more batch for each slot. */
+const COUNT_MAX = 200
+/** Nothing is claimed ahead while the claimed bodies have this size. One claim takes half of it, and at least one row. */
+const BYTES_MAX = 8_388_608
+/** Messages that must end before their times are trusted. */
+const SAMPLES_MIN = 20
+/** Weight of the latest transaction in the average. */
+const LATEST_WEIGHT = 0.1
+
+export interface AheadSettings {
+  readonly concurrency: number
+  readonly attemptsMax: number
+  readonly batch: { readonly max: number } | undefined
+}
+
+interface AheadHost {
+  readonly release: (claims: readonly WaitingClaim[]) => Promise<void>
+  /** Claims have gone back. */
+  readonly released: () => void
+  /** A timer that the dispatcher clears when it stops. */
+  readonly after: (ms: number, act: () => void) => void
+  readonly isSuspended: () => boolean
+}
+
+export class Ahead {
+  /** Claims that have left the queue and may still be in the store. */
+  readonly returning: Set<WaitingClaim> = new Set()
+  readonly #settings: AheadSettings
+  readonly #queue: LocalQueue
+  readonly #host: AheadHost
+  /** Average time for which one message holds a slot. */
+  #messageMs = 0
+  #samples = 0
+  /** The store has made such a claim. */
+  #isSupported = false
+
+  constructor(settings: AheadSettings, queue: LocalQueue, host: AheadHost) {
+    this.#settings = settings
+    this.#queue = queue
+    this.#host = host
+  }
+
+  /** A slot has worked on `count` messages for `ms`. */
+  ended(ms: number, count: number): void {
+    this.#samples += count
+    this.#messageMs += (ms / count - this.#messageMs) * Math.max(LATEST_WEIGHT, count / this.#samples)
+  }
+
+  /** So many messages are in line that a claim now would be a small one. */
+  get isStocked(): boolean {
+    const size = this.#size()
+    return size > 0 && this.#queue.queued - this.#queue.waitingForKey > size / 2
+  }
+
+  /** The bounds of the next claim; undefined if it must be an ordinary one. */
+  request(running: number): ClaimDueOptions['ahead'] {
+    const { concurrency, batch } = this.#settings
+    const size = this.#size()
+    if ((size === 0 && batch === undefined) || this.#queue.claimedBytes >= BYTES_MAX) return undefined
+    const perKey = batch?.max ?? 1
+    const forSlots = (concurrency - running) * perKey - (this.#queue.queued - this.#queue.waitingForKey)
+    const room = size + Math.min(forSlots, concurrency * perKey - this.#queue.claimCount)
+    if (room <= 0 || this.isStocked || (!this.#isSupported && this.#queue.claimCount >= concurrency)) return undefined
+    // Each claim has an owner of its own, so a release that is repeated cannot end a later claim of its row.
+    return { owner: randomUUID(), limit: room, bytesMax: BYTES_MAX / 2, perKey }
+  }
+
+  /** Gives back those of the messages of one claim that are still in line after `STALE_MS`. */
+  watch(owner: string): void {
+    this.#isSupported = true
+    this.#host.after(STALE_MS, () => {
+      if (this.#host.isSuspended()) return this.watch(owner)
+      const claims = this.#queue.dropInLine(owner)
+      if (claims.length === 0) return
+      this.#samples = 0
+      for (const claim of claims) this.returning.add(claim)
+      void this.#giveBack(claims)
+    })
+  }
+
+  /** Without a release the rows would wait for the end of their lease, so it is repeated until the dispatcher stops. */
+  async #giveBack(claims: readonly WaitingClaim[]): Promise<void> {
+    try {
+      await this.#host.release(claims)
+    } catch {
+      const isOurs = claims.some((claim) => this.returning.has(claim))
+      if (isOurs) this.#host.after(STALE_MS, () => void this.#giveBack(claims))
+      return
+    }
+    for (const claim of claims) this.returning.delete(claim)
+    this.#host.released()
+  }
+
+  #size(): number {
+    const { concurrency, batch, attemptsMax } = this.#settings
+    // With one attempt, an event must not start again after a crash.
+    if (this.#samples < SAMPLES_MIN || attemptsMax === 1) return 0
+    const countMax = batch === undefined ? COUNT_MAX : concurrency * batch.max
+    const size = Math.min(countMax, Math.floor((AHEAD_MS * concurrency) / this.#messageMs))
+    return size < Math.min(countMax, 2 * concurrency) ? 0 : size
+  }
+}

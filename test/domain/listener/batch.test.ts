@@ -1,0 +1,4 @@
+import { memoryHarness } from '../../support/harnesses/memory.ts'
+import { batchTests } from './batch.cases.ts'
+
+batchTests(memoryHarness)
