@@ -5,7 +5,7 @@
  */
 
 import type { Attempt } from '../../contracts/store/operation.ts'
-import { EffectRefused, providerPending, Suspended } from '../../domain/effect/failure.ts'
+import { EffectRefused, isFailedCall, providerPending, Suspended } from '../../domain/effect/failure.ts'
 import { refusedResponse } from '../../domain/job/finish/response.ts'
 import { reportRefusedCall } from '../../domain/job/finish/trouble.ts'
 import { rememberRing } from '../../domain/job/known-rings.ts'
@@ -77,6 +77,7 @@ export class LeasedFlow<Tx, Req> {
     let begun = false
     /** An earlier attempt has chosen the response. */
     let decided = false
+    let isRejected = false
     const handler = async (op: Required<Op<Tx>>) => {
       decided = isHalted(op)
       repeated = op.fence > 1n
@@ -109,6 +110,7 @@ export class LeasedFlow<Tx, Req> {
       if (produced.kind === 'unstorable' && this.#policy.tellsUnstorable) {
         this.#policy.trouble.failed(notStorable(produced.reason), exchange)
       }
+      isRejected = ending.state === 'rejected'
       return ending
     }
     const own = (marks: HeaderList): GuardAnswer => {
@@ -128,6 +130,11 @@ export class LeasedFlow<Tx, Req> {
       this.#finish.expectWorker()
       this.#abandoned.requestFailed()
       if (error instanceof LeftToCaller) return own(begun ? [[RECORDED, 'partly']] : [])
+      if ((decided || isRejected) && isOwnError(error)) {
+        // The framework never sees the error of a work of `op.onRejected`.
+        this.#policy.trouble.failed(error, exchange)
+        throw providerPending('The request is rejected, and its compensation has failed', error)
+      }
       const unfinished = suspended && !isOnceError(error) ? noAnswerYet(error) : error
       return this.#notFinished(ref, unfinished, produced, repeated)
     }
@@ -164,6 +171,10 @@ class NotFinal extends Error {
     super('the answer of the handler is not final')
     this.name = 'NotFinal'
   }
+}
+
+function isOwnError(error: unknown): boolean {
+  return !isOnceError(error) && !isFailedCall(error) && !(error instanceof NotFinal)
 }
 
 function refused(): Produced {

@@ -119,7 +119,10 @@ describe('postgres', () => {
       const b = onServer(isEncrypted)
       b.free()
       const { job, post } = route(b, true)
-      expect((await post())[0]).toBe(503)
+      expect([(await post())[0], JSON.stringify(b.warnings)]).toEqual([
+        503,
+        expect.stringContaining('its compensation has failed'),
+      ])
       if (who === 'its job') await work(b, job)
       expect((await b.once.admin.unfinished({ states: ['processing'] })).length).toBe(who === 'its job' ? 0 : 1)
       expect([await post(), await post()]).toEqual(Array(2).fill([409, { fence: '1' }]))
