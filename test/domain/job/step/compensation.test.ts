@@ -44,7 +44,7 @@ async function work({ once }: Booking, kind: WorkableKind<unknown>): Promise<voi
   await worker.stop()
 }
 
-describe('memory', () => compensationCases(() => new Booking(memory() as Store<unknown>)))
+describe('memory', () => compensationCases(() => new Booking(memory())))
 
 describe('postgres', () => {
   beforeEach(() => empty(setup.admin))
