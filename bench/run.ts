@@ -26,6 +26,8 @@ const LEASES = 10_000
 /** How long open leases are watched, milliseconds: one whole round of renewals at the default lease. */
 const WATCH_MS = 30_000
 const TAKEOVER_LEASE_MS = 1_000
+const MANY_JOBS = 100_000
+const SINGLE_JOBS = 5_000
 
 const operation = () => ({ scope: SCOPE, key: randomUUID(), payload: { amountCents: 4_200 } })
 const nothing = (): null => null
@@ -77,6 +79,7 @@ export async function runSuite({ say, pairs = 15, only }: SuiteOptions): Promise
     }
     if (wanted('run-vs-dbos')) await against('run-vs-dbos', oneStep, () => dbosPeer(database.url), { limit: 20 })
     if (wanted('run-vs-redis-guard')) await against('run-vs-redis-guard', empty, redisGuardPeer, { limit: 0.8 })
+    if (wanted('run-start-many')) results.push(await startMany(database, once, Math.min(pairs, 5), say))
     if (wanted('run-takeover')) results.push(await takeover(database, once, Math.min(pairs, 7), say))
     if (wanted('run-renewals')) results.push(await renewals(database, once, say))
     return { ...aboutDatabase(database), versions: { ...aboutDatabase(database).versions, ...versions }, results }
@@ -109,6 +112,38 @@ async function twoStatements(pool: pg.Pool): Promise<void> {
       "and state = 'processing' and lease_until > clock_timestamp() returning id",
     values: [values[0], values[1], 'null'],
   })
+}
+
+/** The rate of `startMany` over that of `start`, awaited for one job after the other. */
+async function startMany(database: BenchDatabase, once: Once<pg.PoolClient>, pairs: number, say: Say): Promise<Result> {
+  const kind = once.define('bench.many', { handler: nothing })
+  const admin = database.pool({ max: 1 })
+  function* jobs(count: number) {
+    for (let made = 0; made < count; made++) yield operation()
+  }
+  const rateOf = async (count: number, store: () => Promise<unknown>) => {
+    await database.settle()
+    const startedMs = performance.now()
+    await store()
+    return (count * 1_000) / (performance.now() - startedMs)
+  }
+  const [many, single, ratios]: [number[], number[], number[]] = [[], [], []]
+  for (let pair = 0; pair < pairs; pair++) {
+    const together = await rateOf(MANY_JOBS, () => kind.startMany(jobs(MANY_JOBS)))
+    const alone = await rateOf(SINGLE_JOBS, async () => {
+      for (const job of jobs(SINGLE_JOBS)) await kind.start(job)
+    })
+    many.push(together)
+    single.push(alone)
+    ratios.push(together / alone)
+    await admin.query('truncate effectively_once.operation cascade')
+  }
+  const [ratio, limit] = [median(ratios), 10]
+  const rates = { value: median(many), baseline: median(single), unit: 'jobs/s', direction: 'higher' } as const
+  return valueResult(
+    { name: 'run-start-many', ...rates, ratio, quartiles: quartiles(ratios), pairs, limit, ok: ratio >= limit },
+    say,
+  )
 }
 
 interface Told {

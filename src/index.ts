@@ -93,7 +93,7 @@ export type {
   HandlerContext,
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
-export type { Job, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
+export type { Job, JobOfMany, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
 export type {
   LeaseOptions,
@@ -102,6 +102,7 @@ export type {
   StepTransactionOptions,
   StopOptions,
 } from './domain/job/settings.ts'
+export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
 export type { Op } from './domain/job/step/op.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'

@@ -22,6 +22,7 @@ import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
 import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
 import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/settings.ts'
+import { START_MANY_OPTIONS } from '../../src/domain/job/start-many.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
 import { STATEMENT_OPTIONS, TRANSACTION_OPTIONS } from '../../src/domain/operation/options.ts'
@@ -72,6 +73,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'once.stop', options: ['src/domain/job/settings.ts', 'StopOptions', STOP_OPTIONS] },
   { title: 'once.define', options: ['src/domain/job/kind.ts', 'KindOptions', KIND_OPTIONS] },
   { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions', START_OPTIONS] },
+  { title: 'startMany of a kind', options: ['src/domain/job/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS] },
   {
     title: 'once.worker',
     options: ['src/domain/job/worker/options.ts', 'WorkerOptions', WORKER_OPTIONS],

@@ -21,6 +21,7 @@ import { probeMutants } from './probe.ts'
 import { repairMutants } from './repairs.ts'
 import { serviceBusMutants } from './service-bus.ts'
 import { sqsMutants } from './sqs.ts'
+import { startMutants } from './start.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
 import { webhookMutants } from './webhooks.ts'
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...leasedMutants,
   ...workerMutants,
   ...joinedMutants,
+  ...startMutants,
   ...postgresJsMutants,
   ...messageMutants,
   ...brokerKitMutants,

@@ -309,6 +309,8 @@ export class OnceError extends Error {
   readonly docs: string
   /** With IDEMPOTENCY_KEY_REUSED: the paths of the fields that differ, if they are known. That needs `secrets`. */
   declare readonly differences?: readonly string[]
+  /** From `startMany`: the position of the job that failed, from 0. */
+  declare readonly index?: number
 
   constructor(code: ErrorCode, message: string, options: OnceErrorOptions = {}) {
     const known = ERRORS[code]

@@ -174,6 +174,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   const classes: Record<string, Class> = {
     'kind.start': joins(() => kind.start(fresh())),
     'kind.startIn': joins((tx) => kind.startIn(tx, fresh())),
+    'kind.startMany': joins(() => kind.startMany([fresh()])),
     'kind.run': refused('walk.run', () => kind.run(fresh())),
     'once.transaction': refused('once.transaction', () => once.transaction(fresh(), () => 1)),
     'once.statement': refused('once.statement', () => once.statement(fresh(), { text: 'select 1' })),

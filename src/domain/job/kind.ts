@@ -43,6 +43,7 @@ import {
   WAIT_OPTIONS,
 } from './settings.ts'
 import type { Start, Started, StartSettings } from './start.ts'
+import type { StartedMany, StartManyOptions } from './start-many.ts'
 import type { Op } from './step/op.ts'
 
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
@@ -103,6 +104,12 @@ export interface Job<Payload> {
   readonly madeAt?: Date | undefined
 }
 
+/** A job of `startMany`. */
+export interface JobOfMany<Payload> extends Job<Payload> {
+  /** Replaces the option `delayMs` for this job. */
+  readonly delayMs?: number | undefined
+}
+
 export type { Started }
 
 /** A kind of job, as `once.define` returns it. */
@@ -126,6 +133,17 @@ export interface Kind<Tx, Payload, Result> {
    *   the errors of `start`.
    */
   startIn(tx: Tx | LibraryTransaction, job: Job<Payload>, options?: StartOptions): Promise<Started>
+  /**
+   * Starts each job of a list or a stream, in bounded memory and with many jobs in one statement. They commit in portions, so
+   * repeat the call after a failure. Inside a guarded transaction they join it one by one, as with `start`.
+   *
+   * @throws The errors of `start`, of `jobs` and of the signal. If one job is the cause, the error has its `index`, from 0.
+   *   Every job before that one has been started, and some later ones may have been.
+   */
+  startMany(
+    jobs: Iterable<JobOfMany<Payload>> | AsyncIterable<JobOfMany<Payload>>,
+    options?: StartManyOptions,
+  ): Promise<StartedMany>
   /**
    * Runs the job in this process and returns its outcome. If another process already works on it, see `whenInProgress`.
    * If this process crashes, a worker continues the job.
@@ -154,6 +172,7 @@ export const DIGESTS: unique symbol = Symbol.for(`${RELEASE} digests`)
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 
 const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
+const manyStarts = /* @__PURE__ */ new FirstUse(() => import('./start-many.ts'))
 const isChange = (started: Started): boolean => started !== 'exists'
 
 const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
@@ -232,6 +251,18 @@ export function defineKind<Tx, Payload, Result>(
       const tx = handleOf(engine, given)
       const start = await prepared(job, startOptions)
       return await (starts.value ?? (await starts.get())).startIn(start, tx)
+    },
+    startMany(jobs, manyOptions = {}) {
+      const around = workInTransaction()
+      const work = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+      const open = work?.open === true ? work : undefined
+      const stored = () => {
+        afterCommit()
+        if (work !== undefined) reportLateCall(work, subject)
+      }
+      const starter = { name, prepared, stored, start: kind.start.bind(kind) }
+      const starting = manyStarts.get().then(({ startMany }) => startMany(starter, jobs, manyOptions, open))
+      return open === undefined ? starting : joinedOf(open).hold(starting)
     },
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions) }

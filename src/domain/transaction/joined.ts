@@ -60,6 +60,11 @@ export class Joined {
     const turn = this.#last
     const ran = call(turn)
     this.#last = Promise.allSettled([turn, ran]).then(() => {})
+    return this.hold(ran, change)
+  }
+
+  /** Delays the commit until `ran` has ended. It takes no turn, so its code can make joined calls itself. */
+  hold<T>(ran: Promise<T>, change?: Change<T>): Promise<T> {
     this.#running += 1
     if (change !== undefined) this.#changes.add(change)
     const leave = (isMade: boolean) => {

@@ -1,0 +1,21 @@
+/** Mutants of the ways in which many jobs start. */
+import { inFile, type Mutant } from './mutant.ts'
+
+const MANY = 'test/domain/job/start-many.test.ts'
+
+export const startMutants: readonly Mutant[] = [
+  ...inFile('src/domain/job/start-many.ts', {
+    'start-many-outlives-its-work': [
+      'if (!this.#work.open) throw',
+      'if (this.#work === null) throw',
+      MANY,
+      'a call that outlives its failed work stores no job by itself',
+    ],
+    'start-many-ignores-sizes': [
+      'this.#chars >= CHARS_MAX',
+      'this.#chars < 0',
+      MANY,
+      'large jobs are read no further ahead',
+    ],
+  }),
+]
