@@ -18,4 +18,20 @@ export const startMutants: readonly Mutant[] = [
       'large jobs are read no further ahead',
     ],
   }),
+  ...inFile('src/domain/schedule/scheduler.ts', {
+    'schedule-starts-before-its-ticks': [
+      'isAvailable || resolve()',
+      'resolve()',
+      'test/domain/schedule/start.test.ts',
+      'a short-lived process runs every due tick',
+    ],
+  }),
+  ...inFile('src/domain/schedule/pace.ts', {
+    'schedules-swamp-the-store': [
+      'this.#turns < TURNS_MAX',
+      'this.#turns >= 0',
+      'test/domain/schedule/pace.test.ts',
+      'start and tick in turns',
+    ],
+  }),
 ]

@@ -45,7 +45,7 @@ export const JOBS_MAX = 400
 /** A replacement has a statement of its own, so more of them would fill the pool. */
 export const REPLACING_MAX = 4
 /** Characters of the payloads under way. One more job may exceed it. */
-export const CHARS_MAX = 4_000_000
+export const CHARS_MAX = 2_000_000
 /** A store in this process answers without the event loop, which must still renew leases and serve requests. */
 const JOBS_OF_A_TURN = 1_000
 /** After a failure, how long a source that is waiting for its next job may take to close. */

@@ -17,14 +17,17 @@ const WALK = 1_000
 /**
  * Ticks after `last` up to `now` that are to be started, oldest first, at most TICKS_MAX; more of them come with the
  * next call, after the last of these. None if a clock was set back to before `last`.
+ *
+ * @param waitedMs - Does not count as lateness.
  */
 export function dueTicks(
   schedule: Pick<Schedule, 'between'>,
   last: Date,
   now: Date,
   policy: { readonly catchUp: CatchUp; readonly catchUpMaxMs: number },
+  waitedMs = 0,
 ): readonly Tick[] {
-  const backMs = policy.catchUp === 'none' ? LATE_MS : policy.catchUpMaxMs
+  const backMs = waitedMs + (policy.catchUp === 'none' ? LATE_MS : policy.catchUpMaxMs)
   const from = new Date(Math.max(last.getTime(), now.getTime() - backMs))
   return policy.catchUp === 'last' ? lastTick(schedule, from, now) : schedule.between(from, now, TICKS_MAX)
 }
@@ -33,7 +36,7 @@ export function dueTicks(
  * Searches backwards for the latest tick. An outage can span millions of ticks, and walking over them would block this
  * process, including its lease renewals.
  */
-function lastTick(schedule: Pick<Schedule, 'between'>, from: Date, now: Date): readonly Tick[] {
+export function lastTick(schedule: Pick<Schedule, 'between'>, from: Date, now: Date): readonly Tick[] {
   for (let backMs = LATE_MS; ; backMs *= 8) {
     let start = new Date(Math.max(from.getTime(), now.getTime() - backMs))
     const isAll = start.getTime() === from.getTime()

@@ -16,6 +16,8 @@ import { scheduleOf } from './times.ts'
 
 const NAME = /^[a-z][\w.-]{0,99}$/i
 
+const loops = /* @__PURE__ */ new FirstUse(() => import('./scheduler.ts'))
+
 export function createScheduler<Tx, Payload>(
   engine: Engine<Tx>,
   workers: { ring(): void },
@@ -26,9 +28,7 @@ export function createScheduler<Tx, Payload>(
     throw new TypeError(`once.schedule: a name takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
   }
   const settings = settingsOf(name, options)
-  const scheduler = new FirstUse(
-    async () => new (await import('./scheduler.ts')).TickLoop(engine, workers, name, settings, options),
-  )
+  const scheduler = new FirstUse(async () => new (await loops.get()).TickLoop(engine, workers, name, settings, options))
   return {
     name,
     start: (...given) => inBackground(async () => await (await scheduler.get()).start(...given)),

@@ -11,8 +11,19 @@ import type { Tick } from './schedule.ts'
 export type SchedulerReport =
   /** This process started the jobs of these ticks. */
   | { readonly event: 'ticked'; readonly name: string; readonly ticks: readonly Tick[] }
-  /** No job was started, because the previous one is unfinished (`overlap: 'skip'`). */
-  | { readonly event: 'skipped'; readonly name: string; readonly tick: Tick }
+  /**
+   * No job was started for the ticks from `first` to `tick`; `count` stops at 1,000. `reason` is `overlap` (the previous job is
+   * unfinished), `late` (by `catchUp` or `catchUpMaxMs`), `payload` (late because `payload` failed), `changed` (the times were
+   * changed) or `daylightSaving` (the clocks skipped these times, and one job stands for them).
+   */
+  | {
+      readonly event: 'skipped'
+      readonly name: string
+      readonly reason: 'overlap' | 'late' | 'payload' | 'changed' | 'daylightSaving'
+      readonly first: Tick
+      readonly tick: Tick
+      readonly count: number
+    }
   /**
    * The previous job was unfinished (`overlap: 'replace'`). `ended`: it was ended. `kept`: it continues, because it is parked
    * or one of its calls may have taken effect.
@@ -27,6 +38,8 @@ export type SchedulerReport =
   | { readonly event: 'mismatch'; readonly name: string; readonly tick: Tick; readonly differences?: readonly string[] }
   /** The database is not available, or the payload of a tick cannot be made. The schedule tries again. */
   | { readonly event: 'storeUnavailable'; readonly name: string; readonly error: unknown; readonly retryInMs: number }
+
+export type SkippedReport = Extract<SchedulerReport, { readonly event: 'skipped' }>
 
 const RENAMED = { storeUnavailable: 'unavailable' } as const
 

@@ -38,7 +38,10 @@ export interface SchedulerOptions<Tx, Payload> {
   readonly overlap?: Overlap | undefined
   /** How far back to look for missed ticks, milliseconds. Default 86_400_000; 60_000 to 30 days. */
   readonly catchUpMaxMs?: number | undefined
-  /** Longest pause between two looks at the clock, milliseconds. Default 30_000; 10 to 3_600_000. */
+  /**
+   * Longest pause between two looks at the clock, milliseconds. Many schedules share their looks, about ten in a second.
+   * Default 30_000; 10 to 3_600_000.
+   */
   readonly pollMs?: number | undefined
   /** Called with each event. Failures that it gets are not written to the console. If it throws, that is reported once. */
   readonly onEvent?: ((event: SchedulerEvent) => void) | undefined

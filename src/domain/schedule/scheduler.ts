@@ -18,28 +18,32 @@ import type { Reporter } from '../../shared/reporter.ts'
 import { backoffMs, lookAgainMs } from '../../shared/waiting.ts'
 import type { Started } from '../job/kind.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { ScopeInput } from '../operation/identity.ts'
+import { identify, type ScopeInput } from '../operation/identity.ts'
 import { type Advanced, advance } from '../progress/progress.ts'
 import { Outage } from '../standstill/worker-or-schedule-outage.ts'
-import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
-import { type SchedulerReport, schedulerEvent } from './events.ts'
+import { type CatchUp, dueTicks, LATE_MS, TICKS_MAX } from './catch-up.ts'
+import { type SchedulerReport, type SkippedReport, schedulerEvent } from './events.ts'
+import { type MissedTicks, mergedInto, missedByChange, ticksBetween } from './missed.ts'
 import type { SchedulerOptions } from './options.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
+import { type Pace, paceOf } from './pace.ts'
 import type { Schedule, Tick } from './schedule.ts'
-import { continuesAfter, isAbandoned, type Position, type Times } from './times.ts'
+import { continuesAfter, isAbandoned, isTick, type Position, type Times } from './times.ts'
 import { reportEvent, reportTickFailed } from './trouble.ts'
 
 export interface Scheduler {
   readonly name: string
   /**
-   * Starts the schedule. Ticks before the very first start are not due. If the database is not available, it tries
-   * again.
+   * Starts the schedule, and resolves after the jobs of its due ticks are stored. Ticks before the very first start are not
+   * due. If the database is not available or `payload` fails, it resolves without them, reports that and tries again.
    */
   start(): Promise<void>
   stop(): Promise<void>
 }
 
 const BUSY = { minMs: 20, maxMs: 500 }
+/** Tries of `start` while another process is storing the due ticks: about five seconds. */
+const BUSY_AT_START_MAX = 20
 /** Processes that have slept for the same tick do not ask in the same instant. */
 const SPREAD_MS = 50
 
@@ -63,11 +67,14 @@ export class TickLoop<Tx, Payload> implements Scheduler {
   /** For failures that `onEvent` gets too. */
   readonly #unheard: Reporter
   readonly #outage: Outage
+  readonly #pace: Pace
   readonly #loop: Loop = new Loop('schedule')
   /** The last error that a payload caused. It arrives like an error of the database, but needs another warning. */
   #payloadError: unknown
   /** A process does not store its times at each tick: the old and new processes of a deploy would overwrite each other. */
   #hasStoredTimes = false
+  /** The tick for which the loop sleeps. */
+  #awaited: Tick | undefined
 
   constructor(
     engine: Engine<Tx>,
@@ -83,14 +90,19 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     this.#options = options
     this.#unheard = engine.reporter.unlessHeardBy(options.onEvent)
     this.#outage = new Outage('Schedules', engine.reporter, this.#unheard)
+    this.#pace = paceOf(engine)
   }
 
   async start(...given: readonly never[]): Promise<void> {
     refuseBound('schedule.start', given, 'call schedule.stop() to stop it')
-    await this.#loop.start(
-      () => this.#outage.watched(this.#engine.store.check()),
-      () => this.#work(),
-    )
+    let isAvailable = false
+    const check = async () => {
+      await this.#outage.watched(this.#pace.check())
+      isAvailable = true
+    }
+    await new Promise<void>((resolve, reject) => {
+      this.#loop.start(check, () => this.#work(resolve)).then(() => isAvailable || resolve(), reject)
+    })
   }
 
   async stop(...given: readonly never[]): Promise<void> {
@@ -98,41 +110,67 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     await this.#loop.stop()
   }
 
-  async #work(): Promise<void> {
+  /** @param onRest - Called whenever the due ticks are stored, or cannot be stored now. */
+  async #work(onRest: () => void): Promise<void> {
+    const { wake, signal } = this.#loop
     let failures = 0
+    this.#pace.join(wake)
     while (this.#loop.state === 'running') {
-      let sleepMs = 0
+      const askedMs = performance.now()
+      let sleepMs: number | undefined
       try {
-        sleepMs = await this.#outage.watched(this.#turn())
+        sleepMs = await this.#pace.inTurn(signal, () => this.#outage.watched(this.#turn(askedMs)))
+        if (sleepMs === undefined) break
         this.#outage.answered()
+        this.#pace.succeeded(wake)
         failures = 0
+        if (sleepMs > 0) onRest()
       } catch (error) {
         failures += 1
         // Another process is advancing the schedule.
         const busy = isOnceError(error, 'OPERATION_IN_PROGRESS')
-        sleepMs = busy ? backoffMs(failures, BUSY) : lookAgainMs(failures, this.#settings.pollMs)
-        if (error === this.#payloadError) reportTickFailed(this.#unheard, this.name, error)
-        else if (!busy) this.#outage.failed(error)
-        if (!busy) this.#emit({ event: 'storeUnavailable', name: this.name, error, retryInMs: sleepMs })
+        sleepMs = busy ? backoffMs(failures, BUSY) : this.#failed(error, failures)
+        if (!busy || failures >= BUSY_AT_START_MAX) onRest()
       }
-      if (sleepMs > 0) await this.#loop.wake.sleep(sleepMs)
+      if (sleepMs > 0) await wake.sleep(sleepMs)
     }
+    this.#pace.leave(wake)
+    onRest()
+  }
+
+  /** @returns how long to sleep, milliseconds. */
+  #failed(error: unknown, failures: number): number {
+    const retryInMs = this.#pace.failed(this.#loop.wake, lookAgainMs(failures, this.#settings.pollMs))
+    if (error === this.#payloadError) reportTickFailed(this.#unheard, this.name, error)
+    else this.#outage.failed(error)
+    this.#emit({ event: 'storeUnavailable', name: this.name, error, retryInMs })
+    return retryInMs
   }
 
   /**
    * Starts the due ticks.
+   *
+   * @param askedMs - When the loop began to wait for this turn.
    * @returns how long to sleep, milliseconds; 0 = there may be more.
    */
-  async #turn(): Promise<number> {
-    const at = await this.#engine.store.progress.read(this.#settings.identity.id)
-    const now = new Date(at.nowMs)
-    const { times, schedule, policy } = this.#settings
+  async #turn(askedMs: number): Promise<number> {
+    const { times, schedule, policy, identity, pollMs } = this.#settings
+    const at = await this.#pace.read(identity.id)
+    const [now, readMs] = [new Date(at.nowMs), performance.now()]
+    const sleepFor = (next: Tick | undefined) => {
+      this.#awaited = next
+      const untilNextMs = (next?.at.getTime() ?? Number.POSITIVE_INFINITY) - at.nowMs - (performance.now() - readMs)
+      return Math.max(1, Math.min(this.#pace.idleMs(pollMs), untilNextMs)) + Math.random() * SPREAD_MS
+    }
     const stored = positionOf(at)
     const isOwn = JSON.stringify(stored?.times) === JSON.stringify(times)
     this.#hasStoredTimes ||= isOwn
     if (stored === undefined || !this.#hasStoredTimes) {
       const after = stored === undefined ? now : continuesAfter(schedule, stored, now, policy)
       this.#hasStoredTimes = (await this.#moveTo(at, { ...stored, at: after, times })) === 'advanced'
+      if (!this.#hasStoredTimes) return 0
+      if (stored === undefined) return sleepFor(schedule.next(now))
+      for (const missed of missedByChange(schedule, stored, after, now)) this.#skipped('changed', missed)
       return 0
     }
     const position = { ...stored, times: stored.times ?? times }
@@ -144,37 +182,66 @@ export class TickLoop<Tx, Payload> implements Scheduler {
       if (ended === 'advanced') this.#emit({ event: 'clockSetBack', name: this.name, byMs: Math.round(aheadMs) })
       return 0
     }
-    const ticks = dueTicks(schedule, position.at, now, policy)
-    const latest = ticks.at(-1)
-    if (latest !== undefined) {
-      if (!(await this.#skips(at, latest, position))) await this.#tick(at, ticks, latest, position)
-      return 0
+    await this.#reportPassed(position)
+    const next = schedule.next(position.at)
+    if (next !== undefined && next.at <= now) {
+      return (await this.#catchUp(at, position, readMs - askedMs)) ? sleepFor(schedule.next(now)) : 0
     }
     // Otherwise the next deploy of those times would take their past ticks for missed ones.
     if (!isOwn && isAbandoned(stored, now)) {
       await this.#moveTo(at, { ...position, times })
       return 0
     }
-    const next = schedule.next(now)
-    const untilNextMs = next === undefined ? this.#settings.pollMs : next.at.getTime() - at.nowMs
-    return Math.max(1, Math.min(this.#settings.pollMs, untilNextMs)) + Math.random() * SPREAD_MS
+    return sleepFor(next)
+  }
+
+  /**
+   * Moves over the due ticks. Only the process that has moved reports them.
+   *
+   * @param waitedMs - The wait for other schedules of this process, which does not make a tick too late.
+   * @returns whether no due tick is left.
+   */
+  async #catchUp(at: ProgressRecord, position: Position, waitedMs: number): Promise<boolean> {
+    const { times, schedule, policy } = this.#settings
+    const ticks = dueTicks(schedule, position.at, new Date(at.nowMs), policy, waitedMs)
+    const [first, latest] = [ticks[0], ticks.at(-1)]
+    const until = new Date(first === undefined ? at.nowMs : first.at.getTime() - 1)
+    const missed = ticksBetween(schedule, position.at, until)
+    const ended = await (latest === undefined
+      ? this.#moveTo(at, { ...position, at: missed?.last.at ?? until })
+      : this.#skipOrTick(at, ticks, latest, position))
+    if (ended !== 'advanced') return false
+    this.#skipped(this.#payloadError === undefined ? 'late' : 'payload', missed)
+    this.#payloadError = undefined
+    for (const tick of ticks) this.#skipped('daylightSaving', mergedInto(times, tick))
+    return ticks.length < TICKS_MAX
+  }
+
+  /** During a deploy, a process with other times can move the schedule past a tick before this one is awake. */
+  async #reportPassed({ at }: Position): Promise<void> {
+    const { schedule, scope } = this.#settings
+    const tick = this.#awaited
+    if (tick !== undefined && tick.at < at && !isTick(schedule, at)) {
+      const job = await this.#engine.store.operations.lookup(identify(scope, this.#keyOf(tick.at.toISOString())).id)
+      if (job === undefined) this.#skipped('changed', ticksBetween(schedule, new Date(tick.at.getTime() - 1), at))
+    }
+    this.#awaited = undefined
   }
 
   #moveTo(at: ProgressRecord, position: Position): Promise<Advanced> {
     return advance(this.#engine, this.#settings.identity, at, async () => ({ position: JSON.stringify(position) }))
   }
 
-  /** Moves on without starting the tick, when the one before is not finished and that is the policy. */
-  async #skips(at: ProgressRecord, tick: Tick, position: Position): Promise<boolean> {
-    if (this.#settings.overlap !== 'skip') return false
-    const earlier = await this.#earlier(position.started)
-    if (earlier === undefined || waitsForPerson(earlier)) return false
-    const ended = await this.#moveTo(at, { ...position, at: tick.at })
-    if (ended === 'advanced') this.#emit({ event: 'skipped', name: this.name, tick })
-    return true
+  /** Moves on without starting the ticks, when the job before is not finished and that is the policy. */
+  async #skipOrTick(at: ProgressRecord, ticks: readonly Tick[], latest: Tick, position: Position): Promise<Advanced> {
+    const earlier = this.#settings.overlap === 'skip' ? await this.#earlier(position.started) : undefined
+    if (earlier === undefined || waitsForPerson(earlier)) return await this.#tick(at, ticks, latest, position)
+    const ended = await this.#moveTo(at, { ...position, at: latest.at })
+    if (ended === 'advanced') for (const tick of ticks) this.#skipped('overlap', { first: tick, last: tick, count: 1 })
+    return ended
   }
 
-  async #tick(at: ProgressRecord, ticks: readonly Tick[], latest: Tick, position: Position): Promise<void> {
+  async #tick(at: ProgressRecord, ticks: readonly Tick[], latest: Tick, position: Position): Promise<Advanced> {
     const before = position.started
     const earlier = this.#settings.overlap === 'replace' ? await this.#earlier(before) : undefined
     // The work may run again in a fresh transaction: only the events of the last run are reported.
@@ -195,10 +262,11 @@ export class TickLoop<Tx, Payload> implements Scheduler {
       }
       return { position: JSON.stringify({ ...position, at: latest.at, started }) }
     })
-    if (ended !== 'advanced') return
+    if (ended !== 'advanced') return ended
     this.#workers.ring()
     for (const event of events) this.#emit(event)
     this.#emit({ event: 'ticked', name: this.name, ticks })
+    return ended
   }
 
   /** @returns `mismatch` if a job with another payload has the key. */
@@ -240,6 +308,12 @@ export class TickLoop<Tx, Payload> implements Scheduler {
 
   #keyOf(at: string): string {
     return `${this.name}@${at}`
+  }
+
+  #skipped(reason: SkippedReport['reason'], ticks: MissedTicks | undefined): void {
+    if (ticks === undefined) return
+    const { first, last, count } = ticks
+    this.#emit({ event: 'skipped', name: this.name, reason, first, tick: last, count })
   }
 
   #emit(event: SchedulerReport): void {

@@ -62,12 +62,12 @@ export function isAbandoned({ at, times }: Position, now: Date): boolean {
   return next !== undefined && next.at.getTime() < now.getTime() - LATE_MS
 }
 
-function isTick(schedule: Schedule, at: Date): boolean {
+export function isTick(schedule: Schedule, at: Date): boolean {
   return schedule.between(new Date(at.getTime() - 1), at, 1).length > 0
 }
 
 /** Another release or version of Node.js may have known an expression or a time zone that this one does not. */
-function readable(times: Times): Schedule | undefined {
+export function readable(times: Times): Schedule | undefined {
   try {
     return scheduleOf(times)
   } catch {

@@ -6,16 +6,27 @@
 
 import { causeOf } from '../../shared/cause.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import type { SchedulerReport } from './events.ts'
+import type { SchedulerReport, SkippedReport } from './events.ts'
+import { COUNT_MAX } from './missed.ts'
+
+const WHY_MISSED = {
+  late: 'no process reached it in time. The options catchUp and catchUpMaxMs decide which late ticks start',
+  payload: 'its option payload failed until it was too late',
+  changed: 'its times were changed. Start the job by hand if you need it',
+  daylightSaving: 'the clocks skipped several of its times, which start one job together',
+} as const
 
 export function reportEvent(reporter: Reporter, event: SchedulerReport): void {
   const { name } = event
   const report = (code: string, text: string) => reporter.trouble(code, `Schedule "${name}" ${text}`, name)
   const unfinished = 'Check that a worker has its kind, and that a job takes less time than the interval'
   if (event.event === 'ticked') reporter.recovered('tick-failed', `Schedule "${name}" starts its jobs again`, name)
-  else if (event.event === 'skipped') {
+  else if (event.event === 'skipped' && event.reason !== 'overlap') {
+    const text = `Schedule "${name}" left out ${ticksOf(event)}, because ${WHY_MISSED[event.reason]}`
+    reporter.trouble('tick-missed', text, `${name} ${event.reason}`)
+  } else if (event.event === 'skipped') {
     const cause = `its previous job is unfinished (overlap: 'skip')`
-    report('tick-skipped', `skipped the tick of ${event.tick.at.toISOString()}, because ${cause}. ${unfinished}`)
+    report('tick-skipped', `skipped ${ticksOf(event)}, because ${cause}. ${unfinished}`)
   } else if (event.event === 'replaced' && event.earlier === 'ended') {
     report('tick-replaced', `ended its previous job, which was unfinished (overlap: 'replace'). ${unfinished}`)
   } else if (event.event === 'mismatch') {
@@ -27,6 +38,13 @@ export function reportEvent(reporter: Reporter, event: SchedulerReport): void {
     const cause = `found the clock of the database set back by ${Math.round(event.byMs / 1_000)} s`
     report('clock-set-back', `${cause}. Ticks that were started are not repeated. Check the clock of that server`)
   }
+}
+
+function ticksOf({ reason, first, tick, count }: SkippedReport): string {
+  const [from, to] = [first, tick].map(({ at, local }) => (reason === 'daylightSaving' ? local : at.toISOString()))
+  return count === 1
+    ? `the tick of ${from}`
+    : `${count}${count < COUNT_MAX ? '' : ' or more'} ticks from ${from} to ${to}`
 }
 
 export function reportTickFailed(reporter: Reporter, name: string, error: unknown): void {

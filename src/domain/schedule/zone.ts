@@ -16,18 +16,25 @@ export interface Zone {
   offsetAt(at: number): number
 }
 
+/** Schedules share a zone, because `Intl` is slow and large, and they all ask for the same full hours. */
+const zones = new Map<string, Zone>()
+const REMEMBERED_MAX = 500
+
 /** @throws {TypeError} There is no such time zone. */
 export function zoneOf(name: string): Zone {
-  const format = formatOf(name)
-  // Rules change at full minutes, most often at full hours: instants of one hour are asked for again and again.
-  let known: { readonly at: number; readonly offset: number } | undefined
-  return {
-    name,
-    offsetAt(at) {
-      if (known?.at !== at) known = { at, offset: localTime(format, at) - Math.floor(at / 1_000) * 1_000 }
-      return known.offset
-    },
-  }
+  return remembered(zones, name, () => {
+    const format = formatOf(name)
+    const offsets = new Map<number, number>()
+    const offsetAt = (at: number) => localTime(format, at) - Math.floor(at / 1_000) * 1_000
+    return { name, offsetAt: (at) => remembered(offsets, at, offsetAt) }
+  })
+}
+
+function remembered<Key, Value>(known: Map<Key, Value>, key: Key, make: (key: Key) => Value): Value {
+  const value = known.get(key) ?? make(key)
+  if (known.size >= REMEMBERED_MAX) known.clear()
+  known.set(key, value)
+  return value
 }
 
 function formatOf(timeZone: string): Intl.DateTimeFormat {

@@ -31,7 +31,9 @@ export function startManyClaims<Tx>(store: () => Store<Tx>): void {
   test('the error names the first job that fails, and every job before it is stored', async () => {
     const { pay, job, payments } = shopOn(store())
     await pay.start(job('taken'))
-    const error = await pay.startMany([...keys(3).map((key) => job(key)), job('taken', 'SECRET'), job('')]).catch((e) => e)
+    const error = await pay
+      .startMany([...keys(3).map((key) => job(key)), job('taken', 'SECRET'), job('')])
+      .catch((e) => e)
     expect(error).toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED', index: 3 })
     expect(error.message).toMatch(/startMany has started every job before index 3, .*\[IDEMPOTENCY_KEY_REUSED\]$/)
     expect(error.message).not.toContain('SECRET')

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
+import type { Store } from '../../../../../src/contracts/store/store.ts'
 import { startManyClaims } from '../../../../domain/job/start-many-claims.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../../support/mongodb.ts'
 
@@ -11,5 +12,5 @@ describe.skipIf(sharedMongo === undefined)('startMany on MongoDB', () => {
   })
   afterAll(() => database.close())
 
-  startManyClaims(() => mongodb(database.db, { answerTimeoutMs: 60_000 }))
+  startManyClaims(() => mongodb(database.db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>)
 })
