@@ -5,8 +5,9 @@
  */
 
 import { LATE_MS, lastTick } from './catch-up.ts'
+import { isTick, type Position, readable } from './position.ts'
 import { cronSchedule, type Schedule, type Tick } from './schedule.ts'
-import { isTick, type Position, readable, type Times } from './times.ts'
+import type { Times } from './times.ts'
 import { zoneOf } from './zone.ts'
 
 /** Ticks in a row. */

@@ -27,8 +27,9 @@ import { type MissedTicks, mergedInto, missedByChange, ticksBetween } from './mi
 import type { SchedulerOptions } from './options.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
 import { type Pace, paceOf } from './pace.ts'
+import { continuesAfter, isAbandoned, isTick, type Position } from './position.ts'
 import type { Schedule, Tick } from './schedule.ts'
-import { continuesAfter, isAbandoned, isTick, type Position, type Times } from './times.ts'
+import type { Times } from './times.ts'
 import { reportEvent, reportTickFailed } from './trouble.ts'
 
 export interface Scheduler {

@@ -1,10 +1,9 @@
 /**
- * Times: the options that say when a schedule ticks, and where it continues after a deploy has changed them. Pure.
+ * Times: the options that say when a schedule ticks. Pure.
  *
  * @module
  */
 
-import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
 import { everySchedule } from './every.ts'
 import { cronSchedule, type Schedule } from './schedule.ts'
 
@@ -14,16 +13,6 @@ export interface Times {
   readonly timeZone?: string | undefined
 }
 
-/** The stored progress of a schedule. */
-export interface Position {
-  /** Ticks up to this instant are not due any more. */
-  readonly at: Date
-  /** The instant of the last tick that was started. */
-  readonly started?: string | undefined
-  /** The times of the process that was started last. Earlier releases do not store them, and drop them. */
-  readonly times?: Times | undefined
-}
-
 /** @throws {TypeError} The options contradict each other or cannot be read. */
 export function scheduleOf({ cron, everyMs, timeZone }: Times): Schedule {
   if (cron !== undefined && everyMs === undefined) return cronSchedule(cron, { timeZone })
@@ -31,46 +20,4 @@ export function scheduleOf({ cron, everyMs, timeZone }: Times): Schedule {
     throw new TypeError('once.schedule takes either cron (with timeZone) or everyMs')
   }
   return everySchedule(everyMs)
-}
-
-/**
- * The instant after which the ticks of `schedule` are due, if the position does not have its times.
- *
- * A past tick of the new times was not missed while the former times were running. Only a missed tick of the former times
- * shows that no process was running, so the new times count from that tick, and otherwise from now.
- */
-export function continuesAfter(
-  schedule: Schedule,
-  { at, started, times }: Position,
-  now: Date,
-  policy: { readonly catchUp: CatchUp; readonly catchUpMaxMs: number },
-): Date {
-  if (at >= now) return at
-  // After its first tick, an earlier release has always stored the instant of a tick.
-  if (times === undefined) return started === undefined || isTick(schedule, at) ? at : now
-  const former = readable(times)
-  // These times made the last tick, so the stored ones are left from a deploy that was abandoned.
-  if (former !== undefined && isTick(schedule, at) && !isTick(former, at)) return at
-  const catchUp = policy.catchUp === 'none' ? 'none' : 'all'
-  const [missed] = former === undefined ? [] : dueTicks(former, at, now, { ...policy, catchUp })
-  return missed === undefined ? now : new Date(missed.at.getTime() - 1)
-}
-
-/** Whether the stored times have missed a tick, which shows that no process with them is running. */
-export function isAbandoned({ at, times }: Position, now: Date): boolean {
-  const next = times === undefined ? undefined : readable(times)?.next(at)
-  return next !== undefined && next.at.getTime() < now.getTime() - LATE_MS
-}
-
-export function isTick(schedule: Schedule, at: Date): boolean {
-  return schedule.between(new Date(at.getTime() - 1), at, 1).length > 0
-}
-
-/** Another release or version of Node.js may have known an expression or a time zone that this one does not. */
-export function readable(times: Times): Schedule | undefined {
-  try {
-    return scheduleOf(times)
-  } catch {
-    return undefined
-  }
 }

@@ -266,7 +266,10 @@ function latch(): { readonly opened: Promise<void>; open(): void } {
 test.concurrent('SC52: with overlap skip no tick is started while the one before is at work, and ticks go on afterwards', async () => {
   const go = latch()
   const n = await overlapping('skip', 'skip', () => go.opened)
-  await eventually('two ticks were left out', () => n.told('skipped').filter(({ reason }) => reason === 'overlap').length >= 2)
+  await eventually(
+    'two ticks were left out',
+    () => n.told('skipped').filter(({ reason }) => reason === 'overlap').length >= 2,
+  )
   expect(n.ran).toHaveLength(1)
   expect(await jobs('skip')).toHaveLength(1)
   go.open()

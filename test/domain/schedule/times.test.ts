@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { dueTicks } from '../../../src/domain/schedule/catch-up.ts'
-import { continuesAfter, scheduleOf, type Times } from '../../../src/domain/schedule/times.ts'
+import { continuesAfter } from '../../../src/domain/schedule/position.ts'
+import { scheduleOf, type Times } from '../../../src/domain/schedule/times.ts'
 
 const POLICY = { catchUp: 'all', catchUpMaxMs: 86_400_000 } as const
 const NOON = new Date('2026-03-10T12:00Z')
