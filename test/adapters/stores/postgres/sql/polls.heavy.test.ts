@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
+import * as nextSql from '../../../../../src/adapters/stores/postgres/inbox/next.sql.ts'
 import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import * as operatorSql from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
@@ -99,6 +100,14 @@ const batch = { graceMs: 0, limit: 10, after: null }
 const POLLS: Readonly<Record<string, PgStatement>> = {
   'inbox.claimDue': waiting.claimDue({ ...claim, limit: 100, types: null, sleepMax: 10 }),
   'inbox.claimSuspect': waiting.claimSuspect({ ...claim, types: null }),
+  'inbox.claimNext': nextSql.statements(SCHEMA).claimNext({
+    ...{ ...claim, types: null, limit: 30, among: 92 },
+    ...{ bytesMax: 1_000, perKey: 10, counted: 0, mayPass: true },
+  }),
+  'the gates of messages': {
+    name: 'behind',
+    text: `select ${SCHEMA}.inbox_behind('c', array[md5('900')::uuid, md5('2000')::uuid], array['stopped', '2000'], true)`,
+  },
   'inbox.listWaiting': waiting.listWaiting(claim),
   'job.overdue': operator.overdue(),
   'job.list': operator.list({ states: ['processing'], limit: 10, after: null }),
