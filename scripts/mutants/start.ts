@@ -23,7 +23,7 @@ export const startMutants: readonly Mutant[] = [
       'isAvailable || resolve()',
       'resolve()',
       'test/domain/schedule/start.test.ts',
-      'a short-lived process runs every due tick',
+      'start waits for more ticks than one transaction takes',
     ],
   }),
   ...inFile('src/domain/schedule/pace.ts', {
