@@ -48,6 +48,8 @@ with recursive held as (
 ), made_due as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp()
   where parked.lane = :lane::smallint and parked.seq = any(array(select seq from stopped where seq = waiting_seq))
+    -- PostgreSQL 14 may read the whole lane even for an empty array.
+    and exists (select from stopped where seq = waiting_seq)
 )
 select
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
