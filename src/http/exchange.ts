@@ -18,7 +18,7 @@ import type { HeaderList, Produced, WholeResponse } from './response/response.ts
  */
 export interface HandlerContext<Tx> extends Required<WorkContext<Tx>> {
   /** Steps and calls to other services, with `mode: 'run'`. */
-  readonly op: Required<Op<Tx>>
+  readonly op: Op<Tx>
   /** The key of the request; undefined if it has none and the route allows that. */
   readonly key: string | undefined
   /** The id of the operation in status URLs; undefined without a key. */
@@ -33,6 +33,11 @@ export interface HandlerContext<Tx> extends Required<WorkContext<Tx>> {
    * job's state and result. The route needs the option `statusPath`.
    */
   readonly accept: <Payload>(kind: Kind<Tx, Payload, unknown>, payload: Payload) => Promise<AcceptedJob>
+}
+
+/** The context that a handler gets: its `op` has every member. A test can build a `HandlerContext` without the optional ones. */
+export interface FullHandlerContext<Tx> extends HandlerContext<Tx> {
+  readonly op: Required<Op<Tx>>
 }
 
 /** The JSON body of a 202. */
@@ -51,8 +56,7 @@ type Helpers<Tx> = Partial<Pick<HandlerContext<Tx>, Helper>>
 export type AtomicHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'op' | Helper> & Helpers<Tx>
 
 /** The context of a route with `mode: 'run'`. */
-export type RunHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'op' | 'tx' | 'outbox' | 'now' | Helper> &
-  Helpers<Tx> & { readonly op: Op<Tx> }
+export type RunHandlerContext<Tx> = Omit<HandlerContext<Tx>, 'tx' | 'outbox' | 'now' | Helper> & Helpers<Tx>
 
 /** The body of a request: its bytes if they are still available, otherwise the parsed value. */
 export type RequestBody =
@@ -95,7 +99,7 @@ export interface Exchange<Tx, Req> {
    *
    * @param passUnstorable - Whether a response that cannot be stored will be sent all the same.
    */
-  run(context: HandlerContext<Tx>, passUnstorable: boolean): Promise<Produced>
+  run(context: FullHandlerContext<Tx>, passUnstorable: boolean): Promise<Produced>
   /** The result of `run`, as soon as there is one. */
   produced?(): Produced | undefined
 }

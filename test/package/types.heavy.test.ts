@@ -3,10 +3,10 @@ import { compile } from '../support/compile.ts'
 
 const using = (statement: string): string => `
 import pg from 'pg'
-import { type BatchHandler, type ChunkContext, createOnce, type Handler, type KindHandler, type Op, rejected, type WorkContext } from '../../src/index.ts'
+import { type BatchHandler, type ChunkContext, createOnce, type Handler, type KindHandler, type KindOptions, type Op, rejected, type WorkContext } from '../../src/index.ts'
 import type { AtomicHandler } from '../../src/adapters/runners/bullmq/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { type AtomicHandlerContext, onceOf, type RunHandlerContext } from '../../src/adapters/frameworks/express/index.ts'
+import { type AtomicHandlerContext, type HandlerContext, onceOf, type RunHandlerContext } from '../../src/adapters/frameworks/express/index.ts'
 const once = createOnce({ store: postgres(new pg.Pool({ max: 2 })) })
 export const result = ${statement}
 `
@@ -54,11 +54,14 @@ describe('types', () => {
       { op: any, signal: any, key: 'k', operationRef: 'r' } satisfies RunHandlerContext<1>,
       (handle: AtomicHandler<1, null, void>) => handle(work, null),
       (handle: KindHandler<1, null, void>, op: Omit<Op<1>, 'id' | 'scope' | 'attempt' | 'onRejected'>) => handle(op, null),
+      (op: Omit<Op<pg.PoolClient>, 'id' | 'onRejected'>, rest: Omit<HandlerContext<pg.PoolClient>, 'op'>, kind: KindOptions<pg.PoolClient, null, void>) =>
+        [{ ...rest, op } satisfies HandlerContext<pg.PoolClient>, kind.handler(op, null), once.define('a', kind)],
     ]`),
     given: using(`(source: never) => [
       once.transaction(${order}, ({ downstreamKey }) => downstreamKey('a')),
       once.run(${order}, (op) => op.transaction('a', ({ downstreamKey }) => downstreamKey('a'))),
       once.define('a', { handler: (op) => op.onRejected(op.id, () => op.scope[op.attempt + 1]) }),
+      onceOf(once, {}).op.onRejected('a', () => {}),
       once.chunk({ scope: 'a', name: 'a' }, ({ downstreamKey }) => downstreamKey('a')),
       once.consumer({ name: 'a', source, handle: ({ downstreamKey }) => downstreamKey('a') }),
     ]`),

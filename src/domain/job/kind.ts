@@ -54,12 +54,12 @@ type GivenHandler<Tx, Payload, Result> = (op: Required<Op<Tx>>, payload: Payload
 
 export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   /** Does the job. `op` is the same as in the handler of `once.run`. */
-  readonly handler: GivenHandler<Tx, Payload, Result>
+  readonly handler: KindHandler<Tx, Payload, Result>
   /**
    * Handlers of earlier versions, by version, for jobs that were started with them. A job whose version has no handler
    * here waits for a process that has one.
    */
-  readonly earlier?: Readonly<Record<number, GivenHandler<Tx, Payload, unknown>>> | undefined
+  readonly earlier?: Readonly<Record<number, KindHandler<Tx, Payload, unknown>>> | undefined
   /**
    * Backoff between failed attempts, with random jitter, as `{ minMs, maxMs }`. Each may be up to 30 days. Default 1 s to 5 min.
    */
@@ -76,6 +76,13 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly ignoreMembers?: readonly string[] | undefined
   /** Jobs of this kind that run at the same time in one worker. Default: as many as the worker allows; 1 to 1_000. */
   readonly concurrency?: number | undefined
+}
+
+/** `KindOptions` whose handlers may use every member of `op`. */
+export interface FullKindOptions<Tx, Payload, Result>
+  extends Omit<KindOptions<Tx, Payload, Result>, 'handler' | 'earlier'> {
+  readonly handler: GivenHandler<Tx, Payload, Result>
+  readonly earlier?: Readonly<Record<number, GivenHandler<Tx, Payload, unknown>>> | undefined
 }
 
 /** 30 days. */
@@ -188,7 +195,7 @@ export function defineKind<Tx, Payload, Result>(
   engine: Engine<Tx>,
   wake: { ring(): void },
   name: string,
-  options: KindOptions<Tx, Payload, unknown>,
+  options: FullKindOptions<Tx, Payload, unknown>,
 ): Kind<Tx, Payload, Result> {
   if (typeof name !== 'string' || !KIND_NAME.test(name)) {
     throw new TypeError(`once.define: the name of a kind takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
@@ -285,7 +292,7 @@ export function jobOf(payload: string | null): { readonly key: string; readonly 
 }
 
 function handlersOf<Tx, Payload, Result>(
-  { handler, earlier }: KindOptions<Tx, Payload, Result>,
+  { handler, earlier }: FullKindOptions<Tx, Payload, Result>,
   version: number,
 ): ReadonlyMap<number, GivenHandler<Tx, Payload, unknown>> {
   const handlers = new Map<number, GivenHandler<Tx, Payload, unknown>>([[version, handler]])

@@ -20,8 +20,8 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError, type OnceError } from '../../shared/errors.ts'
 import {
   type Exchange,
+  type FullHandlerContext,
   type GuardAnswer,
-  type HandlerContext,
   instead,
   type RequestBody,
   UNRECORDED,
@@ -198,7 +198,7 @@ function leasedContext<Tx, Req>(
   route: Accepting<Tx, Req>,
   key: string,
   operationRef: string,
-): HandlerContext<Tx> {
+): FullHandlerContext<Tx> {
   const noTransaction = (): never => {
     throw inOwnWords(new TypeError("This route has mode: 'run'. Write in op.transaction() instead"))
   }
@@ -217,7 +217,7 @@ function leasedContext<Tx, Req>(
     get tx(): Tx {
       return noTransaction()
     },
-    get outbox(): HandlerContext<Tx>['outbox'] {
+    get outbox(): FullHandlerContext<Tx>['outbox'] {
       return noTransaction()
     },
   }

@@ -11,11 +11,11 @@ import { checkedResource } from '../../domain/operation/resource.ts'
 import type { WorkContext } from '../../domain/transaction/context.ts'
 import { handlerKey } from '../../domain/transaction/downstream-key.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import type { HandlerContext } from '../exchange.ts'
+import type { FullHandlerContext } from '../exchange.ts'
 import type { References } from '../routes/references.ts'
 import { type Accepting, prepareJob } from './accept.ts'
 
-export class AtomicContext<Tx, Req = unknown> implements HandlerContext<Tx> {
+export class AtomicContext<Tx, Req = unknown> implements FullHandlerContext<Tx> {
   readonly tx: Tx
   readonly now: () => Promise<Date>
   readonly key: string | undefined
@@ -63,14 +63,14 @@ export class AtomicContext<Tx, Req = unknown> implements HandlerContext<Tx> {
   }
 
   /** Functions on demand, so that a handler can destructure them. */
-  get resource(): HandlerContext<Tx>['resource'] {
+  get resource(): FullHandlerContext<Tx>['resource'] {
     return (name) => {
       this.namedResource = checkedResource(name)
       return Promise.resolve()
     }
   }
 
-  get accept(): HandlerContext<Tx>['accept'] {
+  get accept(): FullHandlerContext<Tx>['accept'] {
     return async (kind, payload) => {
       if (this.#route === undefined) throw inOwnWords(new TypeError('In a webhook, start a job with startIn(tx, job)'))
       return await (await prepareJob(this.#route, kind, payload))(this.tx)

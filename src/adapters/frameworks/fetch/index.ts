@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { HandlerContext } from '../../../http/exchange.ts'
+import type { FullHandlerContext, HandlerContext } from '../../../http/exchange.ts'
 import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
@@ -32,6 +32,12 @@ export type FetchHandler<Tx, Rest extends readonly unknown[]> = (
   ...rest: Rest
 ) => Promise<Response> | Response
 
+type FullHandler<Tx, Rest extends readonly unknown[]> = (
+  request: Request,
+  once: FullHandlerContext<Tx>,
+  ...rest: Rest
+) => Promise<Response> | Response
+
 /**
  * Guards a handler. For each idempotency key it runs once, in a database transaction that also stores the key and the
  * response. The response is returned after the commit, and a retry gets it again. If the handler throws, everything is
@@ -47,7 +53,7 @@ export type FetchHandler<Tx, Rest extends readonly unknown[]> = (
 export function idempotency<Tx, Rest extends readonly unknown[] = []>(
   once: Once<Tx>,
   options: FetchRouteOptions,
-  handler: FetchHandler<Tx, Rest>,
+  handler: FullHandler<Tx, Rest>,
 ): (request: Request, ...rest: Rest) => Promise<Response> {
   const guard = new Guard<Tx, Request>('idempotency', once, options)
   if (options.operation === undefined) throw new TypeError("idempotency needs operation, for example 'POST /orders'")

@@ -17,7 +17,13 @@ import { interceptor, type NestInterceptor, type NestRequest, send } from './int
 import { guardsByMark } from './marks.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { AcceptedJob, AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
+export type {
+  AcceptedJob,
+  AtomicHandlerContext,
+  FullHandlerContext,
+  HandlerContext,
+  RunHandlerContext,
+} from '../../../http/exchange.ts'
 export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { HandlerContext } from '../../../http/exchange.ts'
+import type { FullHandlerContext, HandlerContext } from '../../../http/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { ParsedRequest } from '../../../http/node/body.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
@@ -31,6 +31,8 @@ export interface NodeRouteOptions extends RouteOptions<IncomingMessage> {
 /** A handler. For methods that are not guarded, `once` is undefined. */
 export type NodeHandler<Tx> = (request: IncomingMessage, response: ServerResponse, once: HandlerContext<Tx>) => unknown
 
+type FullHandler<Tx> = (request: IncomingMessage, response: ServerResponse, once: FullHandlerContext<Tx>) => unknown
+
 /** A listener for `http.createServer`. */
 export type NodeListener = (request: IncomingMessage, response: ServerResponse) => void
 
@@ -49,7 +51,7 @@ export type NodeListener = (request: IncomingMessage, response: ServerResponse) 
  * })
  * http.createServer(createOrder).listen(8080)
  */
-export function idempotency<Tx>(once: Once<Tx>, options: NodeRouteOptions, handler: NodeHandler<Tx>): NodeListener {
+export function idempotency<Tx>(once: Once<Tx>, options: NodeRouteOptions, handler: FullHandler<Tx>): NodeListener {
   const guard = new Guard<Tx, IncomingMessage>('idempotency', once, options)
   if (options.operation === undefined) throw new TypeError("idempotency needs operation, for example 'POST /orders'")
   if (typeof handler !== 'function') throw new TypeError('idempotency takes a handler')
@@ -58,7 +60,8 @@ export function idempotency<Tx>(once: Once<Tx>, options: NodeRouteOptions, handl
       guard.policy.trouble.failed(error, { request, method: request.method ?? '', template: undefined })
       sendWhole(response, failureProblem(guard.policy.problems, 'The request failed.'))
     }
-    const start = (context: HandlerContext<Tx>, failed = fail) => run(() => handler(request, response, context), failed)
+    const start = (context: FullHandlerContext<Tx>, failed = fail) =>
+      run(() => handler(request, response, context), failed)
     const exchange = {
       request,
       raw: request,
@@ -100,8 +103,8 @@ function run(handler: () => unknown, fail: (error: unknown) => void): void {
 }
 
 /** The context of an unguarded request: every member throws an error that names the cause. */
-function unguarded<Tx>(): HandlerContext<Tx> {
-  return new Proxy({} as HandlerContext<Tx>, {
+function unguarded<Tx>(): FullHandlerContext<Tx> {
+  return new Proxy({} as FullHandlerContext<Tx>, {
     get(_target, name) {
       throw inOwnWords(
         new TypeError(
