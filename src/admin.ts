@@ -5,6 +5,7 @@
  */
 
 import type { Act } from './contracts/store/act.ts'
+import type { CancelAnswer } from './contracts/store/cancel.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 import type { Adoption, CopyReset } from './contracts/store/move.ts'
 import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
@@ -18,6 +19,7 @@ import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/
 import type { PurgeOptions } from './domain/admin/purge/options.ts'
 import type { PurgeReport } from './domain/admin/purge/purge.ts'
 import type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
+import type { CancelOptions } from './domain/admin/repair/cancel.ts'
 import type { FinishAnswer, FinishingJob } from './domain/admin/repair/hand-over.ts'
 import type { AdoptOptions, ResetCopyOptions } from './domain/admin/repair/move.ts'
 import type {
@@ -73,6 +75,11 @@ export interface OnceAdmin {
    * stored steps. Call it again to correct the job or its payload. Written to the audit log.
    */
   finish(reference: OperationReference, job: FinishingJob, act: Act): Promise<FinishAnswer>
+  /**
+   * Ends a job, a request or an operation of `run` as rejected with `{ code: 'CANCELLED' }`, after its work of `op.onRejected`.
+   * A key of `whenExists: 'latest'` names all its unfinished runs. Cannot be undone. Written to the audit log.
+   */
+  cancel(reference: OperationReference, options: CancelOptions): Promise<CancelAnswer>
   /**
    * Calls to providers that took effect in addition to the recorded result, or may have: for example a card that was
    * charged twice, or a payment that arrived after its refusal. Oldest first. Each one stays in the list until
@@ -170,6 +177,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     resolve: async (...given) => waking(workers, await (await upkeep.get()).resolve(engine, ...given)),
     redrive: async (...given) => waking(workers, await (await upkeep.get()).redrive(engine, ...given)),
     finish: async (...given) => waking(workers, await (await upkeep.get()).finish(engine, ...given)),
+    cancel: async (...given) => waking(workers, await (await upkeep.get()).cancel(engine, ...given)),
     unaccounted: async (filter) => await (await reading()).unaccounted(engine, filter),
     accountFor: async (effect, act) => await (await upkeep.get()).accountFor(engine, effect, act),
     quarantined: (filter) => listing((code) => code.quarantined(store, filter)),

@@ -21,6 +21,7 @@ export type {
   SubscriptionOptions,
 } from './contracts/broker/contract.ts'
 export type { Act } from './contracts/store/act.ts'
+export type { CancelAnswer } from './contracts/store/cancel.ts'
 export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/inspector.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 export type { LibraryTransaction } from './contracts/store/library-transaction.ts'
@@ -39,6 +40,7 @@ export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './do
 export type { PurgeOptions } from './domain/admin/purge/options.ts'
 export type { PurgeReport } from './domain/admin/purge/purge.ts'
 export type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
+export type { CancelOptions } from './domain/admin/repair/cancel.ts'
 export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/admin/repair/hand-over.ts'
 export type { AdoptOptions, ResetCopyOptions } from './domain/admin/repair/move.ts'
 export type {

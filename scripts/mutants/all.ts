@@ -1,4 +1,5 @@
 import { brokerKitMutants } from './broker-kit.ts'
+import { cancelMutants } from './cancel.ts'
 import { compensationMutants } from './compensation.ts'
 import { consumerMutants } from './consumers.ts'
 import { cosmosMutants } from './cosmos.ts'
@@ -48,6 +49,7 @@ export const mutants: readonly Mutant[] = [
   ...formMutants,
   ...finishMutants,
   ...compensationMutants,
+  ...cancelMutants,
   ...repairMutants,
   ...lateMutants,
   ...storedDataMutants,

@@ -27,9 +27,14 @@ export function actOptions(command: Command): Command {
 type Perform<Result> = (admin: OnceAdmin, act: ActOptions) => Promise<Result>
 
 /** Performs an act on one operation or call. Scripts read the answer from standard output, so notices go to standard error. */
-export async function actOnOne(done: string, flags: ActFlags, io: CliIo, perform: Perform<string>): Promise<void> {
+export async function actOnOne(
+  done: string | readonly string[],
+  flags: ActFlags,
+  io: CliIo,
+  perform: Perform<string>,
+): Promise<void> {
   const { result: answer, notices } = await withNotices(flags, io, perform)
-  if (answer !== done) throw new NothingDone([answer, ...notices.values()].join(': '))
+  if (![done].flat().includes(answer)) throw new NothingDone([answer, ...notices.values()].join(': '))
   io.out(flags.json === true ? JSON.stringify({ answer }) : answer)
   if (flags.json !== true) for (const notice of notices.values()) io.err(notice)
 }

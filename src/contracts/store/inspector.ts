@@ -49,6 +49,8 @@ export interface Standstill {
   readonly name?: string | undefined
   /** The version of the kind of job. */
   readonly version?: number | undefined
+  /** The jobs are cancelled, and have not finished their compensation. */
+  readonly cancelled?: true
   /** The consumer, or `listener:NAME`. */
   readonly consumer?: string | undefined
   readonly count: number

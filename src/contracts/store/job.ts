@@ -14,6 +14,7 @@
 
 import type { StoredFingerprint } from '../../fingerprint/stored.ts'
 import type { Act } from './act.ts'
+import type { Cancels } from './cancel.ts'
 import type { HandsOver } from './hand-over.ts'
 import type { JobReplacing } from './job-replace.ts'
 import type { LegacyStep } from './legacy.ts'
@@ -45,6 +46,7 @@ export interface JobRecord extends OperationIdentity {
   readonly fence: bigint
   readonly fingerprint: StoredFingerprint
   readonly kind: string | null
+  /** The version of the code that started it; negated if the operation is cancelled. */
   readonly version: number
   readonly payload: string | null
   /** Milliseconds until another process may take the operation over; null if no process works on it. */
@@ -337,6 +339,8 @@ export interface UnknownEffect {
 export interface JobSummary extends Omit<JobRecord, 'payload' | 'fingerprint' | 'token'> {
   /** Null if it is encrypted, or if an earlier release stored this request or operation of `once.run`. */
   readonly key: string | null
+  /** Set by `once.admin.unfinished`, whose `version` is never negated. */
+  readonly cancelled?: true
   /** Calls without a known result, including those that a crashed process left open. */
   readonly unknownEffects: readonly UnknownEffect[]
 }
@@ -362,6 +366,7 @@ export interface JobEvent {
     | 'unknown'
     | 'parked'
     | 'replaced'
+    | 'cancelled'
     | 'resolved'
     | 'redriven'
     | 'undone'
@@ -371,6 +376,7 @@ export interface JobEvent {
 
 export interface JobStore<Tx>
   extends Opens<Lease, StepOpenOptions, StepTransaction<Tx>>,
+    Cancels<Tx>,
     HandsOver,
     JobReplacing<Tx>,
     Parks<Tx>,

@@ -43,8 +43,8 @@ export async function performEffect<Request, Result>(
     readonly position: number
     readonly stored: StepRecord | undefined
     readonly followsFailure?: boolean
-    /** The operation is rejected: a call in doubt is settled, and this is thrown if it was not applied. */
-    readonly halt?: Error | undefined
+    /** The operation is rejected: a call in doubt is settled, and counts as refused if it was not applied. */
+    readonly isHalted?: boolean
   },
   settings: EffectSettings<Request, Result>,
 ): Promise<unknown> {
@@ -67,7 +67,7 @@ class Effect<Request, Result> {
   readonly #port: EffectPort
   readonly #name: string
   readonly #position: number
-  readonly #halt: Error | undefined
+  readonly #isHalted: boolean
   readonly #settings: EffectSettings<Request, Result>
   readonly #keyOf: (generation: number) => string
   readonly #patience: Patience
@@ -78,14 +78,14 @@ class Effect<Request, Result> {
 
   constructor(
     port: EffectPort,
-    { name, position, halt }: { readonly name: string; readonly position: number; readonly halt?: Error | undefined },
+    { name, position, isHalted }: { readonly name: string; readonly position: number; readonly isHalted?: boolean },
     settings: EffectSettings<Request, Result>,
     keyOf: (generation: number) => string,
   ) {
     this.#port = port
     this.#name = name
     this.#position = position
-    this.#halt = halt
+    this.#isHalted = isHalted === true
     this.#settings = settings
     this.#keyOf = keyOf
     this.#patience = new Patience(port, settings.patienceMs)
@@ -109,7 +109,8 @@ class Effect<Request, Result> {
 
   /** @param isCounted - The intent has already counted the next attempt. */
   async #turn(known: Known, isCounted: boolean): Promise<Turn> {
-    if (this.#halt !== undefined && !known.doubt) return await this.#leaveUndone(this.#halt)
+    // A refusal is final, so a contrary proof that comes during the compensation is listed as unaccounted.
+    if (this.#isHalted && !known.doubt) return await this.#refuse(known, { status: undefined, codes: ['NOT_APPLIED'] })
     const act = nextAct({ ...known, ...this.#facts(known) })
     if (act === 'unknown') return await this.#unknown(known, 'the provider cannot be queried (no `reconcile`)', null)
     if (act === 'reconcile') return await this.#reconcile(known)
@@ -133,12 +134,6 @@ class Effect<Request, Result> {
     // The store forgets its looks with the old key, and the pause may end this ownership.
     await this.#rest(next.providerKey === known.providerKey ? next : { ...next, looks: 0 })
     return await this.#countAndAttempt(next)
-  }
-
-  async #leaveUndone(halt: Error): Promise<Answered> {
-    const answer = await changeEffect(this.#port, this.#name, { to: 'looked', looks: LOOKS_PROVEN })
-    if (answer === 'decided') return await this.#decided()
-    throw halt
   }
 
   #firstKey(): string {
@@ -341,7 +336,7 @@ class Effect<Request, Result> {
     await submitAnswer(this.#port, { name: this.#name, requestHash, providerKey, attempt }, lastAttemptMs, stored)
   }
 
-  async #refuse({ providerKey }: Known, failure: Classified): Promise<Answered> {
+  async #refuse({ providerKey }: Known, failure: Pick<Classified, 'status' | 'codes'>): Promise<Answered> {
     const { refusal, result } = refusalOf(failure, this.#port.resultBytesMax)
     const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION } as const
     if ((await changeEffect(this.#port, this.#name, change)) === 'decided') {

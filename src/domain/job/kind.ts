@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { CancelAnswer } from '../../contracts/store/cancel.ts'
 import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
 import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
@@ -31,6 +32,7 @@ import {
   type WorkInTransaction,
   workInTransaction,
 } from '../transaction/running.ts'
+import { cancelJob } from './cancel/of-kind.ts'
 import { rememberRing } from './known-rings.ts'
 import { owner, runWanted } from './run.ts'
 import {
@@ -152,6 +154,13 @@ export interface Kind<Tx, Payload, Result> {
     options?: StartManyOptions,
   ): Promise<StartedMany>
   /**
+   * Ends the job as rejected with `{ code: 'CANCELLED' }`: at once if it has stored no step, and otherwise after a worker has
+   * run its work of `op.onRejected`. Inside a guarded transaction it commits or rolls back with that transaction, like `start`.
+   *
+   * @throws {OnceError} STORE_UNAVAILABLE; COMMIT_UNRESOLVED, after which it may be repeated.
+   */
+  cancel(job: Pick<Job<Payload>, 'scope' | 'key'>): Promise<Exclude<CancelAnswer, 'needsRetry'>>
+  /**
    * Runs the job in this process and returns its outcome. If another process already works on it, see `whenInProgress`.
    * If this process crashes, a worker continues the job.
    */
@@ -271,6 +280,7 @@ export function defineKind<Tx, Payload, Result>(
       const starting = manyStarts.get().then(({ startMany }) => startMany(starter, jobs, manyOptions, open))
       return open === undefined ? starting : joinedOf(open).hold(starting)
     },
+    cancel: (job) => cancelJob(engine, wake, name, settings.retentionMs, job),
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions) }
       return encrypted(wantedOf(job)).then((wanted) =>

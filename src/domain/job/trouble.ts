@@ -102,7 +102,7 @@ export function reportUnclaimed(
   version: number,
   ours: readonly ClaimableKind[],
 ): void {
-  const known = ours.filter((one) => one.kind === kind).map((one) => one.version)
+  const known = ours.filter((one) => one.kind === kind && one.version > 0).map((one) => one.version)
   const cure = known.some((one) => one > version)
     ? `Add earlier: { ${version}: handler } to its once.define`
     : 'Deploy a worker with that version'

@@ -9,6 +9,7 @@
  */
 
 import type { JobStore, Lease, RenewAnswer } from '../../contracts/store/job.ts'
+import { isRunOf } from '../../contracts/store/job-replace.ts'
 import { detached } from '../../shared/detached.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -22,6 +23,8 @@ const RENEW_SHARE = 3
 const TICK_SHARE = 12
 const TICK_MIN_MS = 20
 const TICK_MAX_MS = 2_500
+
+export const NOT_OURS = 'the operation was cancelled, another process took over, or the lease had expired'
 
 /** A lease that this process holds. */
 export class HeldLease {
@@ -162,7 +165,14 @@ export class LeaseKeeper {
     }
   }
 
+  /** Renews the leases of these runs now, so that an owner learns at once if its lease was revoked. */
+  async check(keyId: string): Promise<void> {
+    const held = [...this.#held].filter(({ lease, lost }) => lost === undefined && isRunOf(lease.id, keyId))
+    if (held.length > 0) await this.#renew(held, performance.now())
+  }
+
   #schedule(tickMs: number): void {
+    activeOn(this.#store).add(this)
     clearTimeout(this.#timer)
     this.#tickMs = tickMs
     this.#timer = detached(() => setTimeout(() => this.#tick(), tickMs))
@@ -184,6 +194,7 @@ export class LeaseKeeper {
       return
     }
     // Done here and not in `drop`, where consecutive operations would each stop and start the timer.
+    activeOn(this.#store).delete(this)
     this.#timer = undefined
     this.#tickMs = TICK_MAX_MS
   }
@@ -205,13 +216,27 @@ export class LeaseKeeper {
           held.extend(startedMs)
           break
         case 'lost':
-          held.lose('another process took over, or the lease had expired')
+          held.lose(NOT_OURS)
           break
         case 'locked':
         case undefined:
       }
     })
   }
+}
+
+const active = /* @__PURE__ */ processWide('active keepers', () => new WeakMap<object, Set<LeaseKeeper>>())
+
+/** The keepers of callers and workers on this store whose timer runs. */
+function activeOn(store: object): Set<LeaseKeeper> {
+  const found = active.get(store) ?? new Set()
+  active.set(store, found)
+  return found
+}
+
+/** Calls `check` of each of them. Never rejects. */
+export async function checkLeasesOf(store: Pick<JobStore<unknown>, 'renew'>, keyId: string): Promise<void> {
+  await Promise.all([...activeOn(store)].map((keeper) => keeper.check(keyId)))
 }
 
 const keepers = /* @__PURE__ */ processWide('keepers', () => new WeakMap<object, LeaseKeeper>())

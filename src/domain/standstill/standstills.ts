@@ -7,6 +7,7 @@
  * @module
  */
 
+import { withMark } from '../../contracts/store/cancel.ts'
 import type { Standstill, StandstillPlace, StandstillState } from '../../contracts/store/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { causeOf } from '../../shared/cause.ts'
@@ -74,7 +75,7 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
     if (watchMs(before) > 0) found.set(of, unmoved(before, await look(of)))
   }
   return {
-    standstills: [...found.values()].flat(),
+    standstills: [...found.values()].flat().map(withMark),
     unread: [...errors].map(([of, error]) => ({ of, cause: causeOf(error) })),
   }
 }

@@ -82,7 +82,7 @@ export class RouteFinish<Tx, Req> {
     if (job === undefined) return
     reporter.trouble(
       'job-unclaimed',
-      `Failed requests wait for job "${name}" of version ${job.version}, and no worker has taken them. ` +
+      `Failed requests wait for job "${name}" of version ${Math.abs(job.version)}, and no worker has taken them. ` +
         'Start once.worker with this kind, or raise its concurrency; `npx --no effectively-once list` shows them',
       `${job.kind} ${job.version}`,
     )

@@ -144,6 +144,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   job: (customer, key) => sent(() => customer.kinds.pay.start(named(customer, key))),
   'delayed job': (customer, key) =>
     sent(() => customer.kinds.pay.start(named(customer, key), { delayMs: 100 * 86_400_000 })),
+  async 'cancelled job'(customer, key) {
+    const stored = await sent(() => customer.kinds.pay.run(named(customer, key, FAILS)))
+    await customer.kinds.pay.cancel({ scope: customer.scope, key })
+    return stored
+  },
   'parked job': (customer, key) => sent(() => customer.kinds.pay.run(named(customer, key, FAILS))),
   async 'job that guarded work starts'(customer, key) {
     const start = () => customer.kinds.pay.start(named(customer, key))

@@ -110,6 +110,21 @@ test.for([{}, { encryption: keys, secrets: keys }])('a postponed start answers a
   expect(await payments()).toEqual(['last', 'third'])
 })
 
+test('a postponed cancel commits or rolls back with the work, and fails it if the job has finished meanwhile', async () => {
+  const { once, pay, job, payments } = shopOn(postgres(plain))
+  const cancel = (key: string, then: () => unknown) =>
+    once.transaction(fresh(), async ({ tx }) => {
+      const answer = await besideCursor(tx, () => pay.cancel(job(key)))
+      await then()
+      return answer
+    })
+  for (const key of ['failed', 'committed']) await pay.start(job(key))
+  await expect(cancel('failed', () => Promise.reject(FAILED))).rejects.toBe(FAILED)
+  expect((await cancel('committed', () => {})).value).toBe('cancelled')
+  await expect(cancel('failed', payments)).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' })
+  expect(await payments()).toEqual(['failed'])
+})
+
 test('the work fails if another payload has taken the key of its postponed start', async () => {
   const { once, pay, job, payments } = shopOn(postgres(plain))
   const failing = once.transaction(fresh(), async ({ tx }) => {

@@ -51,6 +51,7 @@ export class Application {
   readonly #life: Life
   readonly #once: Once<MemoryTx>
   readonly #kind
+  readonly #trip
 
   constructor(world: World, life: Life) {
     const { lanes, encryption } = world.played
@@ -63,6 +64,7 @@ export class Application {
       ...(encryption && { encryption: KEYS, secrets: KEYS }),
     })
     this.#kind = this.#defineKind()
+    this.#trip = this.#defineTrip()
   }
 
   /** The loops of one process. */
@@ -72,7 +74,8 @@ export class Application {
     const broker = routes ? routeByTopic({ mail: remote() }, remote()) : remote()
     const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
     if (consumer !== undefined && (isFirst || competing)) parts.push(...this.#readers(consumer))
-    if (jobs !== undefined) parts.push(this.#once.worker({ kinds: [this.#kind], concurrency: jobs.concurrency }))
+    if (jobs !== undefined)
+      parts.push(this.#once.worker({ kinds: [this.#kind, this.#trip], concurrency: jobs.concurrency }))
     return parts
   }
 
@@ -89,12 +92,43 @@ export class Application {
           await this.#kind.startIn(context.tx, { scope: 'jobs', key, payload: { id: key, topic: 'job', body: job } })
         })
         history.confirmed.push(key)
+        const { cancelsAfterMs } = played.jobs ?? {}
+        if (job !== undefined && cancelsAfterMs !== undefined) await this.#cancelTrip(key, cancelsAfterMs)
         return
       } catch (error) {
         if (!isOnceError(error) || !error.retryable) throw error
         await this.#life.network.clock.sleep(RETRY_MS)
       }
     }
+  }
+
+  async #cancelTrip(key: string, afterMs: number): Promise<void> {
+    const { clock } = this.#life.network
+    const trip = { scope: 'trips', key, payload: null }
+    while ((await this.#trip.start(trip).catch(() => undefined)) === undefined) await clock.sleep(RETRY_MS)
+    for (let waitMs = afterMs; !this.#world.history.cancels.has(key); waitMs = RETRY_MS) {
+      await clock.sleep(waitMs)
+      const answer = await this.#trip.cancel(trip).catch(() => 'busy')
+      if (answer !== 'busy') this.#world.history.cancels.set(key, answer)
+    }
+  }
+
+  #defineTrip() {
+    return this.#once.define('trip', {
+      leaseMs: this.#world.played.jobs?.leaseMs,
+      handler: async (op) => {
+        const effect = (name: string) =>
+          op.effect(name, {
+            delivery: 'keyed',
+            keyLifetimeMs: null,
+            request: 0,
+            call: (request, { idempotencyKey }) => this.#callProvider(`${op.key} ${name}`, idempotencyKey, request),
+          })
+        await effect('fare')
+        op.onRejected('fare-back', () => effect('fare-back'))
+        await op.transaction('ticket', () => this.#life.network.clock.sleep(RETRY_MS))
+      },
+    })
   }
 
   /** The consumer, the loop around an inbox of the same name, or both. */

@@ -83,6 +83,8 @@ export interface Case {
         readonly leaseMs?: number | undefined
         /** After its booking, every second owner rejects the job, and the others ship it. */
         readonly compensates?: true | undefined
+        /** The caller of each job also starts a trip, and cancels it after this time. */
+        readonly cancelsAfterMs?: number | undefined
       }
     | undefined
   readonly steps: readonly Step[]
@@ -191,8 +193,15 @@ export function drawCase(seed: number): Case {
   const host = consumer && maybe(0.35, hosting)
   const compensates = maybe(0.4, true)
   const listening = listeners && { ...listeners, batchMax: maybe(0.5, 2, 5, 50) }
+  const cancelsAfterMs = maybe(0.4, 1, 100, 400, 1_000, 3_000)
   // Without the members that are undefined.
   return JSON.parse(
-    JSON.stringify({ ...drawn, jobs: jobs && { ...jobs, compensates }, host, steps, listeners: listening }),
+    JSON.stringify({
+      ...drawn,
+      jobs: jobs && { ...jobs, compensates, cancelsAfterMs },
+      host,
+      steps,
+      listeners: listening,
+    }),
   ) as Case
 }

@@ -99,6 +99,16 @@ const CHECKS: Readonly<Record<string, Check>> = {
     for (const { job } of jobsOf(played, history)) if (refunds(history, job) > 1) yield job
   },
 
+  *'I1 a cancelled job has paid nothing or got it back, and any other has paid'(_played, history) {
+    for (const [job, answer] of history.cancels) {
+      const [paid, back] = ['fare', 'fare-back'].map(
+        (name) => new Set(history.calls.filter((call) => call.job === `${job} ${name}`).map(({ key }) => key)).size,
+      )
+      const isKept = answer === 'decided' ? paid === 1 && back === 0 : answer !== 'notFound' && paid === back
+      if (!isKept || Number(paid) > 1) yield `${job} paid ${paid} times and got ${back} back after ${answer}`
+    }
+  },
+
   *'I10, I11 the provider acts once'(played, history) {
     const { delivery = 'keyed' } = played.jobs ?? {}
     for (const { job, isUnknown } of jobsOf(played, history)) {

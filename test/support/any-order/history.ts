@@ -40,6 +40,8 @@ export class History {
   readonly receipts: { readonly number: number; readonly facts: Extract<Fact, { kind: 'applied' }>[] }[] = []
   /** Messages that the operator took out of a quarantine, as `outbox 7` or `billing 7`. */
   readonly redriven: Set<string> = new Set()
+  /** The answer to the cancel of each trip. */
+  readonly cancels: Map<string, string> = new Map()
   /** Jobs that wait for a proof. */
   readonly unknown: Set<string> = new Set()
   /** Errors that the application had no reason to expect. */

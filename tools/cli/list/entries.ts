@@ -9,8 +9,8 @@ import type { UnaccountedEffect } from '../../../src/contracts/store/unaccounted
 import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
 import { EXPIRED } from '../../../src/domain/operation/expired/permit.ts'
 import { actCommand, age, command, type NextStep, type Table } from '../table.ts'
-import { NO_KIND } from './groups.ts'
-import { callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
+import { marked, NO_KIND } from './groups.ts'
+import { CANCELLED_STEP, callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
 
 export interface Entries extends Quarantined {
   readonly operations: readonly JobSummary[]
@@ -54,6 +54,7 @@ function operationTable({ operations }: Entries): Table {
     next: [
       ['See the steps, calls and history of one', command('show ID')],
       ...(operations.some(({ unknownEffects }) => unknownEffects.length > 0) ? [resolveStep()] : []),
+      ...(operations.some(({ cancelled }) => cancelled) ? [CANCELLED_STEP] : []),
       ...(operations.some(isKept) ? [expiredStep()] : []),
       ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
       ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
@@ -65,7 +66,7 @@ function operationTable({ operations }: Entries): Table {
       age(job.ageMs),
       job.scope,
       job.key ?? '-',
-      job.kind ?? NO_KIND,
+      marked(job.kind ?? NO_KIND, job.cancelled),
       reasonText(job.reason) ?? '-',
       job.unknownEffects
         .map((effect) => `${effect.name} (${age(effect.ageMs)}, provider key ${effect.providerKey})`)

@@ -114,8 +114,12 @@ function tableOf(title: string, columns: Columns, groups: readonly Standstill[],
   }
 }
 
-function kindOf({ name, version }: Standstill): string {
-  return name === undefined ? NO_KIND : `${name} (version ${version})`
+function kindOf({ name, version, cancelled }: Standstill): string {
+  return marked(name === undefined ? NO_KIND : `${name} (version ${version})`, cancelled)
+}
+
+export function marked(text: string, cancelled: true | undefined): string {
+  return cancelled === true ? `${text}, cancelled` : text
 }
 
 function nextTry(dueInMs: number | undefined): string | undefined {

@@ -97,6 +97,10 @@ export function resolveStep(id = 'ID', effect = 'NAME'): NextStep {
   ]
 }
 
+export const CANCELLED_STEP: NextStep = [
+  'A cancelled operation takes no new step. When it continues, it settles its open calls, compensates, and is rejected with CANCELLED',
+]
+
 export function redriveStep(id = 'ID'): NextStep {
   return ['Fix the cause of a parked operation, then let it continue', actCommand(`redrive ${id}`)]
 }

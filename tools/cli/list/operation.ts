@@ -7,8 +7,8 @@
 import type { ShownOperation, ShownStep } from '../../../src/domain/admin/inspection/show.ts'
 import { actCommand, age, flattened, type NextStep, paragraphs, stepText, tableText } from '../table.ts'
 import { isKept, needsCaller, reasonText } from './entries.ts'
-import { NO_KIND } from './groups.ts'
-import { callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
+import { marked, NO_KIND } from './groups.ts'
+import { CANCELLED_STEP, callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
 
 /** A placeholder, unless the name means the same in every shell. */
 const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
@@ -50,7 +50,9 @@ export function operationText(operation: ShownOperation): string {
       ]),
     }),
     audit === null ? 'This store cannot show its audit log.' : '',
-    [...nextSteps(operation), ...undoStep(operation)].map(stepText).join('\n'),
+    [...(operation.unfinished?.cancelled ? [CANCELLED_STEP] : []), ...nextSteps(operation), ...undoStep(operation)]
+      .map(stepText)
+      .join('\n'),
   ])
 }
 
@@ -59,7 +61,10 @@ function factsText({ id, scope, key, state, resource, payload, outcome, unfinish
     Operation: id,
     Scope: scope,
     Key: key ?? '(hashed or encrypted)',
-    State: state === 'processing' && job !== null && needsCaller({ ...job, state }) ? 'needs-caller' : state,
+    State: marked(
+      state === 'processing' && job !== null && needsCaller({ ...job, state }) ? 'needs-caller' : state,
+      job?.cancelled,
+    ),
     Resource: resource ?? null,
     Kind: job && (job.kind === null ? NO_KIND : `${job.kind} (version ${job.version})`),
     Age: job && age(job.ageMs),

@@ -6,6 +6,7 @@
 
 import { jobAheadCases } from './job-ahead.cases.ts'
 import { jobCallCases } from './job-call.cases.ts'
+import { jobCancelCases } from './job-cancel.cases.ts'
 import { jobClaimCases } from './job-claim.cases.ts'
 import { jobDueCases } from './job-due.cases.ts'
 import { jobEffectCases } from './job-effect.cases.ts'
@@ -25,6 +26,7 @@ const cases: readonly StoreCase[] = [
   ...jobEffectCases,
   ...jobDueCases,
   ...jobAheadCases,
+  ...jobCancelCases,
   ...jobHandOverCases,
   ...jobParkCases,
   ...jobReplaceCases,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isCancelled } from '../../../src/contracts/store/cancel.ts'
 import { isInDoubt } from '../../../src/contracts/store/effect-resolution.ts'
 import type { NewJob } from '../../../src/contracts/store/job.ts'
 import {
@@ -68,7 +69,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     return answer
   }
 
-  #newest(series: string): string {
+  newest(series: string): string {
     const { records } = this.#table
     const id = this.#latest.get(series) ?? series
     return records.has(id) ? id : series
@@ -76,7 +77,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
 
   #wanted(job: NewJob): LatestAnswer {
     const { records } = this.#table
-    const id = this.#newest(job.id)
+    const id = this.newest(job.id)
     if (this.#table.operations.isRunning(id) || this.#table.locked.has(id)) return 'busy'
     const newest = records.job(id)
     if (newest === undefined) return records.has(id) ? 'other' : 'started'
@@ -86,7 +87,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
 
   #want(job: NewJob, delayMs: number): void {
     const { records } = this.#table
-    const id = this.#newest(job.id)
+    const id = this.newest(job.id)
     const newest = records.unfinished(id)
     if (newest !== undefined && isUnclaimed(newest)) {
       this.#replace(newest, job, delayMs)
@@ -118,7 +119,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     const job = records.unfinished(id)
     if (job === undefined) return 'missing'
     const inDoubt = [...job.steps.values()].some(({ state, effect }) => isInDoubt(state, effect?.looks))
-    return job.state === 'parked' || inDoubt ? 'kept' : job
+    return job.state === 'parked' || isCancelled(job) || inDoubt ? 'kept' : job
   }
 
   #end(job: JobRow, record: NewRecord, by: string): void {

@@ -25,6 +25,7 @@ import type { NewRecord } from '../../../src/contracts/store/operation.ts'
 import { PARK_DELAY_MS } from '../../../src/contracts/store/park.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
+import { MemoryJobCancelling } from './job-cancel.ts'
 import { MemoryJobOperator } from './job-operator.ts'
 import { MemoryJobReplacing } from './job-replace.ts'
 import { MemorySteps } from './job-steps.ts'
@@ -39,6 +40,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   readonly #table: JobTable
   readonly #steps: MemorySteps
   readonly #replacing: MemoryJobReplacing
+  readonly #cancelling: MemoryJobCancelling
 
   constructor(operations: MemoryOperations, audit: Audit) {
     const table = new JobTable(operations)
@@ -46,6 +48,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     this.#table = table
     this.#steps = new MemorySteps(table)
     this.#replacing = new MemoryJobReplacing(table)
+    this.#cancelling = new MemoryJobCancelling(table, audit, (keyId) => this.#replacing.newest(keyId))
   }
 
   async claim(job: NewJob, leaseMs: number): Promise<ClaimAnswer> {
@@ -183,6 +186,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   latestIn: Jobs['latestIn'] = (tx, job, delayMs) => this.#replacing.latestIn(tx, job, delayMs)
   end: Jobs['end'] = (record, by) => this.#replacing.end(record, by)
   endIn: Jobs['endIn'] = (tx, record, by) => this.#replacing.endIn(tx, record, by)
+  cancel: Jobs['cancel'] = (cancel, tx) => this.#cancelling.cancel(cancel, tx)
 
   /** The first claim is not a takeover. */
   #own(job: JobRow, token: string, leaseMs: number): JobRow {

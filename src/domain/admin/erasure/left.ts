@@ -32,9 +32,9 @@ export function leftOperation(id: string, reason: OperationLeft | Doubt): NotEra
     `and only otherwise with \`resolve ${id} --not-applied --final\``
   const ifTheirs = `if \`show ${id} --data\` proves it the customer's, \`erase --id ${id}\``
   const next = {
-    processing: `wait for its worker or caller; if none will continue it, \`finish\` it, or end it with ${end}`,
+    processing: `wait for its worker or caller, or \`cancel ${id}\`; if none will continue it, \`finish\` it, or end it with ${end}`,
     unknown: `check its call at the provider, then \`resolve ${id} --effect NAME\` with --found or --not-applied`,
-    parked: `correct the cause and \`redrive ${id}\`, or end it with ${end}`,
+    parked: `correct the cause and \`redrive ${id}\`, \`cancel ${id}\`, or end it with ${end}`,
     provisional: 'its resolve can still be undone; it becomes final with the first `purge` after 24 hours',
     unaccounted: 'refund or accept its extra call, then `account` the provider key that `list` shows',
     busy: 'another transaction held it; erase again',

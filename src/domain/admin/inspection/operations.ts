@@ -3,6 +3,7 @@
  *
  * @module
  */
+import { withMark } from '../../../contracts/store/cancel.ts'
 import type { JobEvent, JobRecord, JobSummary } from '../../../contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
 import { loggable } from '../../../shared/loggable.ts'
@@ -46,7 +47,7 @@ export async function unfinished<Tx>(
   if (filter.after !== undefined) checkId(filter.after)
   const listed: JobSummary[] = []
   for (const job of await engine.store.jobs.list({ states, limit, after: filter.after })) {
-    listed.push(loggable({ ...job, reason: await reasonOf(engine, job) }))
+    listed.push(loggable(withMark({ ...job, reason: await reasonOf(engine, job) })))
   }
   return listed
 }

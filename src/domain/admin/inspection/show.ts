@@ -4,7 +4,9 @@
  * @module
  */
 
+import { withMark } from '../../../contracts/store/cancel.ts'
 import type { AuditEntry } from '../../../contracts/store/inspector.ts'
+import type { JobSummary } from '../../../contracts/store/job.ts'
 import {
   type JobEvent,
   type JobRecord,
@@ -72,8 +74,8 @@ export interface ShownOperation {
   readonly outcome?: string | undefined
   /** Null if the operation has its outcome. */
   readonly unfinished: Pick<
-    JobRecord,
-    'kind' | 'version' | 'ageMs' | 'leaseLeftMs' | 'dueInMs' | 'failures' | 'reason'
+    JobSummary,
+    'kind' | 'version' | 'cancelled' | 'ageMs' | 'leaseLeftMs' | 'dueInMs' | 'failures' | 'reason'
   > | null
   readonly steps: readonly ShownStep[]
   readonly history: readonly Omit<JobEvent, 'fence'>[]
@@ -155,7 +157,7 @@ function dataOf(
 function progressOf(job: JobRecord, steps: readonly StepRecord[]): ShownOperation['unfinished'] {
   const { kind, version, ageMs, leaseLeftMs, dueInMs, failures } = job
   const reason = isCompensating(steps) ? compensatingReason(job.reason) : job.reason
-  return { kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason }
+  return withMark({ kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason })
 }
 
 /** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */

@@ -5,6 +5,7 @@
  */
 
 import type { Act } from '../../../contracts/store/act.ts'
+import { isCancelled } from '../../../contracts/store/cancel.ts'
 import type { StepRecord } from '../../../contracts/store/job.ts'
 import { isEncryptedEverywhere, keyMissing, opens } from '../../../encryption/text.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
@@ -95,7 +96,7 @@ export async function finish<Tx>(
   if (job.kind !== null && replaced === null) return { answer: 'isJob' }
   if (job.leaseLeftMs !== null) return { answer: 'busy' }
   const steps = await jobs.steps(id)
-  if (!hasBegun(steps)) return { answer: 'notBegun' }
+  if (!hasBegun(steps) && !isCancelled(job)) return { answer: 'notBegun' }
 
   const caller = callerOf(job)
   const part = encryptedPart(id, caller, steps)
@@ -116,7 +117,7 @@ export async function finish<Tx>(
   const answer = await jobs.handOver({ id, token: job.token, ...content }, act)
   if (answer !== 'queued') return { answer }
   const named = pathOf(steps).steps.map(({ name, type, state }) => ({ name, type, state }))
-  return { answer, version: job.version, steps: named, status: rules.response?.status ?? null, replaced }
+  return { answer, version: Math.abs(job.version), steps: named, status: rules.response?.status ?? null, replaced }
 }
 
 /** Returns undefined if the status would give the caller an outcome in a form that it cannot read. */

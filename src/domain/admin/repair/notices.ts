@@ -4,6 +4,7 @@
  * @module
  */
 
+import { type CancelAnswer, isCancelled } from '../../../contracts/store/cancel.ts'
 import type { JobRecord } from '../../../contracts/store/job.ts'
 import { type Box, type Futility, UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../contracts/store/repair.ts'
 import { shellWord } from '../../../shared/shell-word.ts'
@@ -78,14 +79,16 @@ export function nextOf(job: JobRecord | undefined, calls: readonly string[]): st
   return `Next: ${continuation(job)}${stillOpen(job.id, calls)}`
 }
 
-function continuation({ id, state, kind, dueInMs }: JobRecord): string {
+function continuation(job: JobRecord): string {
+  const { id, state, kind, dueInMs } = job
+  const goesOn = isCancelled(job) ? 'compensates for the stored steps' : 'continues after the stored steps'
   if (state === 'parked')
     return `nothing runs, because the operation is parked. To let it continue, run ${command(`redrive ${id}`)}.`
   if (kind === null)
-    return `nothing runs until the caller retries with the same key. That retry continues after the stored steps.\n${finishing(id)}`
+    return `nothing runs until the caller retries with the same key. That retry ${goesOn}.\n${finishing(id)}`
   if (dueInMs === null) return 'the job waits for a proof.'
   const when = dueInMs === 0 ? '' : `, in ${Math.ceil(dueInMs / 1_000)} s`
-  return `a worker for the kind ${shellWord(finisherOf(kind) ?? kind)} continues after the stored steps${when}.`
+  return `a worker for the kind ${shellWord(finisherOf(kind) ?? kind)} ${goesOn}${when}.`
 }
 
 function finishing(id: string): string {
@@ -102,6 +105,19 @@ export function operationEnded(isFound: boolean): string {
   const answer = isFound ? 'this result (a route answers 409, as it has no stored response)' : 'NOT_APPLIED'
   return `Next: the operation has ended, and its remaining steps never run. Every retry gets ${answer}.`
 }
+
+const NO_NEW_STEP = 'It takes no new step, and is rejected with CANCELLED after its work of op.onRejected has run.'
+
+export const CANCEL_ANSWERS: Readonly<Record<CancelAnswer, string>> = {
+  cancelled: 'It ends as rejected, and has nothing left to compensate. Every retry gets the rejection.',
+  cancelling: `${NO_NEW_STEP} A worker runs that work.`,
+  needsRetry: `${NO_NEW_STEP} It has no worker, so that work waits for a retry of its caller, or for \`finish\`.`,
+  decided: 'It already has an outcome, which stays. Correct it with a new operation.',
+  notFound: `There is no operation with this id. ${LIST}`,
+  busy: 'An open transaction holds it. Try again later.',
+}
+export const CANCEL_IS_FINAL = 'This cannot be undone.'
+export const NOTHING_CHANGED = 'Nothing was changed. After a cancel:'
 
 export const MESSAGE_REFUSED: Readonly<Record<Futility | 'busy' | 'notFound' | 'waiting' | 'no-identity', string>> = {
   busy: BUSY,

@@ -7,14 +7,15 @@
  * @module
  */
 
+import { isCancelled } from '../../../contracts/store/cancel.ts'
 import type { EffectProof, EffectReference, JobRecord, ResolveAnswer } from '../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../contracts/store/operation.ts'
 import { futileRedrive, type OperationResolving, type RedriveAnswer } from '../../../contracts/store/repair.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import { isReconciled, type Reconciled } from '../../effect/options.ts'
+import { hasCaller } from '../../job/cancel/outcome.ts'
 import { callerOf } from '../../job/finish/stored.ts'
 import { isCompensating } from '../../job/step/rejection-row.ts'
-import { finisherOf } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
@@ -80,7 +81,8 @@ export async function resolve<Tx>(
 }
 
 async function isBeingCompensated<Tx>({ store: { jobs } }: Engine<Tx>, id: string): Promise<boolean> {
-  return (await jobs.find(id)) !== undefined && isCompensating(await jobs.steps(id))
+  const job = await jobs.find(id)
+  return job !== undefined && (isCancelled(job) || isCompensating(await jobs.steps(id)))
 }
 
 async function resolveEffect<Tx>(
@@ -134,9 +136,8 @@ async function resolveOperation<Tx>(
 }
 
 /** A key that expired before the time that its caller was promised would let a late retry charge again. */
-function retentionOf(job: JobRecord): number {
-  const hasCaller = job.kind === null || finisherOf(job.kind) !== undefined
-  return Math.max(RETENTION_DEFAULT_MS, (hasCaller ? callerOf(job).retentionMs : undefined) ?? 0)
+export function retentionOf(job: JobRecord): number {
+  return Math.max(RETENTION_DEFAULT_MS, (hasCaller(job) ? callerOf(job).retentionMs : undefined) ?? 0)
 }
 
 /** Makes a job due again, or lets a caller retry a parked operation, with a fresh budget. (SC54) */

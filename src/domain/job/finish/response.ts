@@ -38,12 +38,16 @@ export async function responseOfJob(
     const result = await run()
     if (isResponse(result)) return await wholeOf(result)
     const { state, value } = endingOf(result)
-    return jsonOf(state === 'succeeded' ? status : 422, value)
+    return state === 'succeeded' ? jsonOf(status, value) : rejectedResponse(value)
   } catch (error) {
     if (!(error instanceof EffectRefused)) throw error
     onRefused(error)
     return refusedResponse()
   }
+}
+
+export function rejectedResponse(rejection: unknown): WholeResponse {
+  return jsonOf(422, rejection)
 }
 
 /** The response for a provider's refusal that a handler did not catch, in a route or in its job. */

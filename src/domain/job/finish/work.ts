@@ -6,6 +6,7 @@
  * @module
  */
 
+import { isCancelled } from '../../../contracts/store/cancel.ts'
 import type { DueJob } from '../../../contracts/store/job.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
@@ -33,7 +34,7 @@ export async function finishingWork<Tx>(
   ofKind: LeaseSettings,
 ): Promise<Work<Tx>> {
   const steps = await store.jobs.steps(job.id)
-  if (!hasBegun(steps)) throw new LeftToCaller('NotBegun')
+  if (!hasBegun(steps) && !isCancelled(job)) throw new LeftToCaller('NotBegun')
   const caller = callerOf(job)
   if (caller.encrypted === undefined && ofKind.encryption?.ring.refusePlain === true) {
     throw new OnceError('RESULT_UNAVAILABLE', 'the stored operation is not encrypted, and refusePlain is set')

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { isCancelled } from '../../../contracts/store/cancel.ts'
 import type { JobRecord, Lease, Release, StepRecord } from '../../../contracts/store/job.ts'
 import { type Attempt, isFinished, type NewRecord, type OperationRecord } from '../../../contracts/store/operation.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
@@ -17,7 +18,7 @@ import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 import { EffectRefused, providerPending, type RefusedEffect, Suspended } from '../../effect/failure.ts'
 import { afterOutage, isOutage, releaseLate } from '../../lease/late-release.ts'
-import type { HeldLease, LeaseKeeper } from '../../lease/lease.ts'
+import { type HeldLease, type LeaseKeeper, NOT_OURS } from '../../lease/lease.ts'
 import { reportNotStored } from '../../lease/trouble.ts'
 import { finisherOf, LeftToCaller } from '../../operation/caller.ts'
 import { Ending, endingOf } from '../../operation/ending.ts'
@@ -26,6 +27,7 @@ import { recordWith } from '../../operation/operation.ts'
 import { encodeDone } from '../../operation/outcome.ts'
 import { named, type Subject } from '../../operation/subject.ts'
 import { Watch } from '../../transaction/watch.ts'
+import { cancelledEnding } from '../cancel/outcome.ts'
 import { type OwnerEngine, ownerEngine, refuseEncrypted } from '../encrypted.ts'
 import type { LeaseSettings } from '../settings.ts'
 import { StepHistory } from '../step/history.ts'
@@ -33,6 +35,7 @@ import type { Op } from '../step/op.ts'
 import { OpRun } from '../step/op-run.ts'
 import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } from '../step/rejection-row.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
+import { replayCancelled } from './cancelled.ts'
 import { saveLate } from './late-save.ts'
 import { type Rejecting, reject, replayAndReject } from './reject.ts'
 import { PutBack, Stopping } from './stopping.ts'
@@ -48,8 +51,6 @@ export interface Claimed {
   readonly key: string
   /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
   readonly workerReporter?: Reporter
-  /** A rejection from outside: the handler only replays, and is then compensated. A stored rejection comes first. */
-  readonly rejectWith?: Ending | undefined
   /** Called when only an outcome of so many characters is left to store, which waits for a returned promise. */
   readonly onOutcome?: ((chars: number) => Promise<void> | undefined) | undefined
 }
@@ -130,7 +131,7 @@ class JobAttempt<Tx> {
 
   /** Runs the handler to its end, to the end of its time, or to the loss of its lease. */
   async #handle(handler: Handler<Tx>): Promise<Ending | { readonly cause: unknown }> {
-    const { job, lease, workerReporter, rejectWith } = this.#claimed
+    const { job, lease, workerReporter } = this.#claimed
     const { unordered, timeoutMs, finishes = false } = this.#settings
     // Only an owner stores steps, so the first one finds none.
     const steps = job === undefined || lease.fence === 1n ? [] : await this.#engine.store.jobs.steps(lease.id)
@@ -141,8 +142,11 @@ class JobAttempt<Tx> {
     const isShared = finishes || (unordered && finisherOf(job?.kind) !== undefined)
     const own = rejection === undefined ? steps : steps.filter(({ position }) => position < REJECTION_POSITION)
     const run = this.#open(new StepHistory(own, !unordered, isShared))
-    const decided = rejection ?? rejectWith
-    if (decided !== undefined) return await replayAndReject(this.#rejecting(run, steps), handler, decided)
+    if (isCancelled(job)) {
+      const decided = rejection ?? cancelledEnding(job, this.#settings.encryption?.ring)
+      return await replayCancelled(this.#rejecting(run, steps), handler, decided, finishes)
+    }
+    if (rejection !== undefined) return await replayAndReject(this.#rejecting(run, steps), handler, rejection)
     let ending: Ending
     let refused: RefusedEffect | undefined
     try {
@@ -183,7 +187,7 @@ class JobAttempt<Tx> {
       scope: JSON.parse(attempt.scope) as string[],
       attempt: attemptNumber(job, lease),
       key,
-      version: job?.version ?? version,
+      version: Math.abs(job?.version ?? version),
       retentionMs,
     })
     return run
@@ -285,7 +289,7 @@ class JobAttempt<Tx> {
   }
 
   #lost(): Attempted {
-    this.#held.lose('another process took over, or the lease had expired')
+    this.#held.lose(NOT_OURS)
     return { kind: 'lost', error: this.#held.lost as OnceError }
   }
 

@@ -212,6 +212,6 @@ function claimed(
 function otherVersion({ version }: JobRecord, asked: number): OnceError {
   return new OnceError(
     'STEP_CHANGED',
-    `The operation was started by version ${version} of its code, and this is version ${asked}`,
+    `The operation was started by version ${Math.abs(version)} of its code, and this is version ${asked}`,
   )
 }

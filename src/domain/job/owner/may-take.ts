@@ -25,7 +25,7 @@ export function mayTake(
     if (job.state === 'unknown' && (backoffMs > 0 || job.dueInMs === null)) return { kind: 'unknown' }
     if (backoffMs > 0) return { kind: 'busy', retryAfterMs: backoffMs }
   }
-  return { kind: job.version === caller.version ? 'take' : 'otherVersion' }
+  return { kind: Math.abs(job.version) === caller.version ? 'take' : 'otherVersion' }
 }
 
 /** For its caller an operation stays a closure, whichever job may finish it. */

@@ -36,6 +36,8 @@ export class OpRun<Tx> implements AttemptState {
   /** The stored name, after the handler has called `op.resource`. */
   resource: string | undefined
   uncaught: unknown
+  /** For the handler of a cancelled operation, but not for its compensation. */
+  ownSignal: AbortSignal | undefined
   readonly #engine: OwnerEngine<Tx>
   readonly #held: HeldLease
   readonly #history: StepHistory
@@ -104,6 +106,10 @@ export class OpRun<Tx> implements AttemptState {
   /** From now on only stored steps pass, and a call in doubt is only settled. Other steps throw `reason`. */
   halt(reason: Error): void {
     this.#halt ??= reason
+  }
+
+  get signal(): AbortSignal | undefined {
+    return this.compensation.opOfCaller === undefined ? this.ownSignal : undefined
   }
 
   get isHalted(): boolean {
@@ -216,7 +222,7 @@ export class OpRun<Tx> implements AttemptState {
   async #effect<Request, Result>(name: string, options: EffectOptions<Request, Result>): Promise<Result> {
     const settings = effectSettings(name, options)
     const started = this.#start(name, 'effect')
-    const halt = this.#halt
+    const { isHalted } = this
     if (this.#mustAdmit(started)) await this.#admit(started, settings.delivery)
     const { stored } = started
     const { reconcile } = settings
@@ -226,7 +232,7 @@ export class OpRun<Tx> implements AttemptState {
         throw new OnceError('STEP_CHANGED', `Effect "${name}" was started with another request`)
       }
       const followsFailure = !this.#failures.isEmpty
-      const step = followsFailure || halt !== undefined ? { ...started, followsFailure, halt } : started
+      const step = followsFailure || isHalted ? { ...started, followsFailure, isHalted } : started
       return (await performEffect<Request, Result>(this.#port, step, {
         ...settings,
         call: (request, context) => runStep(this, () => settings.call(request, context)),
@@ -234,7 +240,7 @@ export class OpRun<Tx> implements AttemptState {
       })) as Result
     } catch (error) {
       // A handler may continue only after a refusal. After any other error the effect may have happened.
-      if (!(error instanceof EffectRefused) && error !== halt) this.#suspended ??= error as Error
+      if (!(error instanceof EffectRefused)) this.#suspended ??= error as Error
       throw error
     } finally {
       this.#openEffects -= 1

@@ -32,7 +32,7 @@ export interface Op<Tx> {
   /** Version of the code that started the operation. */
   readonly version: number
   /**
-   * Aborts when this process has lost the operation or must release it. Stop the work then; no later result is stored.
+   * Aborts when the operation is cancelled, or this process has lost it or must release it. Stop the work then; no later result is stored.
    */
   readonly signal: AbortSignal
   /**
@@ -93,6 +93,8 @@ export interface AttemptState {
   readonly isInEffect: boolean
   readonly isBegun: boolean
   readonly isHalted: boolean
+  /** Set if it is not the signal of the lease. */
+  readonly signal: AbortSignal | undefined
   readonly resource: string | undefined
   uncaught: unknown
 }
@@ -152,7 +154,7 @@ export class OpOf<Tx> implements Op<Tx> {
   }
 
   get signal(): AbortSignal {
-    return this.#held.signal
+    return this.#run.signal ?? this.#held.signal
   }
 }
 

@@ -10,7 +10,7 @@ import { loggable } from '../../../shared/loggable.ts'
 export type WorkerReport =
   /** The outcome is stored. */
   | { readonly event: 'completed'; readonly id: string; readonly kind: string; readonly fence: bigint }
-  /** Another process took the job over, and this attempt stores nothing more. */
+  /** The job was cancelled or another process took it over, and this attempt stores nothing more. */
   | { readonly event: 'leaseLost'; readonly id: string; readonly kind: string; readonly fence: bigint }
   /** The attempt ended without an outcome. `processing`: the job is tried again. `unknown` and `parked`: it waits for a person. */
   | {

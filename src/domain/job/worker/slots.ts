@@ -29,7 +29,9 @@ export class Slots {
       if (concurrency < max) this.#rooms.set(name, concurrency)
       // With `claimsMax: 1` a crash must park the job, so its claim has to count from the start.
       const mayAhead = concurrency >= max && claimsMax > 1
-      return [...handlers.keys()].flatMap((version) =>
+      // A cancelled job has its version negated.
+      const versions = [...handlers.keys()].flatMap((version) => [version, -version])
+      return versions.flatMap((version) =>
         [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax, mayAhead })),
       )
     })

@@ -50,7 +50,9 @@ export class Unclaimed {
   /** @throws The errors of the store. */
   async look(): Promise<void> {
     const nowMs = performance.now()
-    const waiting = (await this.#store.overdue()).filter((job) => job.overdueMs > 0 && !this.#isOurs(job))
+    const waiting = (await this.#store.overdue())
+      .filter((job) => job.overdueMs > 0 && !this.#isOurs(job))
+      .map((job) => ({ ...job, version: Math.abs(job.version) }))
     this.#lookedMs = nowMs
     if (nowMs - this.#emittedMs >= REPEAT_MS) {
       this.#emittedMs = nowMs

@@ -22,6 +22,7 @@ import { finisherOf } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { markServed } from '../../standstill/follow-up.ts'
 import { Outage } from '../../standstill/worker-or-schedule-outage.ts'
+import { wasCancelled } from '../cancel/cancel.ts'
 import { decryptedPayload } from '../encrypted.ts'
 import { reportOtherSteps } from '../finish/trouble.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
@@ -240,7 +241,9 @@ export class JobWorker<Tx> implements Worker {
       reportNotStored(this.#unheard, job.id, 'start', error)
       ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
     }
-    if (ended.kind === 'lost') reportLost(this.#unheard, job, job.leaseMs)
+    if (ended.kind === 'lost' && !(await wasCancelled(this.#engine.store.jobs, job.lease))) {
+      reportLost(this.#unheard, job, job.leaseMs)
+    }
     if (ended.kind === 'completed') this.#emit({ event: 'completed', ...facts })
     else if (ended.kind === 'lost') this.#emit({ event: 'leaseLost', ...facts })
     else this.#emit({ event: 'released', ...facts, state: ended.state, reason: ended.reason, error: ended.error })
@@ -248,7 +251,7 @@ export class JobWorker<Tx> implements Worker {
 
   async #attempt(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<Attempted> {
     const kind = this.#kinds.get(definedName(job.kind))
-    const handler = kind?.handlers.get(job.version)
+    const handler = kind?.handlers.get(Math.abs(job.version))
     if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
     // Its payload is outdated: it must not be done after this one.
     if (typeof job.behind === 'string') await endOutdated(this.#engine, job.behind, job.id)

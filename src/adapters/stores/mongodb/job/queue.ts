@@ -6,6 +6,7 @@
  * @module
  */
 
+import { isCancelled } from '../../../../contracts/store/cancel.ts'
 import type { NewJob } from '../../../../contracts/store/job.ts'
 import { LOOKS_PROVEN } from '../../../../contracts/store/job.ts'
 import {
@@ -84,7 +85,7 @@ export class MongoQueue {
     const records = this.#records
     const found = await records.read(record.id, session)
     if (!isUnfinished(found)) return holdsKey(found) ? 'decided' : 'missing'
-    if (found.state === 'parked') return 'kept'
+    if (found.state === 'parked' || isCancelled(found.job)) return 'kept'
     const steps = records.database.collection(STEPS)
     const open = await steps.findOne({ operation: record.id, ...IN_DOUBT }, { session, projection: { _id: 1 } })
     if (open !== null) return 'kept'

@@ -9,6 +9,7 @@ import type { RepairStore } from '../../../../contracts/store/repair.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import { inCallersTransaction } from '../transaction/callers.ts'
 import type { TransactionHost } from '../transaction/transaction.ts'
+import { cancelIn } from './cancel.ts'
 import { MongoDueJobs } from './due.ts'
 import { MongoInserts } from './inserts.ts'
 import { leasedParts } from './leased-parts.ts'
@@ -20,7 +21,7 @@ import { renew } from './renewals.ts'
 import { MongoResolution } from './resolution.ts'
 import { isUnfinished, jobRecordOf } from './rows.ts'
 import { MongoSteps } from './steps.ts'
-import { unlessBusy } from './transactions.ts'
+import { inAct, unlessBusy } from './transactions.ts'
 import { MongoUnaccounted } from './unaccounted.ts'
 
 export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'ownOpen' | 'settleAhead'>>
@@ -72,6 +73,10 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     park(id, reason, tx) {
       const [doing, park] = ['parking an operation', (session: MongoSession) => queue.park(session, id, reason)]
       return tx === undefined ? database.transaction(doing, park) : inTx(tx, doing, park)
+    },
+    cancel(cancel, tx) {
+      const [doing, act] = ['cancelling an operation', (session: MongoSession) => cancelIn(records, session, cancel)]
+      return tx === undefined ? inAct(database, doing, act) : inTx(tx, doing, act)
     },
 
     effect: (reference) => resolution.effect(reference),

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { answerOfRuns, type Cancel, type CancelAnswer } from '../../../../contracts/store/cancel.ts'
 import type {
   ClaimAnswer,
   ClaimableKind,
@@ -64,6 +65,7 @@ import { flagsOf, fromPrimary, positionsOf, toJob, toStep } from './rows.ts'
 import { STEP_ISOLATION, stepGuard } from './step.ts'
 import * as steps from './steps.sql.ts'
 import {
+  cancelValues,
   columnsOf,
   type JobValues,
   jobValues,
@@ -184,6 +186,14 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   async park(id: string, reason: string, tx?: C): Promise<boolean> {
     const [sql, values, doing] = [this.#sql.park, { id, reason }, 'parking an operation']
     return (await (tx === undefined ? this.#ask(sql, values, doing) : this.#askIn(tx, sql, values, doing))) === 'parked'
+  }
+
+  async cancel(cancel: Cancel, tx?: C): Promise<CancelAnswer> {
+    const [sql, values, doing] = [this.#sql.cancel, cancelValues(cancel), 'cancelling an operation']
+    const answers: string = await (tx === undefined
+      ? this.#runner.act(sql({ ...values, transactionId: null }), doing)
+      : this.#askIn<typeof values, string>(tx, sql, values, doing))
+    return answerOfRuns(answers.split(','))
   }
 
   find(id: string): Promise<JobRecord | undefined> {

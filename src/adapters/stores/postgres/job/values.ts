@@ -4,11 +4,14 @@
  * @module
  */
 
+import type { Cancel } from '../../../../contracts/store/cancel.ts'
 import type { Lease, NewJob, NewStep } from '../../../../contracts/store/job.ts'
+import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import { bytesText, PgArray } from '../connection/wire/array.ts'
 import type { Statements as Inserts } from './inserts.sql.ts'
 import type { Statements as Leases } from './leases.sql.ts'
+import type { Statements as QueueStatements } from './queue.sql.ts'
 import type { Statements as Steps } from './steps.sql.ts'
 
 export type LeaseValues = Readonly<Record<'id' | 'token' | 'fence', string>>
@@ -119,4 +122,13 @@ function binaryArray(type: PgArray['type'], values: readonly unknown[]): object 
   if (values.every((value) => typeof value === 'string' || value instanceof Uint8Array))
     return new PgArray(type, values)
   return values.map((value) => (value instanceof Uint8Array ? bytesText(value) : value))
+}
+
+export type CancelValues = Omit<Parameters<QueueStatements['cancel']>[0], 'transactionId'>
+
+export function cancelValues({ id, withRuns, kind, outcome, act, dryRun = false }: Cancel): CancelValues {
+  const [firstRun, lastRun] = runIdsOf(id)
+  const { response = null, responseRetentionMs: responseMs = null } = outcome
+  const audited = { actor: act?.actor ?? null, reason: act?.reason ?? null }
+  return { ...outcome, id, withRuns, firstRun, lastRun, kind: kind ?? null, response, responseMs, dryRun, ...audited }
 }

@@ -12,6 +12,7 @@ import * as queue from '../../../../../src/adapters/stores/postgres/job/queue.sq
 import * as resolution from '../../../../../src/adapters/stores/postgres/job/resolution.sql.ts'
 import * as steps from '../../../../../src/adapters/stores/postgres/job/steps.sql.ts'
 import {
+  cancelValues,
   columnsOf,
   jobValues,
   outcomeValues,
@@ -112,6 +113,10 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['effectResolve', sql.effectResolve({ ...step, ...act, ...verdict, looks: 0, answeredAttempt: 1 })],
   ['effectKeepProof', sql.effectKeepProof({ ...step, ...act })],
   ['park', sql.park({ id: lease.id, reason: 'expired', transactionId: null })],
+  [
+    'cancel',
+    sql.cancel({ ...cancelValues({ ...lease, withRuns: true, outcome: recordOf(job) }), transactionId: null }),
+  ],
   ['overdue', sql.overdue()],
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],

@@ -1,0 +1,70 @@
+/**
+ * Cancelling, in a transaction that may be the caller's.
+ *
+ * Every step sets `steppedAt` before it commits, so it either is seen here or conflicts. The next takeover waits for a step that
+ * is still committing (./steps.ts).
+ *
+ * @module
+ */
+
+import {
+  answerOfRuns,
+  type Cancel,
+  type CancelAnswer,
+  isCancelled,
+  whileCancelling,
+} from '../../../../contracts/store/cancel.ts'
+import { isRunOf, runIdsOf } from '../../../../contracts/store/job-replace.ts'
+import { literal } from '../connection/expressions.ts'
+import type { MongoSession } from '../driver.ts'
+import { audit } from '../schema/audit.ts'
+import { LATEST, UNFINISHED } from './documents.ts'
+import { dueNow, finishedWith, happened, jobFields } from './fields.ts'
+import type { JobRecords } from './records.ts'
+import { holdsKey, isUnfinished, type ReadOperation } from './rows.ts'
+
+/** Throws the driver's errors. */
+export async function cancelIn(records: JobRecords, session: MongoSession, cancel: Cancel): Promise<CancelAnswer> {
+  const answers: CancelAnswer[] = []
+  for (const found of await namedBy(records, session, cancel)) {
+    const isMeant = holdsKey(found) && (cancel.kind === undefined || found.job?.kind === cancel.kind)
+    if (isMeant) answers.push(await cancelOne(records, session, found, cancel))
+  }
+  return answerOfRuns(answers)
+}
+
+/** The newest run, and the unfinished ones before it. */
+async function namedBy(records: JobRecords, session: MongoSession, { id, withRuns }: Cancel): Promise<ReadOperation[]> {
+  const latest = withRuns ? await records.database.collection(LATEST).findOne({ _id: id }, { session }) : null
+  const newest = latest?.job ?? id
+  const [$gte, $lte] = runIdsOf(id)
+  const runs = withRuns ? [{ _id: { $gte, $lte }, state: { $in: UNFINISHED } }] : []
+  const found = await records.readAll({ $or: [{ _id: newest }, ...runs] }, [], { session })
+  return found.filter(({ _id }) => isRunOf(_id, id))
+}
+
+async function cancelOne(
+  records: JobRecords,
+  session: MongoSession,
+  found: ReadOperation,
+  { outcome, act, dryRun }: Cancel,
+): Promise<CancelAnswer> {
+  if (!isUnfinished(found)) {
+    return isCancelled(found.job) && found.state === 'rejected' && found.provisional !== true ? 'cancelled' : 'decided'
+  }
+  const { _id: id, scope, fingerprint, state, job } = found
+  if (isCancelled(job)) return whileCancelling(job)
+  const answer = job.steppedAt === null ? 'cancelled' : whileCancelling(job)
+  if (dryRun === true) return answer
+  const next =
+    answer === 'cancelled'
+      ? finishedWith({ ...outcome, id, scope, fingerprint })
+      : { ...dueNow(), token: literal(outcome.token), ...jobFields({ claims: 0, failures: 0, reason: null }) }
+  await records.updateIn(session, id, { ...next, ...jobFields({ version: -job.version }), ...happened('cancelled') })
+  if (act !== undefined) {
+    const { actor, reason } = act
+    const entry = { act: 'operation.cancel', subject: id, actor, reason, detail: JSON.stringify({ operation: state }) }
+    await audit(records.database, session, [entry])
+  }
+  return answer
+}

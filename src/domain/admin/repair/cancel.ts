@@ -1,0 +1,58 @@
+/**
+ * The flow of `once.admin.cancel`.
+ *
+ * @module
+ */
+
+import type { CancelAnswer } from '../../../contracts/store/cancel.ts'
+import type { JobRecord } from '../../../contracts/store/job.ts'
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { opens } from '../../../encryption/text.ts'
+import { refuseUnknownOptions } from '../../../shared/options.ts'
+import { cancelAlone } from '../../job/cancel/cancel.ts'
+import { cancelledEnding, hasCaller, storedOutcome } from '../../job/cancel/outcome.ts'
+import { callerOf, encryptedPart } from '../../job/finish/stored.ts'
+import { knownRings } from '../../job/known-rings.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
+import { type ActOptions, checkAct, flagOf } from '../act.ts'
+import { idOf, type OperationReference } from '../reference.ts'
+import { explain, nextLine } from './explain.ts'
+import { CANCEL_ANSWERS, CANCEL_IS_FINAL, NOTHING_CHANGED } from './notices.ts'
+import { retentionOf } from './resolve.ts'
+
+export interface CancelOptions extends ActOptions {
+  /** Returns the answer, and changes nothing. Default false. */
+  readonly dryRun?: boolean | undefined
+}
+
+export async function cancel<Tx>(
+  engine: Engine<Tx>,
+  reference: OperationReference,
+  options: CancelOptions,
+): Promise<CancelAnswer> {
+  checkAct(options)
+  // A misspelt `dryRun` must not cancel.
+  refuseUnknownOptions('once.admin.cancel', options, ['actor', 'reason', 'onNotice', 'dryRun'])
+  const dryRun = flagOf('once.admin.cancel dryRun', options.dryRun)
+  const id = idOf(reference)
+  const job = await engine.store.jobs.find(id)
+  const ending = cancelledEnding(job, job && ringOf(engine, job))
+  const outcome = storedOutcome(ending, job === undefined ? RETENTION_DEFAULT_MS : retentionOf(job))
+  const act = { actor: options.actor, reason: options.reason }
+  const answer = await cancelAlone(engine, { id, withRuns: !('id' in reference), outcome, act, dryRun })
+  await explain(engine, options, { answer }, async () => {
+    if (answer === 'decided' || answer === 'notFound' || answer === 'busy') return [CANCEL_ANSWERS[answer]]
+    if (dryRun) return [NOTHING_CHANGED, CANCEL_ANSWERS[answer]]
+    // The key may name an earlier run that is finished.
+    const isOpen = answer !== 'cancelled' && job !== undefined
+    return [CANCEL_ANSWERS[answer], ...(isOpen ? [await nextLine(engine, id)] : []), CANCEL_IS_FINAL]
+  })
+  return answer
+}
+
+/** The keys of the route, if this process has them. Its response has no data of users, so it may also be stored without. */
+function ringOf<Tx>(engine: Engine<Tx>, job: JobRecord): KeyRing | undefined {
+  const part = hasCaller(job) ? encryptedPart(job.id, callerOf(job), []) : undefined
+  return (part && knownRings(engine).find((ring) => opens(part.text, part.place, ring))) ?? engine.ring
+}

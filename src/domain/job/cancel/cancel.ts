@@ -1,0 +1,77 @@
+/**
+ * Cancel: marks an operation in the store, and aborts its handler if that runs in this process. A later attempt
+ * compensates (../owner/cancelled.ts).
+ *
+ * @module
+ */
+
+import type { Cancel, CancelAnswer } from '../../../contracts/store/cancel.ts'
+import type { JobStore, Lease } from '../../../contracts/store/job.ts'
+import { detached } from '../../../shared/detached.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { refuseUnknownOptions } from '../../../shared/options.ts'
+import { checkLeasesOf } from '../../lease/lease.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { identify, type ScopeInput } from '../../operation/identity.ts'
+import { joinedOf, refuseOwnClaim, type WorkInTransaction } from '../../transaction/running.ts'
+import { cancelledEnding, storedOutcome } from './outcome.ts'
+
+export interface JobName {
+  readonly scope: ScopeInput
+  readonly key: string
+}
+
+function isAccepted(answer: CancelAnswer): boolean {
+  return answer === 'cancelled' || answer === 'cancelling' || answer === 'needsRetry'
+}
+
+/** The write of `kind.cancel`. A whole job is accepted, so that the object for `start` serves here too. */
+export function cancelOfJob(kind: string, retentionMs: number, job: JobName): Cancel {
+  refuseUnknownOptions(`${kind}.cancel`, job, ['scope', 'key', 'payload', 'madeAt'])
+  const { id } = identify(job.scope, job.key)
+  refuseOwnClaim(id)
+  return { id, withRuns: true, kind, outcome: storedOutcome(cancelledEnding(undefined, undefined), retentionMs) }
+}
+
+/** After the commit of a joined cancel. */
+export function abortOwner<Tx>({ store }: Engine<Tx>, { id }: Cancel): void {
+  void detached(() => checkLeasesOf(store.jobs, id))
+}
+
+export async function cancelAlone<Tx>(engine: Engine<Tx>, cancel: Cancel): Promise<CancelAnswer> {
+  const answer = await send(engine, cancel)
+  if (isAccepted(answer) && cancel.dryRun !== true) await checkLeasesOf(engine.store.jobs, cancel.id)
+  return answer
+}
+
+/** If the transaction cannot take the write now, it gets the write just before its commit. */
+export async function cancelJoined<Tx>(
+  engine: Engine<Tx>,
+  cancel: Cancel,
+  work: WorkInTransaction,
+): Promise<CancelAnswer> {
+  const tx = work.tx as Tx
+  const write = (on: Tx) => send(engine, cancel, on)
+  const { postponed } = joinedOf(work)
+  // It must not overtake a postponed start of the same job.
+  const answer = postponed.length > 0 ? undefined : await (engine.store.operations.joined?.(tx, write) ?? write(tx))
+  if (answer !== undefined) return answer
+  const foreseen = await send(engine, { ...cancel, dryRun: true })
+  postponed.push(async () => {
+    // The caller may have acted on the answer.
+    if (isAccepted(await write(tx)) || !isAccepted(foreseen)) return
+    throw new OnceError('OPERATION_IN_PROGRESS', 'The job was not cancelled in time, so this work was rolled back')
+  })
+  return foreseen
+}
+
+/** Whether a cancel has revoked this lease. False also if the store cannot be asked. */
+export async function wasCancelled(jobs: Pick<JobStore<unknown>, 'history'>, { id, fence }: Lease): Promise<boolean> {
+  const history = await jobs.history(id).catch(() => [])
+  return history.some((entry) => entry.event === 'cancelled' && entry.fence === fence)
+}
+
+async function send<Tx>({ store: { jobs } }: Engine<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
+  if (jobs.cancel === undefined) throw new TypeError('this store does not support cancel')
+  return await jobs.cancel(cancel, tx)
+}

@@ -1,0 +1,40 @@
+/**
+ * The outcome of a cancelled operation, in the form that its caller reads.
+ *
+ * @module
+ */
+
+import type { Cancel } from '../../../contracts/store/cancel.ts'
+import type { JobRecord } from '../../../contracts/store/job.ts'
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { randomUUID } from '../../../shared/crypto.ts'
+import { finisherOf } from '../../operation/caller.ts'
+import { Ending } from '../../operation/ending.ts'
+import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { endingOfJob, rejectedResponse } from '../finish/response.ts'
+import { callerOf } from '../finish/stored.ts'
+
+/** The rejection of a cancelled operation. */
+export interface Cancelled {
+  readonly code: 'CANCELLED'
+}
+
+export const CANCELLED: Cancelled = { code: 'CANCELLED' }
+
+/** A request gets the rejection as a stored response. @throws {OnceError} RESULT_UNAVAILABLE. */
+export function cancelledEnding(job: JobRecord | undefined, ring: KeyRing | undefined): Ending {
+  const rules = job !== undefined && hasCaller(job) ? callerOf(job).response : undefined
+  if (job === undefined || rules === undefined) return new Ending('rejected', CANCELLED)
+  return endingOfJob(rejectedResponse(CANCELLED), job.id, rules, ring)
+}
+
+/** It holds no data of users, so it is not encrypted. */
+export function storedOutcome({ value, response }: Ending, retentionMs: number): Cancel['outcome'] {
+  const encoded = { outcome: encodeOutcome(value), outcomeVersion: OUTCOME_VERSION }
+  const kept = { response: response?.bytes, responseRetentionMs: response?.retentionMs }
+  return { token: randomUUID(), state: 'rejected', ...encoded, ...kept, retentionMs }
+}
+
+export function hasCaller({ kind }: Pick<JobRecord, 'kind'>): boolean {
+  return kind === null || finisherOf(kind) !== undefined
+}

@@ -1,0 +1,156 @@
+import { once as event } from 'node:events'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
+import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
+import type { Store } from '../../../../src/contracts/store/store.ts'
+import { identify } from '../../../../src/domain/operation/identity.ts'
+import { run } from '../../../../tools/cli/run.ts'
+import { memory } from '../../../../tools/memory/store/index.ts'
+import { pglitePool } from '../../../support/harnesses/pglite.ts'
+import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
+
+const POLL = { timeout: 30_000, interval: 10 }
+let setup: JobSetup
+let pool: pg.Pool
+
+beforeAll(async () => {
+  setup = await openJobs()
+  pool = new pg.Pool({ connectionString: setup.url, max: 10 })
+})
+afterAll(async () => {
+  await pool.end()
+  await setup.close()
+})
+
+const onServer = () => postgres(pool) as Store<unknown>
+const idOf = ({ name }: Shop) => identify(name.scope, name.key).id
+
+describe('postgres', () => cancelCases(() => new Shop(onServer())))
+describe('a guarded pool, encrypted', () => {
+  cancelCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
+})
+describe('PGlite', () => {
+  const inProcess = pglitePool({ pipeline: false })
+  beforeAll(async () => void (await migrate(inProcess)), 120_000)
+  afterAll(() => inProcess.end())
+  cancelCases(() => new Shop(postgres(inProcess) as Store<unknown>))
+})
+describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
+  let database: TestDatabase
+  const open = () => new Shop(mongodb(database.db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>)
+  beforeAll(async () => {
+    database = await openDatabase(sharedMongo)
+    await open().once.migrate()
+  })
+  afterAll(() => database.close())
+  cancelCases(open)
+})
+
+test('the replay of a handler that waits for its signal is aborted, and its compensation is not', async () => {
+  const shop = new Shop(memory())
+  const order = shop.order((op) => (op.fence === 1n ? down() : event(op.signal, 'abort')))
+  const kind = shop.define((op) => {
+    op.onRejected('look', () => shop.apply(`aborted: ${op.signal.aborted}`))
+    return order(op)
+  })
+  await kind.run(shop.job).catch(() => {})
+  await kind.cancel(shop.name)
+  expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, [...REFUNDED, 'aborted: false']])
+})
+
+test.each(['read committed', 'repeatable read'] as const)(
+  'a first step that commits during the cancel is compensated, at %s',
+  async (isolation) => {
+    const shop = new Shop(onServer())
+    const gate = new Gate()
+    const kind = shop.define(async (op) => {
+      await gate.pass()
+      await op.transaction('seat', () => null)
+      op.onRejected('free', () => op.transaction('free', () => shop.apply('free')))
+    })
+    const running = kind.run(shop.job).catch(() => {})
+    await gate.reached
+    // Stands for the last trip of the step: it has passed the fence, and has not committed.
+    const step = await setup.admin.connect()
+    onTestFinished(() => step.release(true))
+    await step.query('begin')
+    await step.query('select from effectively_once.operation where id = $1 for share', [idOf(shop)])
+    await step.query(
+      `insert into effectively_once.step (operation_id, name, position, type, state, result_version, fence)
+       values ($1, 'seat', 0, 'transaction', 'done', 1, 1)`,
+      [idOf(shop)],
+    )
+    const request = { scope: 'requests', key: shop.name.key, payload: null }
+    const cancel = () => shop.once.transaction(request, () => kind.cancel(shop.name), { isolation })
+    // On a slow machine the wait for the lock runs out.
+    const cancelling = cancel().catch(() => {})
+    let hasEnded = false
+    void cancelling.then(() => (hasEnded = true))
+    const waits = "select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
+    await expect.poll(async () => hasEnded || (await setup.admin.query(waits)).rowCount !== 0, POLL).toBe(true)
+    await step.query('commit')
+    expect(((await cancelling) ?? (await cancel())).value).toBe('cancelling')
+    gate.open()
+    await running
+    expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, ['free']])
+  },
+)
+
+test('a cancel at any moment of many jobs leaves no charge without its shipment or its refund', async () => {
+  const { once } = new Shop(onServer())
+  const applied = new Map<string, string>()
+  const kind = once.define('race', {
+    async handler(op) {
+      const effect = (name: string) =>
+        op.effect(name, {
+          request: null,
+          delivery: 'keyed',
+          call: (_request, { idempotencyKey }) => void applied.set(idempotencyKey, `${op.key} ${name}`),
+        })
+      await effect('charge')
+      op.onRejected('refund', () => effect('refund'))
+      await op.transaction('book', () => null)
+    },
+  })
+  const workers = [once.worker({ kinds: [kind] }), once.worker({ kinds: [kind] })]
+  onTestFinished(async () => void (await Promise.all(workers.map((worker) => worker.stop()))))
+  await Promise.all(workers.map((worker) => worker.start()))
+  for (let n = 0; n < 48; n++) {
+    const job = { scope: 'race', key: `race-${n}`, payload: null }
+    await kind.start(job)
+    for (let trips = 0; trips < n % 16; trips++) await pool.query('select')
+    const answer = await kind.cancel(job)
+    const { state } = await kind.run(job, { whenInProgress: 'wait', waitMs: 60_000 })
+    const calls = [...applied.values()].filter((call) => call.startsWith(`${job.key} `))
+    const isRefunded = answer === 'cancelling'
+    expect([state, calls.map((call) => call.split(' ')[1])]).toEqual([
+      isRefunded || answer === 'cancelled' ? 'rejected' : 'succeeded',
+      answer === 'cancelled' ? [] : ['charge', ...(isRefunded ? ['refund'] : [])],
+    ])
+  }
+})
+
+async function cli(...words: string[]): Promise<string> {
+  const lines: string[] = []
+  const print = (line: string) => lines.push(line)
+  const { signal } = new AbortController()
+  const io = { out: print, err: print, env: { DATABASE_URL: setup.url }, cwd: import.meta.dirname, signal }
+  return `${await run(words, '0.0.0', io)} ${lines.join('\n')}`
+}
+
+test('the command previews, cancels with an entry in the audit, and list and show explain the state', async () => {
+  const shop = new Shop(onServer())
+  const id = idOf(shop)
+  const cancel = (...flags: string[]) => cli('cancel', id, '--actor', ACT.actor, '--reason', ACT.reason, ...flags)
+  expect(await cancel()).toMatch(/^1 .*notFound: There is no operation/)
+  await shop.once.run(shop.job, shop.order(down)).catch(() => {})
+  expect(await cancel('--dry-run')).toMatch(/^0 needsRetry\nNothing was changed/)
+  expect(await cli('show', id)).not.toContain('cancel')
+  expect(await cancel()).toMatch(/^0 needsRetry\n.*That retry compensates.*finish .*cannot be undone/s)
+  expect(await cli('show', id)).toMatch(/needs-caller, cancelled.*operation\.cancel.*ada.*takes no new step/s)
+  expect(await cli('list')).toMatch(/, cancelled.*takes no new step/s)
+})

@@ -1,0 +1,26 @@
+import { describe, expect, test } from 'vitest'
+import type { Store } from '../../../../src/contracts/store/store.ts'
+import { overlaid } from '../../../../src/shared/overlaid.ts'
+import { memory } from '../../../../tools/memory/store/index.ts'
+import { ACT, cancelCases, down, Shop } from './cancel.cases.ts'
+
+const inMemory = () => memory() as Store<unknown>
+
+describe('memory', () => cancelCases(() => new Shop(inMemory())))
+
+test('a store without cancel refuses it in one sentence', async () => {
+  const store = inMemory()
+  const shop = new Shop(overlaid(store, { jobs: overlaid(store.jobs, { cancel: undefined as never }) }))
+  await expect(shop.define(down).cancel(shop.name)).rejects.toThrow('this store does not support cancel')
+})
+
+test('a misspelt dryRun cancels nothing, and erase only names cancel', async () => {
+  const shop = new Shop(inMemory())
+  await shop.define(down).start(shop.job)
+  const { admin } = shop.once
+  await expect(admin.cancel(shop.name, { ...ACT, dryrun: true } as typeof ACT)).rejects.toThrow(TypeError)
+  const { left } = await admin.erase(shop.name, ACT)
+  expect(left).toMatchObject([{ next: expect.stringContaining(`\`cancel ${left[0]?.id}\``) }])
+  expect(await admin.cancel(shop.name, ACT)).toBe('cancelled')
+  expect(await admin.erase(shop.name, ACT)).toMatchObject({ complete: true })
+})

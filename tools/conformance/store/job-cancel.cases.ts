@@ -1,0 +1,178 @@
+/**
+ * Cancelling an operation: before its first step, after it, and at the same time. Stores of users may lack this.
+ *
+ * @module
+ */
+
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import type { Cancel, CancelAnswer } from '../../../src/contracts/store/cancel.ts'
+import { isFinished } from '../../../src/contracts/store/operation.ts'
+import {
+  ACT,
+  again,
+  assertFenced,
+  CLAIMS_MAX,
+  DAY_MS,
+  type JobBench,
+  jobOf,
+  KIND,
+  LEASE_MS,
+  present,
+  recordOf,
+  releaseOf,
+  stepOf,
+  withJobs,
+} from './job-setup.ts'
+import type { StoreCase } from './partial-harness.ts'
+
+const CANCELLED = '{"code":"CANCELLED"}'
+const COMPENSATING = { ...KIND, version: -KIND.version }
+const RACES = 6
+const rollback = new Error('rolled back by the case')
+
+interface CancelBench extends JobBench {
+  readonly cancel: (id: string, parts?: Partial<Cancel>, tx?: unknown) => Promise<CancelAnswer>
+  /** The stored outcome; undefined while the operation has none. */
+  readonly outcome: (id: string) => Promise<string | null | undefined>
+}
+
+function cancelCase(name: string, run: (bench: CancelBench) => Promise<void>): StoreCase {
+  return {
+    name,
+    run: (harness) =>
+      withJobs(harness, async (bench) => {
+        const send = bench.jobs.cancel?.bind(bench.jobs)
+        if (send === undefined) return
+        const rejection = { state: 'rejected', outcome: CANCELLED, outcomeVersion: 1, retentionMs: DAY_MS } as const
+        await run({
+          ...bench,
+          cancel: (id, parts, tx) =>
+            send({ id, withRuns: false, outcome: { ...rejection, token: randomUUID() }, ...parts }, tx),
+          async outcome(id) {
+            const found = await bench.opened.store.operations.lookup(id)
+            return found !== undefined && isFinished(found) ? found.outcome : undefined
+          },
+        })
+      }),
+  }
+}
+
+export const jobCancelCases: readonly StoreCase[] = [
+  cancelCase('I5: a cancelled operation without steps ends at once, and its owner is fenced', async (bench) => {
+    const { jobs, opened, cancel, outcome } = bench
+    const [waiting, held] = [jobOf(), jobOf()]
+    await jobs.enqueue(waiting, DAY_MS)
+    const lease = await bench.claim(held)
+    for (const { id } of [waiting, held]) {
+      assert.equal(await cancel(id, { act: ACT, dryRun: true }), 'cancelled')
+      assert.equal(await cancel(id, { kind: 'another' }), 'notFound')
+      assert.equal(await outcome(id), undefined)
+      assert.equal(await cancel(id, { act: ACT, kind: KIND.kind }), 'cancelled')
+      assert.equal(await cancel(id, { act: ACT }), 'cancelled')
+      assert.equal(await outcome(id), CANCELLED)
+      assert.deepEqual(await bench.happened(id), ['cancelled'])
+    }
+    await assertFenced(bench, lease, held)
+    const audited = (await opened.audited()).map(({ act, subject, actor }) => `${act} ${subject} ${actor}`)
+    assert.deepEqual(audited.sort(), [waiting, held].map(({ id }) => `operation.cancel ${id} ${ACT.actor}`).sort())
+  }),
+  cancelCase('I1: a cancel leaves an outcome as it is, and stores nothing for a free key', async (bench) => {
+    const job = jobOf()
+    assert.equal(await bench.cancel(job.id), 'notFound')
+    const lease = await bench.claim(job)
+    await bench.jobs.complete(lease, recordOf(job, lease.token, { state: 'rejected' }))
+    assert.equal(await bench.cancel(job.id), 'decided')
+    assert.equal(await bench.outcome(job.id), '"done"')
+  }),
+  cancelCase('I5: a cancelled job with steps is claimed only under its negated version', async (bench) => {
+    const { jobs, opened, cancel, find } = bench
+    const job = jobOf()
+    const lease = await bench.claimWithEffect({}, job)
+    assert.equal(await cancel(job.id), 'cancelling')
+    await assertFenced(bench, lease, job)
+    const stale = { id: job.id, former: lease.token, token: randomUUID(), leaseMs: LEASE_MS, claimsMax: CLAIMS_MAX }
+    assert.equal((await jobs.takeOver(stale)).kind, 'busy')
+    // Neither a proof nor a redrive removes the mark, and a newer job does not skip the compensation.
+    const paid = { state: 'done', result: '"ch_1"', resultVersion: 1 } as const
+    assert.equal(await jobs.resolveEffect({ id: job.id, name: 'charge' }, paid, ACT), 'resolved')
+    assert.equal(await jobs.redrive(job.id, ACT), 'redriven')
+    assert.equal(await opened.transaction((tx) => jobs.endIn(tx, recordOf(job, randomUUID()), 'newer')), 'kept')
+    assert.deepEqual(await bench.claimDue(), [])
+    const next = present((await jobs.claimDue([COMPENSATING], 10)).claimed[0])
+    assert.deepEqual([next.version, next.payload], [COMPENSATING.version, job.payload])
+    assert.equal(await cancel(job.id), 'cancelling')
+    assert.equal((await find(job.id)).version, COMPENSATING.version)
+    const rejected = recordOf(job, next.token, { state: 'rejected', outcome: CANCELLED })
+    assert.equal(await jobs.complete(next.lease, rejected), 'stored')
+    assert.equal(await cancel(job.id), 'cancelled')
+  }),
+  cancelCase('a cancel gives a parked operation a fresh budget, and makes only a job due', async (bench) => {
+    for (const kind of [KIND.kind, null]) {
+      const lease = await bench.claimWithEffect({}, jobOf({ kind }))
+      await bench.jobs.release(lease, releaseOf({ state: 'parked', dueInMs: null, failed: true }))
+      assert.equal(await bench.cancel(lease.id), kind === null ? 'needsRetry' : 'cancelling')
+      const { state, failures, reason, dueInMs } = await bench.find(lease.id)
+      assert.deepEqual([state, failures, reason, dueInMs], ['processing', 0, null, kind === null ? null : 0])
+    }
+  }),
+  cancelCase('I5: of a cancel and a first step at the same time, a committed step is never ended', async (bench) => {
+    for (let race = 0; race < RACES; race++) {
+      const lease = await bench.claim()
+      const name = `step-${race}`
+      const later = async () => {
+        for (let trips = 0; trips < race; trips++) await bench.jobs.find(lease.id)
+        return await bench.cancel(lease.id)
+      }
+      const [, answer] = await Promise.all([bench.runStep(lease, name), later()])
+      if (answer === 'cancelled') assert.equal(await bench.opened.count(name), 0)
+      else assert.equal(await bench.outcome(lease.id), undefined)
+    }
+  }),
+  cancelCase('I1: of a cancel and a completion at the same time, at most one counts', async (bench) => {
+    for (let race = 0; race < RACES; race++) {
+      const job = jobOf()
+      const lease = await bench.claim(job)
+      if (race % 2 === 1) await bench.jobs.writeStep(lease, stepOf('seen', { type: 'memo' }))
+      const [completion, answer] = await Promise.all([
+        bench.jobs.complete(lease, recordOf(job, lease.token)),
+        bench.cancel(job.id),
+      ])
+      if (answer !== 'cancelled' && answer !== 'cancelling') continue
+      assert.notEqual(completion, 'stored')
+      assert.equal(await bench.outcome(job.id), answer === 'cancelled' ? CANCELLED : undefined)
+    }
+  }),
+  cancelCase("a cancel in the caller's transaction commits or rolls back with it", async (bench) => {
+    const { jobs, opened, cancel, outcome } = bench
+    const [job, own] = [jobOf(), jobOf()]
+    await jobs.enqueue(job, DAY_MS)
+    const undone = opened.transaction(async (tx) => {
+      assert.equal(await cancel(job.id, {}, tx), 'cancelled')
+      throw rollback
+    })
+    await assert.rejects(undone, rollback)
+    assert.equal((await bench.find(job.id)).version, job.version)
+    await opened.transaction(async (tx) => {
+      assert.equal(await jobs.enqueueIn(tx, own, 0), 'stored')
+      for (const { id } of [job, own, job]) assert.equal(await cancel(id, { withRuns: true }, tx), 'cancelled')
+    })
+    assert.deepEqual([await outcome(job.id), await outcome(own.id)], [CANCELLED, CANCELLED])
+  }),
+  cancelCase('SC52: the cancel of a key reaches its running and its waiting run', async (bench) => {
+    const { jobs, cancel } = bench
+    if (jobs.latest === undefined) return
+    const job = jobOf()
+    await jobs.latest(job, 0)
+    await jobs.writeStep(present((await bench.claimDue())[0]), stepOf('seen', { type: 'memo' }))
+    assert.equal(await jobs.latest(again(job), 0), 'started')
+    assert.equal(await cancel(job.id, { withRuns: true }), 'cancelling')
+    const left = await jobs.list({ states: ['processing'], limit: 10 })
+    assert.deepEqual(
+      left.map(({ id, version }) => [id, version]),
+      [[job.id, COMPENSATING.version]],
+    )
+    assert.equal(await jobs.latest(again(job), 0), 'started')
+    assert.equal((await bench.claimDue()).length, 1)
+  }),
+]

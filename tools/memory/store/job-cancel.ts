@@ -1,0 +1,103 @@
+/**
+ * Cancelling in memory. A caller's transaction locks the job against its owner until the transaction ends.
+ *
+ * @module
+ */
+
+import {
+  answerOfRuns,
+  type Cancel,
+  type CancelAnswer,
+  isCancelled,
+  whileCancelling,
+} from '../../../src/contracts/store/cancel.ts'
+import { isRunOf } from '../../../src/contracts/store/job-replace.ts'
+import type { MemoryTx } from './database.ts'
+import type { JobTable } from './job-table.ts'
+import type { Audit } from './unaccounted.ts'
+
+export class MemoryJobCancelling {
+  readonly #table: JobTable
+  readonly #audit: Audit
+  readonly #newest: (keyId: string) => string
+  /** The transaction that has locked a job by cancelling it. */
+  readonly #holders: Map<string, MemoryTx> = new Map()
+
+  constructor(table: JobTable, audit: Audit, newest: (keyId: string) => string) {
+    this.#table = table
+    this.#audit = audit
+    this.#newest = newest
+  }
+
+  async cancel(cancel: Cancel, tx?: MemoryTx): Promise<CancelAnswer> {
+    const { operations, locked } = this.#table
+    if (tx !== undefined) await operations.assertTransaction(tx)
+    const ids = this.#namedBy(cancel)
+    if (ids.some((id) => locked.has(id) && (tx === undefined || this.#holders.get(id) !== tx))) return 'busy'
+    const answers = ids.map((id) => this.#answer(id, cancel))
+    // A job that this same transaction has started exists only after the commit.
+    const own = tx === undefined ? undefined : operations.jobsOf(tx).get(cancel.id)
+    if (own !== undefined && own.kind === (cancel.kind ?? own.kind)) answers.push('cancelled')
+    if (cancel.dryRun !== true) {
+      if (tx === undefined) this.#apply(ids, cancel)
+      else this.#atCommit(tx, ids, cancel)
+    }
+    return answerOfRuns(answers)
+  }
+
+  #atCommit(tx: MemoryTx, named: readonly string[], cancel: Cancel): void {
+    const { operations, records, locked } = this.#table
+    const ids = named.filter((id) => records.unfinished(id) !== undefined)
+    const hasOwn = operations.jobsOf(tx).has(cancel.id)
+    for (const id of ids) {
+      locked.add(id)
+      this.#holders.set(id, tx)
+    }
+    operations.atEnd(tx, (committed) => {
+      for (const id of ids) {
+        locked.delete(id)
+        this.#holders.delete(id)
+      }
+      if (committed) this.#apply(hasOwn ? this.#namedBy(cancel) : ids, cancel)
+    })
+  }
+
+  /** The newest run, and the unfinished ones before it. */
+  #namedBy({ id, withRuns }: Cancel): string[] {
+    if (!withRuns) return [id]
+    const runs = this.#table.records.jobs().flatMap((job) => (isRunOf(job.id, id) ? job.id : []))
+    return [...new Set([this.#newest(id), ...runs])]
+  }
+
+  #answer(id: string, { kind }: Cancel): CancelAnswer {
+    const { records } = this.#table
+    const job = records.job(id)
+    if (!records.has(id) || (kind !== undefined && job?.kind !== kind)) return 'notFound'
+    const finished = records.finished(id)
+    if (job === undefined || finished !== undefined) {
+      return isCancelled(job) && finished?.state === 'rejected' && records.isFinal(id) ? 'cancelled' : 'decided'
+    }
+    return isCancelled(job) || job.steps.size > 0 ? whileCancelling(job) : 'cancelled'
+  }
+
+  #apply(ids: readonly string[], cancel: Cancel): void {
+    const { outcome, act } = cancel
+    const { records, now } = this.#table
+    for (const id of ids) {
+      const job = records.unfinished(id)
+      const answer = this.#answer(id, cancel)
+      if (job === undefined || isCancelled(job) || answer === 'notFound') continue
+      const due = {
+        state: 'processing',
+        leaseUntilMs: null,
+        dueAtMs: now,
+        claims: 0,
+        failures: 0,
+        reason: null,
+      } as const
+      this.#table.put({ ...job, ...due, version: -job.version, token: outcome.token }, 'cancelled')
+      if (answer === 'cancelled') records.keep({ ...outcome, id, scope: job.scope, fingerprint: job.fingerprint })
+      if (act !== undefined) this.#audit('operation.cancel', id, act)
+    }
+  }
+}
