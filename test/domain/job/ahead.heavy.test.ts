@@ -106,6 +106,13 @@ test('SC52: a job that was claimed ahead and has begun is not replaced, and late
   expect(ran.toSorted()).toEqual(['blocker', 'new', 'old'])
 })
 
+test('a job that is cancelled while it is claimed ahead never starts', async () => {
+  const { kind, next, ran, finish } = await blocked()
+  expect(await kind.cancel({ scope: next.scope, key: next.key })).toBe('cancelled')
+  await finish()
+  expect(ran).toEqual(['blocker'])
+})
+
 test('run takes a job that is claimed ahead, and is refused one that has begun', async () => {
   const { kind, blocker, next, ran, finish } = await blocked()
   const refused = expect(kind.run(blocker)).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' })

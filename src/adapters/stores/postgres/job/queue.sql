@@ -65,17 +65,19 @@ where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned(
 -- name: job.cancel
 -- prepared: no
 -- Returns the answers for the newest run and the unfinished ones before it. They are locked in the order of their ids.
-select pg_catalog.string_agg(:schema.job_cancel(
-  run.id, :kind::text, :token::uuid, :outcomeVersion::integer, :outcome::text, :retentionMs::bigint, :response::bytea,
-  :responseMs::bigint, :dryRun::boolean, :actor::text, :reason::text), ',') as answer
-from (
-  select coalesce((select job from :schema.job_latest where :withRuns::boolean and series = :id::uuid), :id::uuid) as id
-  union
-  select id
-  from :schema.operation
-  -- The test of the state fits no index, so that the planner cannot prefer the one of all unfinished operations.
-  where :withRuns::boolean and id between :firstRun::uuid and :lastRun::uuid and state not in ('succeeded', 'rejected')
-    and (id = :id::uuid or pg_catalog.substr(id::text, 20, 1) = '0')
-  order by id
-) run
+select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else (
+  select pg_catalog.string_agg(:schema.job_cancel(
+    run.id, :kind::text, :token::uuid, :outcomeVersion::integer, :outcome::text, :retentionMs::bigint, :response::bytea,
+    :responseMs::bigint, :dryRun::boolean, :actor::text, :reason::text), ',')
+  from (
+    select coalesce((select job from :schema.job_latest where :withRuns::boolean and series = :id::uuid), :id::uuid) as id
+    union
+    select id
+    from :schema.operation
+    -- The test of the state fits no index, so that the planner cannot prefer the one of all unfinished operations.
+    where :withRuns::boolean and id between :firstRun::uuid and :lastRun::uuid and state not in ('succeeded', 'rejected')
+      and (id = :id::uuid or pg_catalog.substr(id::text, 20, 1) = '0')
+    order by id
+  ) run
+) end as answer
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;

@@ -191,7 +191,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   async cancel(cancel: Cancel, tx?: C): Promise<CancelAnswer> {
     const [sql, values, doing] = [this.#sql.cancel, cancelValues(cancel), 'cancelling an operation']
     const answers: string = await (tx === undefined
-      ? this.#runner.act(sql({ ...values, transactionId: null }), doing)
+      ? whenSettled((waits) => this.#runner.act(sql({ ...values, transactionId: null, waits }), doing))
       : this.#askIn<typeof values, string>(tx, sql, values, doing))
     return answerOfRuns(answers.split(','))
   }

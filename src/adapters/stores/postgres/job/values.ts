@@ -124,7 +124,7 @@ function binaryArray(type: PgArray['type'], values: readonly unknown[]): object 
   return values.map((value) => (value instanceof Uint8Array ? bytesText(value) : value))
 }
 
-export type CancelValues = Omit<Parameters<QueueStatements['cancel']>[0], 'transactionId'>
+export type CancelValues = Omit<Parameters<QueueStatements['cancel']>[0], 'transactionId' | 'waits'>
 
 export function cancelValues({ id, withRuns, kind, outcome, act, dryRun = false }: Cancel): CancelValues {
   const [firstRun, lastRun] = runIdsOf(id)

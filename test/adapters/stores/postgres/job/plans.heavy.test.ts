@@ -115,7 +115,11 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['park', sql.park({ id: lease.id, reason: 'expired', transactionId: null })],
   [
     'cancel',
-    sql.cancel({ ...cancelValues({ ...lease, withRuns: true, outcome: recordOf(job) }), transactionId: null }),
+    sql.cancel({
+      ...cancelValues({ ...lease, withRuns: true, outcome: recordOf(job) }),
+      transactionId: null,
+      waits: true,
+    }),
   ],
   ['overdue', sql.overdue()],
   ['storeStep', sql.storeStep(step)],
