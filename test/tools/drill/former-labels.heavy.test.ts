@@ -1,5 +1,8 @@
 /** Tokens of earlier releases name statements of this package by labels that have changed since. */
 import { expect, inject, test } from 'vitest'
+import * as marks from '../../../src/adapters/stores/postgres/inbox/marks.sql.ts'
+import * as waiting from '../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
+import * as claims from '../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as leases from '../../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as progress from '../../../src/adapters/stores/postgres/job/progress.sql.ts'
 import * as queue from '../../../src/adapters/stores/postgres/job/queue.sql.ts'
@@ -39,6 +42,12 @@ test.each<[string, (values: never) => { readonly text: string }]>([
   ['select o.id, o.scope, o.state,', leases.statements(SCHEMA).find],
   ['select s.standby, s.now_ms, p.number::text', progress.statements(SCHEMA).progressRead],
   ['select case when pg_catalog.pg_current_xact_id_if_assigned()', transaction.statements(SCHEMA).seal],
+  ['update shop.operation', claims.statements(SCHEMA).claimDue],
+  ['select shop.job_keep_digests', queue.statements(SCHEMA).replace],
+  ['select shop.job_keep_digests', queue.statements(SCHEMA).latest],
+  ['select shop.job_end', queue.statements(SCHEMA).end],
+  ['update shop.inbox_waiting', waiting.statements(SCHEMA).claimDue],
+  ['select from shop.inbox_waiting', marks.statements(SCHEMA).openUnmarked],
 ])('%j still names its statement', (label, make) => {
   expect(formerLabels(make({} as never).text)).toContain(label)
 })

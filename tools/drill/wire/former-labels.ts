@@ -11,18 +11,24 @@ import { labelOfParts, ownName, statementLabel } from './statement.ts'
 
 const PREFIX = 'effectively-once:'
 
-/** The words after `select` in each statement's earlier texts. */
+/** The words that gave each statement its earlier labels. */
 const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
-  ['operation.gate', [':schema.gate()']],
-  ['operation.open', [':schema.open()']],
-  ['operation.lookup', ['o.id, o.token, o.state,']],
-  ['job.gate', [':schema.step_gate()']],
-  ['job.seal_step', [':schema.step_seal()']],
-  ['job.enqueue_in', [':schema.enqueue()']],
-  ['job.effect_resolve', [':schema.effect_resolve()', ':schema.effect_answer()']],
-  ['job.find', ['o.id, o.scope, o.state,']],
-  ['job.steps', ['r.standby, s.name, s.position,']],
-  ['job.progress_read', ['s.standby, s.now_ms, p.number::text']],
+  ['operation.gate', ['select :schema.gate()']],
+  ['operation.open', ['select :schema.open()']],
+  ['operation.lookup', ['select o.id, o.token, o.state,']],
+  ['job.gate', ['select :schema.step_gate()']],
+  ['job.seal_step', ['select :schema.step_seal()']],
+  ['job.enqueue_in', ['select :schema.enqueue()']],
+  ['job.effect_resolve', ['select :schema.effect_resolve()', 'select :schema.effect_answer()']],
+  ['job.find', ['select o.id, o.scope, o.state,']],
+  ['job.steps', ['select r.standby, s.name, s.position,']],
+  ['job.progress_read', ['select s.standby, s.now_ms, p.number::text']],
+  ['job.claim_due', ['update :schema.operation', 'update of']],
+  ['job.replace', ['select :schema.job_keep_digests()']],
+  ['job.latest', ['select :schema.job_keep_digests()']],
+  ['job.end', ['select :schema.job_end()']],
+  ['inbox.claim_due', ['update :schema.inbox_waiting', 'update of']],
+  ['inbox.open_unmarked', ['select from :schema.inbox_waiting']],
 ])
 
 const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\s+(of|skip|nowait)\b/i
@@ -43,6 +49,5 @@ function formerOwnLabels(text: string): readonly string[] {
   const unnamed = statementLabel(text.replace(name, ''))
   const former = FORMER_TEXTS.get(name.slice(PREFIX.length)) ?? []
   const [, schema = ''] = /"([^"]+)"\./.exec(text) ?? []
-  // sql-built: only its label is used; it is never sent.
-  return [unnamed, ...former.map((words) => statementLabel(`select ${words.replace(':schema', () => schema)}`))]
+  return [unnamed, ...former.map((words) => statementLabel(words.replace(':schema', () => schema)))]
 }
