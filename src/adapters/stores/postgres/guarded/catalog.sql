@@ -2,7 +2,7 @@
 -- prepared: no
 -- Whether the application has deferred triggers or constraints, and the sources of its functions that make settings, each
 -- with the names of the functions that lead to it. The function of a trigger has the empty name, because no text calls it.
--- The ledger's triggers only check, and our functions set only limits.
+-- The ledger's triggers only check, the inbox's fires only after a move, and our functions set only limits.
 with recursive routine as (
   select
     oid, pg_catalog.lower(proname::text) as name, prorettype = 'pg_catalog.trigger'::pg_catalog.regtype as is_trigger,
@@ -22,7 +22,8 @@ with recursive routine as (
 )
 select
   exists (
-    select from pg_catalog.pg_trigger where tginitdeferred and tgname not in ('ledger_entry_moved', 'ledger_entry_opposite')
+    select from pg_catalog.pg_trigger
+    where tginitdeferred and tgname not in ('ledger_entry_moved', 'ledger_entry_opposite', 'inbox_wake_renumbered')
   ) as has_deferred,
   pg_catalog.to_json(array(
     select pg_catalog.json_build_array(source, pg_catalog.array_agg(case when caller.is_trigger then '' else caller.name end))

@@ -27,7 +27,7 @@ async function inTransaction(...texts: readonly string[]): Promise<void> {
   }
 }
 
-// First, while the database has no deferred triggers but the ledger's.
+// First, while the database has no deferred triggers but our own.
 test('without deferred constraints and session state, a statement costs one savepoint and a transaction nothing', async () => {
   await pool.query('create table plain (n int)')
   const client = await pool.connect()

@@ -101,8 +101,14 @@ const POLLS: Readonly<Record<string, PgStatement>> = {
   'inbox.claimDue': waiting.claimDue({ ...claim, limit: 100, types: null, sleepMax: 10 }),
   'inbox.claimSuspect': waiting.claimSuspect({ ...claim, types: null }),
   'inbox.claimNext': nextSql.statements(SCHEMA).claimNext({
-    ...{ ...claim, types: null, limit: 30, among: 92 },
-    ...{ bytesMax: 1_000, perKey: 10, counted: 0, mayPass: true },
+    ...claim,
+    types: null,
+    limit: 30,
+    among: 92,
+    bytesMax: 1_000,
+    perKey: 10,
+    counted: 0,
+    mayPass: true,
   }),
   'the gates of messages': {
     name: 'behind',
