@@ -52,7 +52,8 @@ declare const app: import('express').Express, scope: () => string`,
 import { outside } from 'effectively-once/postgres'
 declare const reason: string`,
   'docs/guides/jobs.md': `
-declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}`,
+declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}
+const report = once.define('report.make', { handler: handlerOfVersion2 })`,
   'docs/reference/jobs.md': `
 declare const tx: pg.PoolClient, id: number
 const index = once.define('index', { handler: async (_op, _payload: { id: number }) => {} })`,
