@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Kind as DefinedKind } from './domain/job/kind.ts'
+import type { FullKind as DefinedKind, Kind as PlainKind } from './domain/job/kind.ts'
 
 export { type OnceAdmin } from './admin.ts'
 export type {
@@ -157,6 +157,8 @@ export type { HorizonSource } from './shared/horizon-source.ts'
 export type { Warning } from './shared/reporter.ts'
 
 /** A defined kind of job, as `once.define` returns it. `Result` is the handler's result, or a promise of it. */
-export type Kind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Result>>
+export type FullKind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Result>>
+/** A `FullKind` whose `startMany` and `cancel` are optional, for a test double or a wrapper. */
+export type Kind<Tx, Payload, Result> = PlainKind<Tx, Payload, Awaited<Result>>
 export type { EncryptionKeys } from './encryption/key-ring.ts'
 export type { FingerprintSecrets } from './fingerprint/stored.ts'

@@ -3,7 +3,7 @@ import { compile } from '../support/compile.ts'
 
 const using = (statement: string): string => `
 import pg from 'pg'
-import { type BatchHandler, type ChunkContext, createOnce, type Handler, type KindHandler, type KindOptions, type Op, rejected, type WorkContext } from '../../src/index.ts'
+import { type BatchHandler, type ChunkContext, createOnce, type Handler, type Kind, type KindHandler, type KindOptions, type Op, rejected, type WorkContext } from '../../src/index.ts'
 import type { AtomicHandler } from '../../src/adapters/runners/bullmq/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type AtomicHandlerContext, type HandlerContext, onceOf, type RunHandlerContext } from '../../src/adapters/frameworks/express/index.ts'
@@ -56,11 +56,14 @@ describe('types', () => {
       (handle: KindHandler<1, null, void>, op: Omit<Op<1>, 'id' | 'scope' | 'attempt' | 'onRejected'>) => handle(op, null),
       (op: Omit<Op<pg.PoolClient>, 'id' | 'onRejected'>, rest: Omit<HandlerContext<pg.PoolClient>, 'op'>, kind: KindOptions<pg.PoolClient, null, void>) =>
         [{ ...rest, op } satisfies HandlerContext<pg.PoolClient>, kind.handler(op, null), once.define('a', kind)],
+      { name: 'a', version: 1, start: any, startIn: any, run: any } satisfies Kind<1, null, void>,
+      once.define('a', { handler: () => 1 }) satisfies Kind<pg.PoolClient, null, number>,
     ]`),
     given: using(`(source: never) => [
       once.transaction(${order}, ({ downstreamKey }) => downstreamKey('a')),
       once.run(${order}, (op) => op.transaction('a', ({ downstreamKey }) => downstreamKey('a'))),
       once.define('a', { handler: (op) => op.onRejected(op.id, () => op.scope[op.attempt + 1]) }),
+      [once.define('a', { handler() {} })].map((kind) => [kind.cancel(source), kind.startMany([])]),
       onceOf(once, {}).op.onRejected('a', () => {}),
       once.chunk({ scope: 'a', name: 'a' }, ({ downstreamKey }) => downstreamKey('a')),
       once.consumer({ name: 'a', source, handle: ({ downstreamKey }) => downstreamKey('a') }),
@@ -124,7 +127,7 @@ describe('types', () => {
     ['once', 'Once<PoolClient>'],
     ['transaction', 'Outcome<{ id: number; }, { readonly code: "NO"; }>'],
     ['run', 'Outcome<string, RefusedEffect>'],
-    ['kind', 'Kind<PoolClient, unknown, number>'],
+    ['kind', 'FullKind<PoolClient, unknown, number>'],
   ])('an editor shows the result of %s as %s', (name, type) => {
     expect(compiled[name]).toEqual({ errors: [], result: type })
   })

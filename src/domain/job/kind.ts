@@ -121,7 +121,7 @@ export interface JobOfMany<Payload> extends Job<Payload> {
 
 export type { Started }
 
-/** A kind of job, as `once.define` returns it. */
+/** A kind of job. Some members are optional here, so that a test double or a wrapper does not need them. */
 export interface Kind<Tx, Payload, Result> {
   readonly name: string
   readonly version: number
@@ -149,7 +149,7 @@ export interface Kind<Tx, Payload, Result> {
    * @throws The errors of `start`, of `jobs` and of the signal. If one job is the cause, the error has its `index`, from 0.
    *   Every job before that one has been started, and some later ones may have been.
    */
-  startMany(
+  startMany?(
     jobs: Iterable<JobOfMany<Payload>> | AsyncIterable<JobOfMany<Payload>>,
     options?: StartManyOptions,
   ): Promise<StartedMany>
@@ -159,7 +159,7 @@ export interface Kind<Tx, Payload, Result> {
    *
    * @throws {OnceError} STORE_UNAVAILABLE; COMMIT_UNRESOLVED, after which it may be repeated.
    */
-  cancel(job: Pick<Job<Payload>, 'scope' | 'key'>): Promise<Exclude<CancelAnswer, 'needsRetry'>>
+  cancel?(job: Pick<Job<Payload>, 'scope' | 'key'>): Promise<Exclude<CancelAnswer, 'needsRetry'>>
   /**
    * Runs the job in this process and returns its outcome. If another process already works on it, see `whenInProgress`.
    * If this process crashes, a worker continues the job.
@@ -169,6 +169,9 @@ export interface Kind<Tx, Payload, Result> {
     options?: Pick<RunOptions, 'whenInProgress' | 'waitMs' | 'signal'>,
   ): Promise<Outcome<Exclude<Awaited<Result>, Rejected<unknown>>, RefusedEffect | RejectionOf<Result>>>
 }
+
+/** A kind with every member, as `once.define` returns it. */
+export interface FullKind<Tx, Payload, Result> extends Required<Kind<Tx, Payload, Result>> {}
 
 /** A kind as workers see it. */
 export interface DefinedKind<Tx> {
@@ -205,7 +208,7 @@ export function defineKind<Tx, Payload, Result>(
   wake: { ring(): void },
   name: string,
   options: FullKindOptions<Tx, Payload, unknown>,
-): Kind<Tx, Payload, Result> {
+): FullKind<Tx, Payload, Result> {
   if (typeof name !== 'string' || !KIND_NAME.test(name)) {
     throw new TypeError(`once.define: the name of a kind takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
   }
@@ -249,7 +252,7 @@ export function defineKind<Tx, Payload, Result>(
     }
     return started
   }
-  const kind: Kind<Tx, Payload, Result> = {
+  const kind: FullKind<Tx, Payload, Result> = {
     name,
     version: settings.version,
     start(job, startOptions = {}) {

@@ -8,9 +8,9 @@ import {
   type Consumer,
   createOnce,
   type EncryptionKeys,
+  type FullKind,
   type Inbox,
   type JobMessage,
-  type Kind,
   type Message,
   type Once,
   type Op,
@@ -36,7 +36,7 @@ export interface Setting {
   readonly history?: boolean
 }
 
-type Paying<Payload> = Kind<unknown, Payload, unknown>
+type Paying<Payload> = FullKind<unknown, Payload, unknown>
 type Handled = { readonly message: { readonly body: unknown } }
 
 const SECRETS = { current: 's', keys: { s: keyOf(9) } }

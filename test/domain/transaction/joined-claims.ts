@@ -8,8 +8,8 @@ import { defineKind } from '../../../src/domain/job/kind.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import {
   createOnce,
+  type FullKind,
   type Job,
-  type Kind,
   type Once,
   type OnceOptions,
   rejected,
@@ -26,7 +26,7 @@ export const fresh = (): Job<null> => ({ scope: 'shop', key: randomUUID(), paylo
 
 interface Shop<Tx> {
   readonly once: Once<Tx>
-  readonly pay: Kind<Tx, unknown, unknown>
+  readonly pay: FullKind<Tx, unknown, unknown>
   readonly job: (key: string, payload?: unknown) => Job<unknown>
   readonly warned: (code: string) => string[]
   /** The payloads of all jobs that were stored, after a worker has run them. */

@@ -6,8 +6,8 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import {
   createOnce,
   type EffectOptions,
+  type FullKind,
   found,
-  type Kind,
   notApplied,
   type Once,
   type Op,
@@ -79,11 +79,11 @@ export class Shop {
     return what
   }
 
-  define(handler: Handler, options: { failuresMax?: number; leaseMs?: number } = {}): Kind<unknown, null, unknown> {
+  define(handler: Handler, options: { failuresMax?: number; leaseMs?: number } = {}): FullKind<unknown, null, unknown> {
     return this.once.define(`order-${this.name.key}`, { handler, ...options })
   }
 
-  async work(kind: Kind<unknown, null, unknown>): Promise<void> {
+  async work(kind: FullKind<unknown, null, unknown>): Promise<void> {
     const worker = this.once.worker({ kinds: [kind] })
     await worker.start()
     await worker.drain()
