@@ -1,6 +1,6 @@
 /**
- * A server of the http suite: the same handlers guarded and bare, on Hono and on Fastify, in a process of its own.
- * Started with DATABASE_URL; reports its ports, and its memory on request.
+ * A server of the suites http and compare: the same handlers guarded and bare, on Hono and on Fastify, in its own process.
+ * Started with DATABASE_URL, and with REDIS_URL for the routes of other guards; reports its ports, and its memory on request.
  *
  * @module
  */
@@ -14,6 +14,7 @@ import type * as HonoDoor from '../src/adapters/frameworks/hono/index.ts'
 import type * as WebhooksDoor from '../src/adapters/webhooks/index.ts'
 import type { HandlerContext } from '../src/http/exchange.ts'
 import { getRequestListener, Hono } from '../test/support/http/vendors.ts'
+import { addOtherGuards } from './compare/guards.ts'
 import { bareTransaction, orderInsert } from './database.ts'
 import { core, DIST, stores } from './subject.ts'
 
@@ -94,6 +95,8 @@ other.post('/first', { ...fastifyDoor.idempotency(once, { scope, gate: 'first-st
   reply.code(201).send(await insert(fastifyDoor.onceOf(once, request))),
 )
 other.post('/bare', async (_request, reply) => reply.code(201).send(await bare()))
+const redisUrl = process.env['REDIS_URL']
+if (redisUrl !== undefined) await addOtherGuards(other, pool, redisUrl)
 await other.listen({ port: 0, host: '127.0.0.1' })
 
 process.on('message', (message) => {

@@ -5,18 +5,16 @@
  * @module
  */
 
-import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { once as event } from 'node:events'
 import http from 'node:http'
 import { stripe } from '../src/adapters/webhooks/index.ts'
 import { withClient } from './cpu.ts'
 import { startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
+import { type Got, post, type Server, send, startServer } from './http-client.ts'
 import { fuzzGrowth } from './http-fuzz.ts'
 import { mismatchTiming } from './http-timing.ts'
 import { median, paired, quartiles } from './paired.ts'
-import { startProgram } from './program.ts'
 import { type RatioGoal, type Result, ratioResult, valueResult } from './report.ts'
 import { core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
@@ -34,18 +32,7 @@ const LARGE_REQUESTS = 2_000
 const CAPTURE_BYTES = 262_144
 /** Each answer is held as chunks, as a whole, and in what the driver sends. */
 const COPIES = 6
-const BODY = JSON.stringify({ customer: 'c-7', amountCents: 4_200 })
 const STRIPE = stripe({ secrets: 'whsec_bench' })
-
-interface Ports {
-  readonly hono: number
-  readonly fastify: number
-}
-
-interface Server extends Ports {
-  readonly child: ChildProcess
-  rss(): Promise<number>
-}
 
 export async function httpSuite({ say, pairs = 9, only }: SuiteOptions): Promise<SuiteResult> {
   const database = await startDatabase()
@@ -164,17 +151,6 @@ async function memory(agent: http.Agent, server: Server, say: (line: string) => 
   )
 }
 
-interface Got {
-  readonly text: string
-  readonly replayed: boolean
-  readonly receivedAt: number
-}
-
-function post(agent: http.Agent, port: number, path: string, key: string | undefined): Promise<Got> {
-  const headers = { 'content-type': 'application/json', ...(key === undefined ? {} : { 'idempotency-key': key }) }
-  return send(agent, port, path, { headers, body: BODY }, 201)
-}
-
 /** A new event of Stripe. The route without a guard gets a signed one too, so that the client does the same work. */
 function postEvent(agent: http.Agent, port: number, path: string): Promise<Got> {
   const data = { object: { customer: 'c-7', amount: 4_200 } }
@@ -185,49 +161,4 @@ function postEvent(agent: http.Agent, port: number, path: string): Promise<Got> 
     STRIPE.sign({ id: `evt_${randomUUID()}`, type: 'payment_intent.succeeded', data }),
     200,
   )
-}
-
-function send(
-  agent: http.Agent,
-  port: number,
-  path: string,
-  content: { readonly headers: Readonly<Record<string, string>>; readonly body: string },
-  status: number,
-): Promise<Got> {
-  return new Promise((resolve, reject) => {
-    const headers = { ...content.headers, 'content-length': content.body.length }
-    const request = http.request({ agent, host: '127.0.0.1', port, path, method: 'POST', headers }, (response) => {
-      let text = ''
-      response.setEncoding('utf8')
-      response.on('data', (chunk: string) => {
-        text += chunk
-      })
-      response.on('error', reject)
-      response.on('end', () => {
-        if (response.statusCode !== status) reject(new Error(`${path}: ${response.statusCode} ${text.slice(0, 200)}`))
-        resolve({ text, replayed: response.headers['idempotent-replayed'] === 'true', receivedAt: Date.now() })
-      })
-    })
-    request.on('error', reject)
-    request.end(content.body)
-  })
-}
-
-async function startServer(url: string): Promise<Server> {
-  const child = await startProgram('http-child.ts', [], { DATABASE_URL: url })
-  const signal = AbortSignal.timeout(60_000)
-  const exited = event(child, 'exit', { signal }).then(() => {
-    throw new Error('the server ended before it was ready')
-  })
-  exited.catch(() => {})
-  const [ports] = (await Promise.race([event(child, 'message', { signal }), exited])) as [Ports]
-  return {
-    ...ports,
-    child,
-    async rss() {
-      child.send('memory')
-      const [said] = (await event(child, 'message')) as [{ readonly rss: number }]
-      return said.rss
-    },
-  }
 }

@@ -17,7 +17,6 @@ import type { SuiteOptions, SuiteResult } from './suite.ts'
 const PER_TRANSACTION = 1_000
 const CASES = [
   { name: 'listener-default', concurrency: 2, keyOf: randomUUID },
-  { name: 'listener-10', concurrency: 10, keyOf: randomUUID },
   { name: 'listener-one-key', concurrency: 1, keyOf: () => 'shop' },
 ]
 

@@ -7,6 +7,7 @@
 import { readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
+import { compareSuite } from './compare/suite.ts'
 import { guardSuite } from './guard.ts'
 import { httpSuite } from './http.ts'
 import { importSuite } from './import.ts'
@@ -29,6 +30,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   listeners: listenersSuite,
   http: httpSuite,
   run: runSuite,
+  compare: compareSuite,
   scale: scaleSuite,
   import: importSuite,
 }
@@ -55,7 +57,11 @@ const program: Command = new Command('bench')
   .addArgument(new Argument('<suites...>', 'what to measure').choices(Object.keys(SUITES)))
   .option('--json', 'one line of JSON, last', false)
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
-  .option('--messages <n>', 'fewer messages than the goals are about (relay, inbox, listeners, scale)', atLeast(1_000))
+  .option(
+    '--messages <n>',
+    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale)',
+    atLeast(1_000),
+  )
   .option('--only <name>', 'only the result of this name')
   .addOption(new Option('--broker <name>', 'of relay and inbox; default rabbitmq').choices(['rabbitmq', 'kafka']))
   .addOption(

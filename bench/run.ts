@@ -1,5 +1,5 @@
 /**
- * Run: the cost of a leased operation (also against peers), the time to replace a dead owner, and the cost of open
+ * Run: the cost of a leased operation (also against DBOS), the time to replace a dead owner, and the cost of open
  * leases.
  *
  * @module
@@ -13,7 +13,7 @@ import type { Once } from '../src/once.ts'
 import { type BenchDatabase, bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { median, paired, quartiles } from './paired.ts'
-import { dbosPeer, type Peer, redisGuardPeer } from './peers.ts'
+import { dbosPeer } from './peers.ts'
 import { startProgram } from './program.ts'
 import { type RatioGoal, type Result, ratioResult, type Say, valueResult } from './report.ts'
 import { core, stores } from './subject.ts'
@@ -53,20 +53,6 @@ export async function runSuite({ say, pairs = 15, only }: SuiteOptions): Promise
       const figures = await paired({ candidate, baseline, callers, pairs, sliceMs: SLICE_MS, warmUp: WARM_UP / 4, cpu })
       results.push(ratioResult(name, figures, goal, say))
     }
-    const against = async (
-      name: string,
-      candidate: () => Promise<unknown>,
-      make: () => Promise<Peer>,
-      goal: RatioGoal,
-    ) => {
-      const peer = await make()
-      versions[name] = peer.version
-      try {
-        await measure(name, candidate, peer.run, 64, goal)
-      } finally {
-        await peer.stop()
-      }
-    }
     const empty = () => once.run(operation(), nothing)
     const oneStep = () => once.run(operation(), (op) => op.memo('step', () => 1))
     if (wanted('run-coalesced')) {
@@ -77,8 +63,15 @@ export async function runSuite({ say, pairs = 15, only }: SuiteOptions): Promise
       const step = () => once.run(operation(), (op) => op.transaction('step', ({ tx }) => insert(tx)))
       await measure('run-step', step, () => bareTransaction(pool), 64, { cpuLimit: 2 })
     }
-    if (wanted('run-vs-dbos')) await against('run-vs-dbos', oneStep, () => dbosPeer(database.url), { limit: 20 })
-    if (wanted('run-vs-redis-guard')) await against('run-vs-redis-guard', empty, redisGuardPeer, { limit: 0.8 })
+    if (wanted('run-vs-dbos')) {
+      const dbos = await dbosPeer(database.url)
+      versions['run-vs-dbos'] = dbos.version
+      try {
+        await measure('run-vs-dbos', oneStep, dbos.run, 64, { limit: 20 })
+      } finally {
+        await dbos.stop()
+      }
+    }
     if (wanted('run-start-many')) results.push(await startMany(database, once, Math.min(pairs, 5), say))
     if (wanted('run-takeover')) results.push(await takeover(database, once, Math.min(pairs, 7), say))
     if (wanted('run-renewals')) results.push(await renewals(database, once, say))

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import type * as Kafkas from '../src/adapters/brokers/kafka/index.ts'
 import type * as Brokers from '../src/adapters/brokers/rabbitmq/index.ts'
 import type * as Stores from '../src/adapters/stores/postgres/index.ts'
@@ -31,3 +31,9 @@ export const onPostgresJs: typeof OnPostgresJs = (await load('stores/postgres-js
 export const brokers: typeof Brokers = (await load('brokers/rabbitmq/index.js')) as typeof Brokers
 /** `effectively-once/kafka` */
 export const kafkas: typeof Kafkas = (await load('brokers/kafka/index.js')) as typeof Kafkas
+
+/** The version of a development package. Not every package exports its own package.json. */
+export function versionOf(name: string): string {
+  const text = readFileSync(new URL(`../node_modules/${name}/package.json`, import.meta.url), 'utf8')
+  return (JSON.parse(text) as { version: string }).version
+}

@@ -1,0 +1,27 @@
+/** The suite measures the built package. It throws if a subject loses or repeats an item. */
+import { expect, test } from 'vitest'
+import { compareSuite } from '../../bench/compare/suite.ts'
+import { canStartRedis } from '../support/redis.ts'
+
+test.skipIf(!canStartRedis)(
+  'every queue and guard of the comparison does its work once, and gets a figure',
+  async () => {
+    const { results, durable } = await compareSuite({ say: () => {}, pairs: 1, messages: 100 })
+
+    expect(durable).toBe(true)
+    expect(results.map(({ name }) => name)).toEqual([
+      'jobs-vs-graphile',
+      'jobs-vs-graphile-batching',
+      'jobs-vs-pg-boss',
+      'listeners-vs-graphile',
+      'listeners-vs-graphile-batching',
+      'listeners-vs-pg-boss',
+      'batches-vs-graphile-batching',
+      'batches-vs-pg-boss-bulk',
+      'route-vs-bare',
+      'route-vs-table',
+      'route-vs-redis',
+    ])
+    expect(results.filter(({ ratio }) => !Number.isFinite(ratio))).toEqual([])
+  },
+)
