@@ -21,9 +21,9 @@ export const listenerMutants: readonly Mutant[] = [
       'I8: only the bad events of a batch are quarantined',
     ],
   }),
-  ...inFile('src/domain/inbox/dispatch/dispatcher.ts', {
+  ...inFile('src/domain/inbox/dispatch/holder.ts', {
     'listener-keeps-events-that-do-not-start': [
-      'this.#ahead?.watch(claim.owner)',
+      'this.ahead?.watch(claim.owner)',
       'void 0',
       BATCH,
       'events that were claimed ahead and do not start go back without an attempt',

@@ -92,7 +92,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#poller = new Poller(settings, {
       store: host.store,
       loop: this.#loop,
-      holder: this.#dispatcher,
+      holder: this.#dispatcher.holder,
       readable,
       purged: (count) => this.#emit({ event: 'purged', consumer, count }),
       storeAnswered: () => this.#connections.databaseAnswered(),

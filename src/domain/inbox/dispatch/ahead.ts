@@ -30,7 +30,7 @@ export interface AheadSettings {
   readonly batch: { readonly max: number } | undefined
 }
 
-interface AheadHost {
+export interface AheadHost {
   readonly release: (claims: readonly WaitingClaim[]) => Promise<void>
   /** Claims have gone back. */
   readonly released: () => void

@@ -3,13 +3,12 @@
  *
  * A delivery goes into the local queue, `next` decides when it starts, and an attempt runs its transaction. It is
  * acknowledged after that commit, or after the fallback has stored it. The methods are in that order.
+ * A waiting row enters the queue through ./holder.ts.
  *
  * @module
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import type { ClaimDueOptions, ClaimedDue, InboxStore, WaitingClaim } from '../../../contracts/store/inbox.ts'
-import { randomUUID } from '../../../shared/crypto.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { Attempts } from '../apply/attempt.ts'
 import { Replies } from '../apply/replies.ts'
@@ -18,15 +17,17 @@ import type { ConsumerReport } from '../events.ts'
 import { APPLIED, type Disposition, type Finished } from '../fallback/disposition.ts'
 import { Fallback, type NotApplied } from '../fallback/fallback.ts'
 import { MessageEvents } from '../fallback/message-events.ts'
-import { type Envelope, envelopeOfClaimed, type Refusal } from '../message/envelope.ts'
+import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
-import { Ahead } from './ahead.ts'
 import { runBatch } from './batch.ts'
+import { Holder } from './holder.ts'
 import { LocalQueue } from './local-queue.ts'
-import { type DispatchState, LINGER_MS, next } from './next.ts'
-import type { ClaimHolder, PollerHost } from './poller.ts'
+import { type DispatchState, next } from './next.ts'
+import type { PollerHost } from './poller.ts'
+import { Refusals } from './refusals.ts'
 import { Suspects } from './suspects.ts'
+import { Timers } from './timers.ts'
 
 /** Takes the finished deliveries. */
 export interface Outlet {
@@ -49,67 +50,64 @@ export interface DispatcherHost {
   readonly mayStart: () => boolean
 }
 
-/** Unusable deliveries in one write to quarantine. */
-const REFUSE_MAX = 100
 /** How long `stop` waits for aborted work to end. */
 const ABORT_BOUND_MS = 10_000
 
-export class Dispatcher<Tx> implements ClaimHolder {
+export class Dispatcher<Tx> {
+  /** For the poller. */
+  readonly holder: Holder<Tx>
   readonly #settings: ConsumerSettings<Tx>
-  readonly #store: InboxStore<Tx>
   readonly #host: DispatcherHost
-  readonly #owner: string = randomUUID()
   readonly #attempts: Attempts<Tx>
   readonly #works: Works<Tx>
   readonly #fallback: Fallback<Tx>
   readonly #replies: Replies | undefined
   readonly #events: MessageEvents
   readonly #suspects: Suspects<Tx>
+  readonly #refusals: Refusals<Tx>
   readonly #queue = new LocalQueue()
-  /** Only a listener has it. */
-  readonly #ahead: Ahead | undefined
-  #refusals: Refusal[] = []
+  readonly #timers = new Timers(() => this.schedule())
   #running = 0
-  #isRefusing = false
   #isSuspended = false
   #isScheduled = false
-  #lingered = false
   #lastSettledMs: number | undefined
-  #lingerTimer: NodeJS.Timeout | undefined
-  readonly #pauseTimers = new Set<NodeJS.Timeout>()
   readonly #idleWaiters = new Set<() => void>()
 
   constructor(settings: ConsumerSettings<Tx>, consumer: ConsumerHost<Tx>, host: DispatcherHost) {
     this.#settings = settings
-    this.#store = consumer.store
     this.#host = host
     this.#replies = settings.replies ? new Replies(consumer, settings.source, settings.batch !== undefined) : undefined
     this.#works = new Works(settings)
     this.#attempts = new Attempts(consumer, settings, this.#replies)
     this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined)
     this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
-    // On a store that asks first, each row of a claim costs its own requests, so only batches gain from it.
-    if (settings.expectsBacklog === true && (settings.batch !== undefined || consumer.traits?.asksFirst !== true)) {
-      this.#ahead = new Ahead(settings, this.#queue, {
-        release: (claims) => this.#store.release(claims, 0),
-        released: () => {
-          host.pollSoon()
-          this.schedule()
-        },
-        after: (ms, act) => this.#afterPause(ms, act),
-        isSuspended: () => this.#isSuspended,
-      })
-    }
+    const after = (ms: number, act: () => void) => this.#timers.after(ms, act)
+    this.holder = new Holder(settings, consumer, this.#queue, {
+      readable: host.readable,
+      after,
+      isSuspended: () => this.#isSuspended,
+      running: () => (this.#suspects.isRunning || !this.#mayStart() ? undefined : this.#running),
+      claimed: (suspects) => {
+        this.#suspects.inStore ||= suspects
+        this.schedule()
+      },
+      released: () => {
+        host.pollSoon()
+        this.schedule()
+      },
+    })
+    this.#refusals = new Refusals(this.#fallback, {
+      finish: (delivery, disposition) => {
+        host.outlet.decided(delivery, disposition)
+        this.#acknowledge([delivery])
+      },
+      after,
+      storeFailed: host.storeFailed,
+    })
     this.#suspects = new Suspects(this.#queue, this.#fallback, {
       mayStart: () => this.#mayStart(),
-      claim: (envelope) => this.#fallback.claim(envelope, this.#owner, settings.leaseMs),
-      claimStored: async () => {
-        const row = await this.#store
-          .claimSuspect(this.#filter())
-          .then(async (claimed) => claimed && (await host.readable([claimed]))[0])
-          .catch(host.storeFailed)
-        return row === undefined ? undefined : envelopeOfClaimed(row, settings)
-      },
+      claim: (envelope) => this.#fallback.claim(envelope, this.holder.owner, settings.leaseMs),
+      claimStored: async () => (await this.holder.claimSuspect().catch(host.storeFailed)) ?? undefined,
       process: (envelope) => this.#processOne(envelope),
       finish: (envelopes, disposition) => this.#finish(envelopes, () => disposition),
       storeFailed: host.storeFailed,
@@ -119,7 +117,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
   // ---- from the delivery to the acknowledgement
 
   add(examined: Envelope | Refusal): void {
-    if ('reason' in examined) this.#refusals.push(examined)
+    if ('reason' in examined) this.#refusals.add(examined)
     else this.#queue.add(examined)
     this.schedule()
   }
@@ -139,21 +137,21 @@ export class Dispatcher<Tx> implements ClaimHolder {
     for (;;) {
       switch (next(this.#state())) {
         case 'take':
-          this.#endLinger()
+          this.#timers.endLinger()
           this.#process(this.#queue.take(this.#settings.batch?.max ?? 1))
           break
         case 'resume':
           this.#process(this.#queue.takeResumed())
           break
         case 'refuse':
-          this.#occupySlot(this.#refuse())
+          this.#occupySlot(this.#refusals.write())
           break
         case 'suspects':
           // The poller claims nothing while suspects run.
           this.#occupySlot(this.#suspects.run().finally(this.#host.pollSoon))
           break
         case 'linger':
-          return this.#linger()
+          return this.#timers.linger()
         case 'wait':
           return
       }
@@ -166,13 +164,13 @@ export class Dispatcher<Tx> implements ClaimHolder {
       blocked: this.#suspects.isRunning || !this.#mayStart(),
       running: this.#running,
       concurrency,
-      hasRefusals: this.#refusals.length > 0 && !this.#isRefusing,
+      hasRefusals: this.#refusals.isDue,
       hasSuspects: this.#queue.hasSuspects || this.#suspects.inStore,
       hasResumed: this.#queue.hasResumed,
       queued: this.#queue.queued,
       waitingForKey: this.#queue.waitingForKey,
       batchSize: Math.min(batch?.max ?? 1, Math.ceil(prefetch / concurrency)),
-      lingered: this.#lingered,
+      lingered: this.#timers.hasLingered,
       sinceSettledMs: performance.now() - (this.#lastSettledMs ?? 0),
     }
   }
@@ -209,7 +207,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   /** @param count - The messages whose handler runs in the slot. */
   #occupySlot(work: Promise<void>, count = 0): void {
-    const ahead = count > 0 ? this.#ahead : undefined
+    const ahead = count > 0 ? this.holder.ahead : undefined
     const startedMs = ahead === undefined ? 0 : performance.now()
     this.#running += 1
     const free = () => {
@@ -237,7 +235,7 @@ export class Dispatcher<Tx> implements ClaimHolder {
     }
     if (done.length > 0) this.#acknowledge(this.#queue.settle(done))
     // The next waiting row of its key may run now. A listener looks when the slot is free.
-    if (this.#ahead === undefined && done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
+    if (this.holder.ahead === undefined && done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
     if (unfinished.length > 0) this.#keep(unfinished, dispositionOf)
   }
 
@@ -251,19 +249,6 @@ export class Dispatcher<Tx> implements ClaimHolder {
   async #notApplied(envelope: Envelope, result: NotApplied): Promise<void> {
     const disposition = await this.#fallback.settle(envelope, result)
     this.#finish([envelope], () => disposition)
-  }
-
-  #linger(): void {
-    this.#lingerTimer ??= setTimeout(() => {
-      this.#lingered = true
-      this.schedule()
-    }, LINGER_MS)
-  }
-
-  #endLinger(): void {
-    clearTimeout(this.#lingerTimer)
-    this.#lingerTimer = undefined
-    this.#lingered = false
   }
 
   /** Only the first unfinished message of a key may pause. The later ones wait for it in line. (I8) */
@@ -281,67 +266,9 @@ export class Dispatcher<Tx> implements ClaimHolder {
     for (const [envelope, { afterMs, reclaim }] of pausing) {
       if (reclaim === true) this.#queue.dropClaim(envelope)
       this.#queue.pause(envelope)
-      this.#afterPause(afterMs, () => this.#queue.resume(envelope))
+      this.#timers.after(afterMs, () => this.#queue.resume(envelope))
     }
     if (storeError !== undefined) this.#host.storeFailed(storeError)
-  }
-
-  #afterPause(ms: number, resume: () => void): void {
-    const timer = setTimeout(() => {
-      this.#pauseTimers.delete(timer)
-      resume()
-      this.schedule()
-    }, ms)
-    this.#pauseTimers.add(timer)
-  }
-
-  /** Uses one slot, and none during its pause, so deliveries that the store rejects cannot block good messages. */
-  async #refuse(): Promise<void> {
-    this.#isRefusing = true
-    let pauseMs = 0
-    for (const [refusal, disposition] of await this.#fallback.refuse(this.#refusals.splice(0, REFUSE_MAX))) {
-      if (disposition.kind === 'done' || disposition.kind === 'returned') {
-        this.#host.outlet.decided(refusal.delivery, disposition)
-        this.#acknowledge([refusal.delivery])
-      } else this.#refusals.push(refusal)
-      if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
-      if (disposition.kind === 'again') pauseMs = disposition.afterMs
-    }
-    this.#afterPause(pauseMs, () => {
-      this.#isRefusing = false
-    })
-  }
-
-  // ---- called by the poller
-
-  nextClaim(): ClaimDueOptions | undefined {
-    if (this.#suspects.isRunning || !this.#mayStart()) return undefined
-    const limit = Math.max(0, this.#settings.concurrency - this.#queue.claimCount)
-    const ahead = this.#ahead?.request(this.#running)
-    if (limit === 0 && ahead === undefined) return undefined
-    return { ...this.#filter(), limit, ...(this.#ahead && { checks: true, ahead }) }
-  }
-
-  #filter(): Omit<ClaimDueOptions, 'limit'> {
-    const { consumer, leaseMs, types, stopKeyOnWaiting: headsOnly } = this.#settings
-    return { consumer, owner: this.#owner, leaseMs, types, headsOnly, except: this.#queue.startedIds() }
-  }
-
-  claims(): readonly WaitingClaim[] {
-    return this.#queue.claims()
-  }
-
-  addClaimed({ claimed, suspects }: ClaimedDue, askedAtMs: number): void {
-    const heldUntilMs = askedAtMs + this.#settings.leaseMs / 2
-    for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings, heldUntilMs))
-    const claim = claimed[0]?.claim
-    if (claim?.uncounted === true) this.#ahead?.watch(claim.owner)
-    this.#suspects.inStore ||= suspects
-    this.schedule()
-  }
-
-  loseClaims(claims: readonly WaitingClaim[]): void {
-    this.#queue.loseClaims(claims)
   }
 
   // ---- called by the consumer
@@ -349,15 +276,15 @@ export class Dispatcher<Tx> implements ClaimHolder {
   /** These deliveries start no more. Returns those that it did not hold, and how many of the others had started. */
   lose(deliveries: readonly Delivery[]): { readonly finished: ReadonlySet<Delivery>; readonly started: number } {
     const finished = new Set(deliveries.filter((delivery) => !this.#queue.holds(delivery)))
-    this.#refusals = this.#refusals.filter(({ delivery }) => !finished.delete(delivery))
+    this.#refusals.remove((delivery) => finished.delete(delivery))
     this.schedule()
     return { finished, started: this.#queue.loseDeliveries(deliveries) }
   }
 
   /** `lastSettledMs` is monotonic time, and undefined before the first message. */
   load(): { running: number; queued: number; isIdle: boolean; lastSettledMs: number | undefined } {
-    const queued = this.#queue.size + this.#refusals.length
-    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore && !this.#ahead?.returning.size
+    const queued = this.#queue.size + this.#refusals.size
+    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore && !this.holder.ahead?.returning.size
     return { running: this.#running, queued, isIdle, lastSettledMs: this.#lastSettledMs }
   }
 
@@ -381,15 +308,13 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   /** Gives running work `graceMs` to end, then aborts it. Claims of unfinished messages go back to the store. */
   async stop(graceMs: number): Promise<void> {
-    const notStarted = this.clear()
+    const claimsOf = (envelopes: readonly Envelope[]) => envelopes.flatMap(({ claim }) => claim ?? [])
+    const notStarted = claimsOf(this.clear())
     if ((await bounded(this.#runningEnds(), graceMs)).kind === 'timeout') {
       this.#attempts.stop()
       await bounded(this.#runningEnds(), ABORT_BOUND_MS)
     }
-    const claims = [...notStarted, ...this.clear()].flatMap((envelope) => envelope.claim ?? [])
-    claims.push(...(this.#ahead?.returning ?? []))
-    this.#ahead?.returning.clear()
-    if (claims.length > 0) await this.#store.release(claims, 0).catch(this.#host.notReleased)
+    await this.holder.release([...notStarted, ...claimsOf(this.clear())]).catch(this.#host.notReleased)
     this.#host.outlet.flush()
     if (this.#replies !== undefined) await bounded(Promise.allSettled([this.#replies.close()]), ABORT_BOUND_MS)
   }
@@ -415,9 +340,8 @@ export class Dispatcher<Tx> implements ClaimHolder {
 
   /** Removes and returns the messages that are not running. */
   clear(): readonly Envelope[] {
-    for (const timer of this.#pauseTimers) clearTimeout(timer)
-    this.#endLinger()
-    this.#refusals = []
+    this.#timers.clear()
+    this.#refusals.remove(() => true)
     return this.#queue.clear()
   }
 

@@ -1,6 +1,6 @@
 /**
  * Local queue: the messages that a consumer holds in memory. It has no I/O, timers or callbacks, and only the dispatcher
- * and ./suspects.ts call it.
+ * and its parts call it.
  *
  * ```text
  * add -> in line, or suspect -> take -> started -> settle

@@ -35,7 +35,7 @@ export interface PollerSettings {
   readonly purgeMax: number
 }
 
-/** The dispatcher, as the poller sees it. */
+/** ./holder.ts, as the poller sees it. */
 export interface ClaimHolder {
   /** Undefined if it can take no more claims now. */
   nextClaim(): ClaimDueOptions | undefined

@@ -77,7 +77,7 @@ export class Call<Tx> {
     this.#poller = new Poller(settings, {
       store: host.store,
       loop,
-      holder: this.#dispatcher,
+      holder: this.#dispatcher.holder,
       readable,
       purged,
       storeFailed,
