@@ -90,18 +90,19 @@ export class Ahead {
       const claims = this.#queue.dropInLine(owner)
       if (claims.length === 0) return
       this.#samples = 0
-      for (const claim of claims) this.returning.add(claim)
-      void this.#giveBack(claims)
+      void this.giveBack(claims)
     })
   }
 
   /** Without a release the rows would wait for the end of their lease, so it is repeated until the dispatcher stops. */
-  async #giveBack(claims: readonly WaitingClaim[]): Promise<void> {
+  async giveBack(claims: readonly WaitingClaim[]): Promise<void> {
+    if (claims.length === 0) return
+    for (const claim of claims) this.returning.add(claim)
     try {
       await this.#host.release(claims)
     } catch {
       const isOurs = claims.some((claim) => this.returning.has(claim))
-      if (isOurs) this.#host.after(STALE_MS, () => void this.#giveBack(claims))
+      if (isOurs) this.#host.after(STALE_MS, () => void this.giveBack(claims))
       return
     }
     for (const claim of claims) this.returning.delete(claim)

@@ -310,10 +310,13 @@ export class Dispatcher<Tx> {
   async stop(graceMs: number): Promise<void> {
     const claimsOf = (envelopes: readonly Envelope[]) => envelopes.flatMap(({ claim }) => claim ?? [])
     const notStarted = claimsOf(this.clear())
+    // Other processes can take the claims of a listener while its running work ends.
+    const returned = this.#running > 0 ? this.holder.ahead?.giveBack(notStarted.splice(0)) : undefined
     if ((await bounded(this.#runningEnds(), graceMs)).kind === 'timeout') {
       this.#attempts.stop()
       await bounded(this.#runningEnds(), ABORT_BOUND_MS)
     }
+    await returned
     await this.holder.release([...notStarted, ...claimsOf(this.clear())]).catch(this.#host.notReleased)
     this.#host.outlet.flush()
     if (this.#replies !== undefined) await bounded(Promise.allSettled([this.#replies.close()]), ABORT_BOUND_MS)
