@@ -128,7 +128,11 @@ export class Dispatcher<Tx> {
     this.#isScheduled = true
     setImmediate(() => {
       this.#isScheduled = false
+      const { ahead } = this.holder
+      const wasStocked = Boolean(ahead?.isStocked)
       this.#dispatch()
+      // The next claim runs beside the batches that have just started.
+      if (wasStocked && ahead?.isStocked === false) this.#host.pollSoon()
       if (this.#running === 0) this.flush()
     })
   }
