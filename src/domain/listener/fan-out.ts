@@ -46,10 +46,11 @@ interface Queued {
 }
 
 interface Batch {
-  readonly messages: readonly (Queued & {
+  readonly messages: readonly {
+    readonly queued: Queued
     readonly rows: readonly NewWaiting[]
     readonly parked: PublishResult | undefined
-  })[]
+  }[]
   /** Ordering keys of the messages that are parked. */
   readonly stoppedKeys: ReadonlySet<string | null>
 }
@@ -125,9 +126,9 @@ export class FanOut<Tx> implements Publisher {
     const { messages, stoppedKeys } = batchOf(candidates, stored?.listeners ?? [], this.#host)
     await this.#inTime(this.#store(messages.flatMap(({ rows }) => (this.#served.has(rows) ? [] : rows))))
     const later = this.#queue.splice(0).slice(messages.length)
-    for (const queued of messages) {
-      if (queued.parked !== undefined) queued.settled?.(queued.parked)
-      else this.#passOn(queued, stored?.brokerTopics)
+    for (const { queued, rows, parked } of messages) {
+      if (parked !== undefined) queued.settled?.(parked)
+      else this.#passOn(queued, rows, stored?.brokerTopics)
     }
     // From now on the relay holds back the stopped keys, but it has sent these messages already.
     for (const queued of later) {
@@ -136,7 +137,11 @@ export class FanOut<Tx> implements Publisher {
     }
   }
 
-  #passOn({ message, settled, losses, rows }: Batch['messages'][number], storedTopics: readonly string[] = []): void {
+  #passOn(
+    { message, settled, losses }: Queued,
+    rows: readonly NewWaiting[],
+    storedTopics: readonly string[] = [],
+  ): void {
     if (settled === undefined) return this.#served.add(rows)
     // The broker may have connected again while this message waited here. It must not overtake a message that was lost.
     if (losses !== this.#losses) {
@@ -209,14 +214,10 @@ function batchOf(
     const isUnwanted = !hasBroker && names.length === 0 && !retired.includes(message.topic)
     if (isUnwanted && message.orderingKey !== null) stoppedKeys.add(message.orderingKey)
     if (isUnwanted || stoppedKeys.has(message.orderingKey)) {
-      batch.set(message.id, { ...queued, rows: [], parked: isUnwanted ? NOT_TAKEN : BEHIND })
+      batch.set(message.id, { queued, rows: [], parked: isUnwanted ? NOT_TAKEN : BEHIND })
       continue
     }
-    batch.set(message.id, {
-      ...queued,
-      rows: waitingRows(message, names, engine.store.nowMs?.()),
-      parked: undefined,
-    })
+    batch.set(message.id, { queued, rows: waitingRows(message, names, engine.store.nowMs?.()), parked: undefined })
     count += names.length
     bytes += names.length * message.payload.length
   }

@@ -114,28 +114,34 @@ export function batchTests(harness: StoreHarness): void {
   test.each(['go back without an attempt', 'go back at a stop, before the running one has ended'])(
     'events that were claimed ahead and do not start %s',
     async (how) => {
-    const shop = await shopOn(harness, [])
-    const message = { topic: 'placed', payload: Buffer.from('1'), headers: {}, contentType: 'application/json' }
-    const rows = ['a', 'b', 'c'].flatMap((id) =>
-      waitingRows({ ...message, id, orderingKey: null, createdAtMs: Date.now() }, ['stock']),
-    )
-    // Events that have failed before run alone, so two of them wait for the only slot.
-    await shop.opened.store.inbox.wait(rows.map((row) => ({ ...row, attempts: 1 })))
-    let finish: (() => void) | undefined
-    const handleBatch = () =>
-      new Promise<void>((resolve) => {
-        finish = resolve
-      })
-    const isStop = how.includes('stop')
-    const listeners = await shop.listen({ concurrency: 1, handleBatch }, { stopTimeoutMs: isStop ? 600_000 : 0 })
-    onTestFinished(() => finish?.())
-    await eventually('one runs', () => finish !== undefined)
-    if (isStop) void listeners.stop()
-    await eventually('two have gone back', async () => (await shop.waiting()).filter((row) => row.claimed).length === 1)
-    if (isStop) finish?.()
-    await listeners.stop()
-    expect(await shop.waiting()).toMatchObject((isStop ? [1, 2] : [1, 2, 3]).map(() => ({ claimed: false, attempts: 1 })))
-  })
+      const shop = await shopOn(harness, [])
+      const message = { topic: 'placed', payload: Buffer.from('1'), headers: {}, contentType: 'application/json' }
+      const rows = ['a', 'b', 'c'].flatMap((id) =>
+        waitingRows({ ...message, id, orderingKey: null, createdAtMs: Date.now() }, ['stock']),
+      )
+      // Events that have failed before run alone, so two of them wait for the only slot.
+      await shop.opened.store.inbox.wait(rows.map((row) => ({ ...row, attempts: 1 })))
+      let finish: (() => void) | undefined
+      const handleBatch = () =>
+        new Promise<void>((resolve) => {
+          finish = resolve
+        })
+      const isStop = how.includes('stop')
+      const listeners = await shop.listen({ concurrency: 1, handleBatch }, { stopTimeoutMs: isStop ? 600_000 : 0 })
+      onTestFinished(() => finish?.())
+      await eventually('one runs', () => finish !== undefined)
+      if (isStop) void listeners.stop()
+      await eventually(
+        'two have gone back',
+        async () => (await shop.waiting()).filter((row) => row.claimed).length === 1,
+      )
+      if (isStop) finish?.()
+      await listeners.stop()
+      expect(await shop.waiting()).toMatchObject(
+        (isStop ? [1, 2] : [1, 2, 3]).map(() => ({ claimed: false, attempts: 1 })),
+      )
+    },
+  )
 
   test.each(['before its claim', 'long after its claim'])(
     'I9: no handler starts for an event that was applied %s',

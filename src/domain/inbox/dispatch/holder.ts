@@ -32,7 +32,12 @@ export class Holder<Tx> implements ClaimHolder {
   readonly #queue: LocalQueue
   readonly #host: HolderHost
 
-  constructor(settings: ConsumerSettings<Tx>, { store, traits }: ConsumerHost<Tx>, queue: LocalQueue, host: HolderHost) {
+  constructor(
+    settings: ConsumerSettings<Tx>,
+    { store, traits }: ConsumerHost<Tx>,
+    queue: LocalQueue,
+    host: HolderHost,
+  ) {
     this.#settings = settings
     this.#store = store
     this.#queue = queue

@@ -52,7 +52,8 @@ export class Refusals<Tx> {
     this.#isBusy = true
     let pauseMs = 0
     for (const [refusal, disposition] of await this.#fallback.refuse(this.#waiting.splice(0, REFUSE_MAX))) {
-      if (disposition.kind === 'done' || disposition.kind === 'returned') this.#host.finish(refusal.delivery, disposition)
+      if (disposition.kind === 'done' || disposition.kind === 'returned')
+        this.#host.finish(refusal.delivery, disposition)
       else this.#waiting.push(refusal)
       if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
       if (disposition.kind === 'again') pauseMs = disposition.afterMs

@@ -60,10 +60,10 @@ export function toStored(
 
 /** The delivery as the broker gave it, marked as redelivered. */
 export function retoStored(kept: KeptDelivery): Delivery {
-  const { headers, ...transport } = readTransport(kept.transport)
+  const transport = readTransport(kept.transport)
   return {
     body: kept.body,
-    headers,
+    headers: transport.headers,
     messageId: transport.messageId,
     contentType: kept.contentType,
     contentEncoding: transport.contentEncoding,
@@ -91,7 +91,7 @@ function readTransport(text: string): Omit<Partial<Transport>, 'headers'> & Pick
     const transport = JSON.parse(text) as Transport
     const headers = decode(transport.headers)
     const isTable = typeof headers === 'object' && headers !== null
-    return { ...transport, headers: isTable ? (headers as Record<string, unknown>) : {} }
+    return Object.assign(transport, { headers: isTable ? (headers as Record<string, unknown>) : {} })
   } catch {
     return { headers: {} }
   }
