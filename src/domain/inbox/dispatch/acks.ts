@@ -7,7 +7,15 @@
 
 import type { Delivery, Subscription } from '../../../contracts/broker/contract.ts'
 import { DEAD_LETTER, type Finished } from '../fallback/disposition.ts'
-import type { Outlet } from './dispatcher.ts'
+
+/** Takes the finished deliveries. */
+export interface Outlet {
+  decided(delivery: Delivery, disposition: Finished): void
+  /** Follows `decided`, with the deliveries that were not lost meanwhile. */
+  acknowledge(deliveries: readonly Delivery[]): void
+  /** No work is running, so no further acknowledgement is about to follow. */
+  flush(): void
+}
 
 /** Acknowledgements are collected for this long, or until they make up this share of the prefetch. */
 const ACK_DELAY_MS = 5

@@ -14,12 +14,13 @@ import { Attempts } from '../apply/attempt.ts'
 import { Replies } from '../apply/replies.ts'
 import { OTHER_TYPES, Works } from '../apply/work.ts'
 import type { ConsumerReport } from '../events.ts'
-import { APPLIED, type Disposition, type Finished } from '../fallback/disposition.ts'
+import { APPLIED, type Disposition } from '../fallback/disposition.ts'
 import { Fallback, type NotApplied } from '../fallback/fallback.ts'
 import { MessageEvents } from '../fallback/message-events.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
+import type { Outlet } from './acks.ts'
 import { runBatch } from './batch.ts'
 import { Holder } from './holder.ts'
 import { LocalQueue } from './local-queue.ts'
@@ -28,15 +29,6 @@ import type { PollerHost } from './poller.ts'
 import { Refusals } from './refusals.ts'
 import { Suspects } from './suspects.ts'
 import { Timers } from './timers.ts'
-
-/** Takes the finished deliveries. */
-export interface Outlet {
-  decided(delivery: Delivery, disposition: Finished): void
-  /** Follows `decided`, with the deliveries that were not lost meanwhile. */
-  acknowledge(deliveries: readonly Delivery[]): void
-  /** No work is running, so no further acknowledgement is about to follow. */
-  flush(): void
-}
 
 export interface DispatcherHost {
   readonly outlet: Outlet

@@ -6,7 +6,7 @@
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import type { Outlet } from '../dispatch/dispatcher.ts'
+import type { Outlet } from '../dispatch/acks.ts'
 import type { Finished } from '../fallback/disposition.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { FailedReceipt, Receipt } from './options.ts'
