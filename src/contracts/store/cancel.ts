@@ -25,9 +25,9 @@ export interface Cancel {
 }
 
 /**
- * - `cancelled`: it is rejected with `{ code: 'CANCELLED' }`, by this call or an earlier one.
- * - `cancelling`: it takes no new step. A worker compensates, and then stores that rejection. An operation that was
- *   compensating already keeps its own.
+ * - `cancelled`: it is rejected with `{ code: 'CANCELLED' }`, by this call or an earlier one. An operation that was
+ *   compensating already keeps its own rejection.
+ * - `cancelling`: it takes no new step. A worker compensates, and then stores the rejection.
  * - `needsRetry`: the same, but it has no worker. The next retry of its caller compensates, or the job of `once.admin.finish`.
  * - `decided`: too late, it has another outcome.
  * - `notFound`: there is no such operation. A later start with its key runs.

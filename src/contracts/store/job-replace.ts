@@ -20,7 +20,8 @@ export type ReplaceAnswer = 'replaced' | 'started' | 'missing' | 'busy'
 
 /**
  * - `ended`: it has this outcome now, and its owner, if it had one, is fenced.
- * - `kept`: one of its effects may have happened, or it is parked or cancelled: it goes on, or waits for a person (I11).
+ * - `kept`: one of its effects may have happened, or it is parked, cancelled or compensating (`REJECTION_STEP`): it goes on,
+ *   or waits for a person (I11).
  * - `decided`: it had its outcome already.
  * - `missing`: there is no such operation.
  */

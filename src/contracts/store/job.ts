@@ -311,6 +311,9 @@ export const FAILURE_VERSION = 2_001
 /** `resultVersion` of the memo that holds the rejection of a compensating operation. It exceeds ENCRYPTED for the same reason. */
 export const REJECTION_VERSION = 2_002
 
+/** The name of that memo. Handlers cannot use it. */
+export const REJECTION_STEP = '#rejected'
+
 export function isEncryptedResult(resultVersion: number): boolean {
   return resultVersion >= ENCRYPTED && resultVersion !== FAILURE_VERSION && resultVersion !== REJECTION_VERSION
 }
@@ -456,7 +459,7 @@ export interface JobStore<Tx>
   resolveCall(call: EffectCall, result: Pick<StepRecord, 'result' | 'resultVersion'>, act: Act): Promise<ResolveAnswer>
   /**
    * Attaches an outcome to an unfinished operation without an owner. `record.token` is new. Audited. `busy` while an
-   * owner works.
+   * owner works. A store with `cancel` answers `decided` to a success if the operation is cancelled or has a `REJECTION_STEP`.
    */
   resolveOperation(record: NewRecord, act: Act): Promise<ResolveAnswer>
   /** Makes an unfinished operation without an owner due now, with a fresh budget of claims and failures (SC54). Audited. */

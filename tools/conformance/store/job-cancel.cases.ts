@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Cancel, CancelAnswer } from '../../../src/contracts/store/cancel.ts'
+import { REJECTION_STEP, REJECTION_VERSION } from '../../../src/contracts/store/job.ts'
 import { isFinished } from '../../../src/contracts/store/operation.ts'
 import {
   ACT,
@@ -107,6 +108,30 @@ export const jobCancelCases: readonly StoreCase[] = [
     assert.equal(await jobs.complete(next.lease, rejected), 'stored')
     assert.equal(await cancel(job.id), 'cancelled')
   }),
+  cancelCase(
+    'I12: an operation that is cancelled or compensates is not replaced, and cannot succeed',
+    async (bench) => {
+      const { jobs, opened } = bench
+      const { repairs } = opened.store
+      for (const name of ['seen', REJECTION_STEP]) {
+        const job = jobOf()
+        const lease = await bench.claim(job)
+        await jobs.writeStep(lease, stepOf(name, { type: 'memo', resultVersion: REJECTION_VERSION }))
+        if (name === REJECTION_STEP) await jobs.release(lease, releaseOf())
+        else await bench.cancel(job.id)
+        const success = recordOf(job, randomUUID())
+        const rejection = { ...success, state: 'rejected' } as const
+        assert.equal(await opened.transaction((tx) => jobs.endIn(tx, rejection, 'newer')), 'kept')
+        assert.equal(await jobs.resolveOperation(success, ACT), 'decided')
+        if (repairs !== undefined) {
+          assert.equal(await repairs.resolveOperation(success, { ...ACT, despiteCalls: true, final: false }), 'decided')
+          assert.equal(await repairs.undo('operation.resolve', job.id), 'notFound')
+        }
+        assert.equal((await bench.find(job.id)).state, 'processing')
+        assert.equal(await jobs.resolveOperation({ ...rejection, notApplied: true }, ACT), 'resolved')
+      }
+    },
+  ),
   cancelCase('a cancel gives a parked operation a fresh budget, and makes only a job due', async (bench) => {
     for (const kind of [KIND.kind, null]) {
       const lease = await bench.claimWithEffect({}, jobOf({ kind }))

@@ -5,6 +5,7 @@
  */
 
 import type { Act } from '../../../src/contracts/store/act.ts'
+import { isCancelled } from '../../../src/contracts/store/cancel.ts'
 import {
   type EffectFacts,
   isCallOf,
@@ -25,6 +26,7 @@ import {
   keyInPayload,
   LOOKS_PROVEN,
   NO_RESULT,
+  REJECTION_STEP,
   type ResolveAnswer,
   type StepRecord,
 } from '../../../src/contracts/store/job.ts'
@@ -147,6 +149,7 @@ export class MemoryJobOperator implements Unaccounted {
     const job = this.#table.records.unfinished(record.id)
     if (job === undefined) return 'notFound'
     if (this.#table.isHeld(job)) return 'busy'
+    if (isTooLate(job, record)) return 'decided'
     this.#table.put(job, 'resolved', record.notApplied === true ? 'notApplied' : record.state)
     this.#table.records.keep(record)
     this.#audit('operation.resolve', job.id, act)
@@ -239,6 +242,11 @@ export class MemoryJobOperator implements Unaccounted {
   #due(job: JobRow): JobRow {
     return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs: this.#table.now }
   }
+}
+
+/** An operation that is to be compensated cannot succeed. */
+export function isTooLate(job: JobRow, { state }: NewRecord): boolean {
+  return state === 'succeeded' && (isCancelled(job) || job.steps.has(REJECTION_STEP))
 }
 
 /** Distinguishes an operation from a later one that reuses its expired key. */

@@ -6,7 +6,7 @@
 
 import { isCancelled } from '../../../src/contracts/store/cancel.ts'
 import { isInDoubt } from '../../../src/contracts/store/effect-resolution.ts'
-import type { NewJob } from '../../../src/contracts/store/job.ts'
+import { type NewJob, REJECTION_STEP } from '../../../src/contracts/store/job.ts'
 import {
   type EndAnswer,
   type JobReplacing,
@@ -119,7 +119,7 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     const job = records.unfinished(id)
     if (job === undefined) return 'missing'
     const inDoubt = [...job.steps.values()].some(({ state, effect }) => isInDoubt(state, effect?.looks))
-    return job.state === 'parked' || isCancelled(job) || inDoubt ? 'kept' : job
+    return job.state === 'parked' || isCancelled(job) || job.steps.has(REJECTION_STEP) || inDoubt ? 'kept' : job
   }
 
   #end(job: JobRow, record: NewRecord, by: string): void {

@@ -7,7 +7,7 @@
 import { type Futility, futileRedrive, isOpenCall, type RepairStore } from '../../../src/contracts/store/repair.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import type { MemoryInbox } from './inbox.ts'
-import type { MemoryJobOperator } from './job-operator.ts'
+import { isTooLate, type MemoryJobOperator } from './job-operator.ts'
 import type { MemoryOutbox } from './outbox.ts'
 import { recordOf } from './records.ts'
 import type { Audit } from './unaccounted.ts'
@@ -35,6 +35,7 @@ export function memoryRepairs(
       const job = table.records.unfinished(record.id)
       const isFree = job !== undefined && !table.isHeld(job)
       if (isFree && !options.despiteCalls && [...job.steps.values()].some(isOpenCall)) return 'openCall'
+      if (isFree && isTooLate(job, record)) return 'decided'
       const answer = jobs.resolveOperation(record, options)
       if (isFree && !options.final) {
         table.records.provisional.add(job.id)

@@ -66,13 +66,14 @@ export async function resolve<Tx>(
     return await resolveEffect(engine, effectOf('once.admin.resolve', reference), effectProof(proof, value), act)
   }
   const id = idOf(reference)
-  if (proof.kind === 'found' && (await isBeingCompensated(engine, id))) {
-    await explain(engine, act, { answer: 'decided' }, async () => [cannotSucceed(id)])
-    return 'decided'
-  }
+  // A store of a user may lack this check.
+  const isTooLate = async () => proof.kind === 'found' && (await isBeingCompensated(engine, id))
   const { actor, reason } = act
-  const answer = await resolveOperation(engine, id, effectProof(proof, value), { actor, reason, despiteCalls, final })
+  const answer = (await isTooLate())
+    ? 'decided'
+    : await resolveOperation(engine, id, effectProof(proof, value), { actor, reason, despiteCalls, final })
   await explain(engine, act, { answer }, async () => {
+    if (answer === 'decided' && (await isTooLate())) return [cannotSucceed(id)]
     if (answer === 'openCall') return [openCalls(id, await openCallsOf(engine, id))]
     if (answer !== 'resolved') return [REFUSED[answer]]
     return [operationEnded(proof.kind === 'found'), await undoLine(engine, 'operation.resolve', id)]

@@ -7,14 +7,12 @@
  * @module
  */
 
-import { type NewStep, REJECTION_VERSION, type StepRecord } from '../../../contracts/store/job.ts'
+import { type NewStep, REJECTION_STEP, REJECTION_VERSION, type StepRecord } from '../../../contracts/store/job.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { Ending, type KeptResponse } from '../../operation/ending.ts'
 import type { DoneOutcome, EncodedOutcome } from '../../operation/outcome.ts'
 
-/** Handlers cannot use this name. */
-const ROW_NAME = '#rejected'
 /** No step of a handler has this position, or a later one (STEPS_MAX). */
 export const REJECTION_POSITION = 1_000
 
@@ -44,12 +42,12 @@ export function rejectionRow({ done, works, response }: Rejection): NewStep {
   const kept = response && { ...response, bytes: Buffer.from(response.bytes).toString('base64') }
   const result = JSON.stringify({ ...done.stored, works, response: kept } satisfies Content)
   const row = { type: 'memo', state: 'done', result, resultVersion: REJECTION_VERSION } as const
-  return { name: ROW_NAME, position: REJECTION_POSITION, ...row }
+  return { name: REJECTION_STEP, position: REJECTION_POSITION, ...row }
 }
 
 /** @throws {OnceError} RESULT_UNAVAILABLE. */
 export function storedRejection(rows: readonly StepRecord[]): Rejection | undefined {
-  const row = rows.find(({ name }) => name === ROW_NAME)
+  const row = rows.find(({ name }) => name === REJECTION_STEP)
   if (row === undefined) return undefined
   try {
     const { outcome, outcomeVersion, works, response } = JSON.parse(row.result ?? '') as Content
@@ -63,7 +61,7 @@ export function storedRejection(rows: readonly StepRecord[]): Rejection | undefi
 
 /** Needs no key: names are never encrypted. */
 export function isCompensating(rows: readonly StepRecord[]): boolean {
-  return rows.some(({ name }) => name === ROW_NAME)
+  return rows.some(({ name }) => name === REJECTION_STEP)
 }
 
 export function compensatingReason(reason: string | null): string {

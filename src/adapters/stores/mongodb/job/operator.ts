@@ -5,6 +5,7 @@
  */
 
 import type { Act } from '../../../../contracts/store/act.ts'
+import { isCancelled } from '../../../../contracts/store/cancel.ts'
 import { isInDoubt } from '../../../../contracts/store/effect-resolution.ts'
 import type { HandOver } from '../../../../contracts/store/hand-over.ts'
 import {
@@ -12,6 +13,7 @@ import {
   type JobStore,
   type JobSummary,
   keyInPayload,
+  REJECTION_STEP,
   type ResolveAnswer,
 } from '../../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
@@ -32,7 +34,7 @@ import { STEPS } from './documents.ts'
 import { dueNow, finishedWith, happened, JOB_BYTES_MAX, jobFields } from './fields.ts'
 import { remember } from './former.ts'
 import type { JobRecords } from './records.ts'
-import { holdsKey, isHeld, isUnfinished, jobRecordOf, type ReadJob, stepRowOf } from './rows.ts'
+import { holdsKey, isHeld, isUnfinished, jobRecordOf, type ReadJob, stepKey, stepRowOf } from './rows.ts'
 import { inAct } from './transactions.ts'
 
 type ListFilter = Parameters<JobStore<unknown>['list']>[0]
@@ -65,6 +67,7 @@ export class MongoJobOperator {
       if (!isUnfinished(found)) return holdsKey(found) ? 'decided' : 'notFound'
       if (isHeld(found) || (await this.#records.isCommitting(found))) return 'busy'
       if (!options.despiteCalls && (await this.#stepsOf([found], session)).some(isOpenCall)) return 'openCall'
+      if (record.state === 'succeeded' && (await this.#isRejected(found, session))) return 'decided'
       const state = record.notApplied === true ? 'notApplied' : record.state
       const fields = {
         ...finishedWith(record),
@@ -138,6 +141,12 @@ export class MongoJobOperator {
     return (found?.job?.events ?? []).map(({ at, fence, event, detail }) => {
       return { atMs: at.getTime(), fence: BigInt(fence), event, detail }
     })
+  }
+
+  async #isRejected({ _id, job }: ReadJob, session: MongoSession): Promise<boolean> {
+    const steps = this.#database.collection(STEPS)
+    const options = { session, projection: { _id: 1 } }
+    return isCancelled(job) || (await steps.findOne(stepKey(_id, REJECTION_STEP), options)) !== null
   }
 
   /** Without memos, requests and results. */

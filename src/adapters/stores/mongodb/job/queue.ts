@@ -8,7 +8,7 @@
 
 import { isCancelled } from '../../../../contracts/store/cancel.ts'
 import type { NewJob } from '../../../../contracts/store/job.ts'
-import { LOOKS_PROVEN } from '../../../../contracts/store/job.ts'
+import { LOOKS_PROVEN, REJECTION_STEP } from '../../../../contracts/store/job.ts'
 import {
   type EndAnswer,
   type LatestAnswer,
@@ -32,8 +32,10 @@ import { holdsKey, isUnfinished, type ReadJob, type ReadOperation } from './rows
 const COMMIT_LOOKS_MAX = 20
 const COMMIT_LOOK = { minMs: 10, maxMs: 250 }
 
-/** `isInDoubt`, as a filter. */
-const IN_DOUBT = { $or: [{ state: 'unknown' }, { state: 'intended', 'effect.looks': { $lt: LOOKS_PROVEN } }] }
+/** A filter for the steps that keep an operation: its rejection, and those that `isInDoubt`. */
+const KEEPING = {
+  $or: [{ name: REJECTION_STEP }, { state: 'unknown' }, { state: 'intended', 'effect.looks': { $lt: LOOKS_PROVEN } }],
+}
 
 /** Each method throws the driver's errors. */
 export class MongoQueue {
@@ -87,7 +89,7 @@ export class MongoQueue {
     if (!isUnfinished(found)) return holdsKey(found) ? 'decided' : 'missing'
     if (found.state === 'parked' || isCancelled(found.job)) return 'kept'
     const steps = records.database.collection(STEPS)
-    const open = await steps.findOne({ operation: record.id, ...IN_DOUBT }, { session, projection: { _id: 1 } })
+    const open = await steps.findOne({ operation: record.id, ...KEEPING }, { session, projection: { _id: 1 } })
     if (open !== null) return 'kept'
     for (let looks = 1; await records.isCommitting(found); looks += 1) {
       if (looks === COMMIT_LOOKS_MAX) return 'kept'
