@@ -2,6 +2,7 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const TEST = 'test/domain/job/step/compensation.test.ts'
+const CANCEL = 'test/domain/job/cancel/cancel.test.ts'
 
 export const compensationMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/owner/reject.ts', {
@@ -19,5 +20,14 @@ export const compensationMutants: readonly Mutant[] = [
       TEST,
       'a parallel charge that ends after the refusal is refunded',
     ],
+    'changed-step-not-refunded': [
+      'run.history.end(true)',
+      'run.history.end()',
+      CANCEL,
+      'a stored step as another type',
+    ],
+  }),
+  ...inFile('src/domain/job/outdated.ts', {
+    'replaced-job-not-refunded': ["whenReplaced === 'cancel'", 'false', CANCEL, 'with whenReplaced cancel'],
   }),
 ]

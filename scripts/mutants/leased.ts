@@ -343,7 +343,7 @@ export const leasedMutants: readonly Mutant[] = [
       'another name in its place is STEP_CHANGED',
     ],
     'step-left-out-unnoticed': [
-      'if (!this.#started.has(name)) throw',
+      'if (isLeftOut) throw',
       'if (false) throw',
       'test/domain/job/history.test.ts',
       'ending without a stored step is STEP_CHANGED',

@@ -11,7 +11,7 @@ import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { FirstUse } from '../../shared/first-use.ts'
-import { AS_GIVEN, backoff, integer, OptionTable } from '../../shared/option-table.ts'
+import { AS_GIVEN, backoff, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
@@ -78,6 +78,11 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly ignoreMembers?: readonly string[] | undefined
   /** Jobs of this kind that run at the same time in one worker. Default: as many as the worker allows; 1 to 1_000. */
   readonly concurrency?: number | undefined
+  /**
+   * If `latest` or a schedule replaces a job that has begun: `end` rejects it at once with `REPLACED`, and `cancel` cancels it, so
+   * that its work of `op.onRejected` runs. Default: `end`, until a job of this kind calls `op.onRejected` in this process.
+   */
+  readonly whenReplaced?: 'end' | 'cancel' | undefined
 }
 
 /** `KindOptions` whose handlers may use every member of `op`. */
@@ -92,7 +97,7 @@ const BACKOFF_MS_MAX = 2_592_000_000
 
 export const KIND_OPTIONS: OptionTable<
   KindOptions<unknown, unknown, unknown>,
-  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers'
+  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers' | 'whenReplaced'
 > = /* @__PURE__ */ new OptionTable(() => ({
   handler: AS_GIVEN,
   earlier: AS_GIVEN,
@@ -100,6 +105,7 @@ export const KIND_OPTIONS: OptionTable<
   encryption: AS_GIVEN,
   ignoreMembers: IGNORE_MEMBERS,
   concurrency: integer(1, 1_000, undefined),
+  whenReplaced: choice(['end', 'cancel'], undefined),
   ...LEASE_OPTIONS.rows(),
 }))
 
@@ -194,7 +200,8 @@ const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
 const manyStarts = /* @__PURE__ */ new FirstUse(() => import('./start-many.ts'))
 const isChange = (started: Started): boolean => started !== 'exists'
 
-const kinds = /* @__PURE__ */ processWide('kinds', () => new WeakMap<object, DefinedKind<unknown>>())
+/** By the results of `once.define`. */
+export const kinds: WeakMap<object, DefinedKind<unknown>> = /* @__PURE__ */ processWide('kinds', () => new WeakMap())
 
 /** The kind inside a result of `once.define`. @throws {TypeError} for anything else. */
 export function definedKind<Tx>(given: object, takes = 'once.worker takes kinds'): DefinedKind<Tx> {
@@ -217,7 +224,7 @@ export function defineKind<Tx, Payload, Result>(
   const ring = ringWithin(engine.ring, options.encryption)
   if (ring !== undefined) rememberRing(engine, ring)
   const encryption = ring && { ring, outcome: true }
-  const settings: LeaseSettings = { ...checked, encryption }
+  const settings: LeaseSettings = { ...checked, encryption, noticed: { compensates: false } }
   const handlers = handlersOf(options, settings.version)
   const isOurKey = OUR_KEYS in options
   engine.horizons.state(`Job "${name}"`, settings, ALL_SENDERS)

@@ -86,8 +86,11 @@ export interface LeaseSettings extends Settings<LeaseOptions, 'horizonMs'> {
   readonly saveLater?: boolean
   /** The handler is a job that finishes the operation of another handler. */
   readonly finishes?: boolean
-  /** Only kinds have the option. */
+  /** Only kinds have these options. */
   readonly backoff?: Backoff
+  readonly whenReplaced?: 'end' | 'cancel' | undefined
+  /** Shared by the attempts of a kind in this process: whether one has called `op.onRejected`. */
+  readonly noticed?: { compensates: boolean }
   /** If undefined, stored data is not encrypted. */
   readonly encryption?: Encryption | undefined
 }

@@ -118,3 +118,8 @@ export function reportOutcomeLost(reporter: Reporter, id: string): void {
   const cause = `The caller of operation ${id} got its response, but the database did not store it`
   reporter.trouble('outcome-not-stored', `${cause}. A retry continues after the last stored step; ${LIST} shows it`)
 }
+
+export function reportCancelledInstead(reporter: Reporter, kind: string | null): void {
+  const cause = `Job "${kind}" uses op.onRejected, and newer jobs replace it. After a restart its compensation may be skipped`
+  reporter.report('replaced-compensation', `${cause}. Set whenReplaced: 'cancel' in once.define`)
+}

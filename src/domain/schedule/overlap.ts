@@ -2,13 +2,15 @@
  * Overlap: the policy for a tick's job that is unfinished when the next tick is due. (SC52)
  *
  * A job that is parked, compensates or has an effect in doubt is never ended. It continues alongside its successor (I11).
+ * With `whenReplaced: 'cancel'` an effect in doubt is settled and compensated instead.
  *
  * @module
  */
 
 import type { JobRecord } from '../../contracts/store/job.ts'
 import type { EndAnswer } from '../../contracts/store/job-replace.ts'
-import { replacedRecord } from '../job/outdated.ts'
+import { kinds } from '../job/kind.ts'
+import { cancelOutdated, cancelsOutdated, replacedRecord } from '../job/outdated.ts'
 import { COMPENSATING, isCompensating } from '../job/step/rejection-row.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
@@ -39,7 +41,15 @@ export function waitsForPerson({ state, dueInMs }: Pick<JobRecord, 'state' | 'du
 }
 
 /** Ends it in the transaction that starts its successor. */
-export async function endEarlier<Tx>(engine: Engine<Tx>, tx: Tx, job: JobRecord, by: string): Promise<EndAnswer> {
+export async function endEarlier<Tx>(
+  engine: Engine<Tx>,
+  tx: Tx,
+  kind: object,
+  job: JobRecord,
+  by: string,
+): Promise<EndAnswer> {
   if (job.reason === COMPENSATING) return 'kept'
+  const settings = kinds.get(kind)?.settings
+  if (settings !== undefined && cancelsOutdated(settings)) return await cancelOutdated(engine, settings, job, tx)
   return await engine.store.jobs.endIn(tx, replacedRecord(job, by), by)
 }

@@ -256,7 +256,13 @@ export class TickLoop<Tx, Payload> implements Scheduler {
         if (answer === 'started' || (answer === 'exists' && earlier === undefined)) started = tick.at.toISOString()
       }
       if (earlier !== undefined && started !== before) {
-        const answer = await endEarlier(this.#engine, tx, earlier, this.#keyOf(latest.at.toISOString()))
+        const answer = await endEarlier(
+          this.#engine,
+          tx,
+          this.#options.kind,
+          earlier,
+          this.#keyOf(latest.at.toISOString()),
+        )
         if (answer === 'ended' || answer === 'kept') {
           events.push({ event: 'replaced', name: this.name, tick: latest, earlier: answer })
         }

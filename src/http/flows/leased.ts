@@ -206,7 +206,9 @@ function leasedContext<Tx, Req>(
     op,
     key,
     operationRef,
-    signal: op.signal,
+    get signal() {
+      return op.signal
+    },
     downstreamKey: (name) => op.downstreamKey(name),
     resource: (name) => op.resource(name),
     async accept(kind, payload) {

@@ -207,8 +207,7 @@ function perform<Tx, Job>(
   // The horizon was checked when the handler was made.
   const limited = { timeoutMs, horizonMs: 0, ...wait }
   if (guarded.mode === 'run') {
-    const work = (op: Op<Tx>) =>
-      stop.race(() => handler({ ...op, signal: AbortSignal.any([op.signal, stop.signal]) } as AnyContext<Tx>, job))
+    const work = (op: Op<Tx>) => stop.race(() => handler(stoppable(op, stop.signal) as AnyContext<Tx>, job))
     return once.run(operation, work, { ...guarded.leased, leaseMs, ...limited })
   }
   const work = (context: Required<WorkContext<Tx>>) => {
@@ -221,6 +220,20 @@ function perform<Tx, Job>(
 }
 
 type AnyContext<Tx> = Required<WorkContext<Tx>> & Required<Op<Tx>>
+
+/** `op.signal` is read at each use: the compensation of a cancelled operation has another one than its handler. */
+function stoppable<Tx>(op: Op<Tx>, stop: AbortSignal): Op<Tx> {
+  const joined = new Map<AbortSignal, AbortSignal>()
+  return {
+    ...op,
+    get signal() {
+      const own = op.signal
+      const signal = joined.get(own) ?? AbortSignal.any([own, stop])
+      joined.set(own, signal)
+      return signal
+    },
+  }
+}
 
 function operationOf<Job>(guarded: Guarded<Job>, job: Job): Operation {
   const key = guarded.key(job)

@@ -101,9 +101,11 @@ function stillOpen(id: string, [call]: readonly string[]): string {
   return `\nThe call ${name} has no known result. Unless a repeat or \`reconcile\` settles it, the operation stops there until ${command(`resolve ${id} --effect ${name} --found JSON`)}.`
 }
 
+const NOT_COMPENSATED = ' Its work of op.onRejected does not run either; only `cancel` runs that.'
+
 export function operationEnded(isFound: boolean): string {
   const answer = isFound ? 'this result (a route answers 409, as it has no stored response)' : 'NOT_APPLIED'
-  return `Next: the operation has ended, and its remaining steps never run. Every retry gets ${answer}.`
+  return `Next: the operation has ended, and its remaining steps never run. Every retry gets ${answer}.${isFound ? '' : NOT_COMPENSATED}`
 }
 
 const NO_NEW_STEP = 'It takes no new step, and is rejected with CANCELLED after its work of op.onRejected has run.'

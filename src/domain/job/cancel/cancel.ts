@@ -21,7 +21,7 @@ export interface JobName {
   readonly key: string
 }
 
-function isAccepted(answer: CancelAnswer): boolean {
+export function isAccepted(answer: CancelAnswer): boolean {
   return answer === 'cancelled' || answer === 'cancelling' || answer === 'needsRetry'
 }
 

@@ -177,7 +177,7 @@ class JobAttempt<Tx> {
 
   #open(history: StepHistory): OpRun<Tx> {
     const { attempt, job, lease, key } = this.#claimed
-    const { version, warnAfterMs, retentionMs } = this.#settings
+    const { version, warnAfterMs, retentionMs, noticed } = this.#settings
     const watch = new Watch(warnAfterMs, () => {
       // An effect reports its own provider, and a route its own requests.
       const isReported = run.isInEffect || this.#settings.saveLater === true
@@ -189,6 +189,7 @@ class JobAttempt<Tx> {
       key,
       version: Math.abs(job?.version ?? version),
       retentionMs,
+      noticed,
     })
     return run
   }

@@ -11,8 +11,11 @@ import type { OpRun } from '../step/op-run.ts'
 import { Rejection } from '../step/rejection-row.ts'
 import { type Rejecting, replayAndReject } from './reject.ts'
 
-/** The signal aborts after one to two of these times, which the handler has for calling `op.onRejected`. Milliseconds. */
+/** How often the replay is looked at, milliseconds. */
 const LOOK_MS = 1_000
+/** Looks after the last stored step until the signal aborts, and until the compensation starts without the handler's end. */
+const ABORT_LOOKS = 2
+const LEAVE_LOOKS = 10
 
 /** @param finishes - The handler is that of a job, which must not get a request that its own handler may not have checked. */
 export async function replayCancelled<Tx>(
@@ -29,19 +32,25 @@ export async function replayCancelled<Tx>(
   return ending
 }
 
-/** Runs `handle`, and aborts `op.signal` if it neither ends nor starts a new step soon after its last stored one. */
+/**
+ * Runs `handle`, and aborts `op.signal` if it neither ends nor starts a new step soon after its last stored one. A handler that
+ * ignores the signal is then left behind: it may hang, which is a usual reason to cancel.
+ */
 async function cutShort<Tx>(run: OpRun<Tx>, handle: () => unknown): Promise<unknown> {
+  const ofLease = run.op.signal
   const passed = new AbortController()
-  const signal = AbortSignal.any([run.op.signal, passed.signal])
-  run.ownSignal = signal
-  let hadPassed = false
-  const timer = setInterval(() => {
-    if (hadPassed) passed.abort(new DOMException('the operation is cancelled', 'AbortError'))
-    if (signal.aborted) clearInterval(timer)
-    hadPassed = run.isIdle && run.history.unreached === undefined
-  }, LOOK_MS)
+  run.ownSignal = AbortSignal.any([ofLease, passed.signal])
+  let timer: NodeJS.Timeout | undefined
+  let looks = 0
+  const leftBehind = new Promise<void>((leave) => {
+    timer = setInterval(() => {
+      looks = run.isIdle && run.history.unreached === undefined ? looks + 1 : 0
+      if (looks === ABORT_LOOKS) passed.abort(new DOMException('the operation is cancelled', 'AbortError'))
+      if (looks === LEAVE_LOOKS || ofLease.aborted) leave()
+    }, LOOK_MS)
+  })
   try {
-    return await handle()
+    return await Promise.race([handle(), leftBehind])
   } finally {
     clearInterval(timer)
   }

@@ -58,7 +58,7 @@ export async function replayAndReject<Tx>(
   await windDown(attempt)
   try {
     if (ending instanceof Rejection) refuseMissing(ending.works, run.compensation.names)
-    else run.history.end()
+    else run.history.end(true)
   } catch (error) {
     // The handler's own error is the reason why it did not get further.
     throw thrown === undefined ? error : thrown.error

@@ -141,10 +141,16 @@ export class StepHistory {
     if (skipped !== undefined) throw this.#skips(name, position, skipped)
   }
 
-  /** The handler has returned. @throws {OnceError} STEP_CHANGED when it has left out a stored step. */
-  end(): void {
-    for (const name of this.#byName.keys()) {
-      if (!this.#started.has(name)) throw changed(`step "${name}" is stored, but the code ended without it`)
+  /**
+   * The handler has returned.
+   *
+   * @param isStrict - A step whose start was refused is left out too.
+   * @throws {OnceError} STEP_CHANGED when it has left out a stored step.
+   */
+  end(isStrict = false): void {
+    for (const [name, step] of this.#byName) {
+      const isLeftOut = !this.#started.has(name) || (isStrict && this.#unreached?.has(step) === true)
+      if (isLeftOut) throw changed(`step "${name}" is stored, but the code ended without it`)
     }
   }
 

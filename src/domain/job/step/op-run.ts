@@ -21,7 +21,7 @@ import { handlerKey } from '../../transaction/downstream-key.ts'
 import { refuseNestedStep, runStep } from '../../transaction/running.ts'
 import type { Watch } from '../../transaction/watch.ts'
 import type { OwnerEngine } from '../encrypted.ts'
-import type { StepTransactionOptions } from '../settings.ts'
+import type { LeaseSettings, StepTransactionOptions } from '../settings.ts'
 import { Compensation } from './compensation.ts'
 import { isFailure } from './failure-rows.ts'
 import { StepFailures } from './failures.ts'
@@ -59,7 +59,7 @@ export class OpRun<Tx> implements AttemptState {
     held: HeldLease,
     history: StepHistory,
     watch: Watch,
-    facts: OpFacts & { readonly retentionMs: number },
+    facts: OpFacts & { readonly retentionMs: number; readonly noticed?: LeaseSettings['noticed'] },
   ) {
     this.#engine = engine
     this.#held = held
@@ -89,6 +89,7 @@ export class OpRun<Tx> implements AttemptState {
         // A stored step does not run again, so a later attempt would not register the work.
         refuseNestedStep(this)
         later.add(name, work)
+        if (facts.noticed !== undefined) facts.noticed.compensates = true
       },
       downstreamKey: (name) => handlerKey(id, name),
     })

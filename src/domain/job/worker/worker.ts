@@ -254,7 +254,7 @@ export class JobWorker<Tx> implements Worker {
     const handler = kind?.handlers.get(Math.abs(job.version))
     if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
     // Its payload is outdated: it must not be done after this one.
-    if (typeof job.behind === 'string') await endOutdated(this.#engine, job.behind, job.id)
+    if (typeof job.behind === 'string') await endOutdated(this.#engine, kind.settings, job.behind, job.id)
     const finishes = finisherOf(job.kind) !== undefined
     let work: Work<Tx>
     try {

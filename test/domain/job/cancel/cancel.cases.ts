@@ -3,11 +3,13 @@ import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
+import { identify } from '../../../../src/domain/operation/identity.ts'
 import {
   createOnce,
   type EffectOptions,
   type FullKind,
   found,
+  type KindOptions,
   notApplied,
   type Once,
   type Op,
@@ -79,7 +81,10 @@ export class Shop {
     return what
   }
 
-  define(handler: Handler, options: { failuresMax?: number; leaseMs?: number } = {}): FullKind<unknown, null, unknown> {
+  define(
+    handler: Handler,
+    options: Omit<KindOptions<unknown, null, unknown>, 'handler'> = {},
+  ): FullKind<unknown, null, unknown> {
     return this.once.define(`order-${this.name.key}`, { handler, ...options })
   }
 
@@ -196,6 +201,37 @@ export function cancelCases(open: () => Shop): void {
     await shop.work(kind)
     expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, ['call', 'unaccounted']])
   })
+
+  test('code that takes a stored step as another type does not end the operation without its refund', async () => {
+    const shop = open()
+    await shop.once.run(shop.job, shop.order(down)).catch(() => {})
+    await shop.once.admin.cancel(shop.name, ACT)
+    const changed = shop.once.run(shop.job, (op) => op.memo('charge', () => 1))
+    await expect(changed).rejects.toMatchObject({ code: 'STEP_CHANGED' })
+    expect([await shop.once.run(shop.job, shop.order()), shop.done]).toMatchObject([CANCELLED, REFUNDED])
+  })
+
+  test.each([
+    ['cancel', 'another', 'CANCELLED', REFUNDED, false],
+    [undefined, 'this', 'CANCELLED', REFUNDED, true],
+    [undefined, 'another', 'REPLACED', ['charge'], false],
+    ['end', 'this', 'REPLACED', ['charge'], false],
+  ] as const)(
+    'with whenReplaced %s, a run of `latest` that %s process has begun ends as %s',
+    async (whenReplaced, process, code, done, warns) => {
+      const shop = open()
+      const order = shop.order(down)
+      const handler: Handler = (op) => (op.id === identify(shop.name.scope, shop.name.key).id ? order(op) : null)
+      const define = () => shop.define(handler, { whenReplaced, backoff: { minMs: 86_400_000 } })
+      const kind = define()
+      await kind.start(shop.job, { whenExists: 'latest' })
+      await kind.run(shop.job).catch(() => {})
+      await kind.start(shop.job, { whenExists: 'latest' })
+      await shop.work(process === 'this' ? kind : define())
+      expect([await kind.run(shop.job), shop.done]).toMatchObject([{ rejection: { code } }, done])
+      expect(shop.warnings.some((warning) => warning.code === 'replaced-compensation')).toBe(warns)
+    },
+  )
 
   test('a cancel commits and rolls back with the guarded transaction around it', async () => {
     const shop = open()

@@ -1,11 +1,14 @@
 import { once as event } from 'node:events'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
+import { workHandler } from '../../../../src/adapters/runners/pg-boss/index.ts'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
+import type { Op, SchedulerEvent } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -29,7 +32,65 @@ afterAll(async () => {
 const onServer = () => postgres(pool) as Store<unknown>
 const idOf = ({ name }: Shop) => identify(name.scope, name.key).id
 
-describe('postgres', () => cancelCases(() => new Shop(onServer())))
+/** `open` returns a new store each time, so the two shops share only the database, as two processes do. */
+function acrossProcesses(open: () => Shop): void {
+  test("a cancel in another process aborts the signal at the owner's next renewal, and that process refunds", async () => {
+    const [shop, other] = [open(), open()]
+    const gate = new Gate()
+    let reason: unknown
+    const hang = async ({ signal }: Op<unknown>) => {
+      signal.addEventListener('abort', () => (reason = signal.reason))
+      await gate.pass()
+    }
+    const kind = shop.define(shop.order(hang), { leaseMs: 9_000 })
+    const there = other.once.define(kind.name, { handler: shop.order() })
+    const running = kind.run(shop.job).catch((error: unknown) => error)
+    await gate.reached
+    expect(await there.cancel(shop.name)).toBe('cancelling')
+    expect([await running, reason]).toMatchObject([{ code: 'LEASE_LOST' }, { code: 'LEASE_LOST' }])
+    gate.open()
+    await other.work(there)
+    expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, REFUNDED])
+  })
+
+  test("a schedule cancels the job of a kind with whenReplaced: 'cancel' that runs in another process", async () => {
+    const [shop, other] = [open(), open()]
+    const gate = new Gate()
+    const handler = shop.order(() => gate.pass())
+    const kind = shop.define(handler)
+    const there = other.once.define(kind.name, { handler, whenReplaced: 'cancel' })
+    const events: SchedulerEvent[] = []
+    const keys = () =>
+      events.flatMap((one) =>
+        one.event === 'ticked' ? one.ticks.map(({ at }) => `${kind.name}@${at.toISOString()}`) : [],
+      )
+    async function tick(): Promise<void> {
+      const options = { everyMs: 1_000, pollMs: 100, overlap: 'replace', kind: there, payload: null } as const
+      const schedule = other.once.schedule(kind.name, { ...options, onEvent: (one) => events.push(one) })
+      onTestFinished(() => schedule.stop())
+      const before = keys().length
+      await schedule.start()
+      await expect.poll(() => keys().length, POLL).toBeGreaterThan(before)
+      await schedule.stop()
+    }
+    await tick()
+    const job = { scope: 'schedule', key: String(keys().at(-1)), payload: null }
+    const running = kind.run(job).catch((error: unknown) => error)
+    await gate.reached
+    await tick()
+    gate.open()
+    expect(await running).toMatchObject({ code: 'LEASE_LOST' })
+    expect([await kind.run(job), shop.done]).toMatchObject([CANCELLED, expect.arrayContaining([...REFUNDED])])
+    expect(
+      (await shop.once.admin.show({ scope: job.scope, key: job.key }))?.steps.map(({ name }) => name),
+    ).not.toContain('ship')
+  })
+}
+
+describe('postgres', () => {
+  cancelCases(() => new Shop(onServer()))
+  acrossProcesses(() => new Shop(onServer()))
+})
 describe('a guarded pool, encrypted', () => {
   cancelCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
 })
@@ -48,6 +109,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   })
   afterAll(() => database.close())
   cancelCases(open)
+  acrossProcesses(open)
 })
 
 test('the replay of a handler that waits for its signal is aborted, and its compensation is not', async () => {
@@ -61,6 +123,43 @@ test('the replay of a handler that waits for its signal is aborted, and its comp
   await kind.cancel(shop.name)
   expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, [...REFUNDED, 'aborted: false']])
 })
+
+test.each(['once.run', 'a route', 'a runner'])(
+  'a handler of %s that ignores its signal is left behind, and its compensation gets a live signal',
+  async (door) => {
+    const shop = new Shop(memory())
+    const gate = new Gate()
+    const handler = (op: Required<Op<unknown>>, context: Pick<Op<unknown>, 'signal'> = op) => {
+      op.onRejected('look', () => shop.apply(`aborted: ${context.signal.aborted}`))
+      return shop.order(() => (op.fence === 1n ? down() : gate.pass()))(op)
+    }
+    const options = { scope: () => 'shop', mode: 'run' } as const
+    const route = idempotency(
+      shop.once,
+      { ...options, operation: 'POST /pay', onError() {} },
+      async (_request, context) => Response.json(await handler(context.op, context)),
+    )
+    const boss = { async complete() {}, async cancel() {}, getDb: () => ({ async executeSql() {} }) }
+    const runner = workHandler(shop.once, boss, { ...options, key: () => shop.name.key }, (op) => handler(op))
+    const headers = { 'idempotency-key': shop.name.key }
+    const deliver = (): Promise<unknown> => {
+      if (door === 'once.run') return shop.once.run(shop.job, handler)
+      if (door === 'a runner') return runner([{ id: 'a', name: 'a', data: null, expireInSeconds: 600 }])
+      return route(new Request('http://127.0.0.1/pay', { method: 'POST', headers }))
+    }
+    await deliver().catch(() => {})
+    const [{ id } = { id: '' }] = await shop.once.admin.unfinished({ states: ['processing'] })
+    expect(await shop.once.admin.cancel({ id }, ACT)).toBe('needsRetry')
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const replay = deliver()
+    await gate.reached
+    vi.advanceTimersByTime(10_000)
+    await replay
+    expect(shop.done).toEqual([...REFUNDED, 'aborted: false'])
+    expect((await shop.once.admin.show({ id }))?.state).toBe('rejected')
+  },
+)
 
 test.each(['read committed', 'repeatable read'] as const)(
   'a first step that commits during the cancel is compensated, at %s',
