@@ -1,12 +1,18 @@
 -- 0024_inbox_sleep.sql (postgres)
 -- why:        every claim read all rows that wait behind the first row of their key, so one failing key slowed down the others.
--- lock:       ACCESS EXCLUSIVE on inbox_waiting, catalog only; a column without a default rewrites nothing.
+--             So did rows without a handler.
+-- lock:       ACCESS EXCLUSIVE on inbox_waiting, while the build of an empty index reads it once; nothing is rewritten.
 -- compatible: yes, the previous release takes a sleeping row for a due one, and its deletes run the trigger too.
 
 -- A due row may sleep while an earlier row of its key has its id in `wakes`. Its `due_at` is then 'epoch', below the part of
 -- the index that a claim reads. One transaction writes both rows, so a delete of the earlier row either sees that the later one
 -- sleeps, or fails to serialize.
 alter table :schema.inbox_waiting add column wakes uuid;
+
+-- A row whose type has no handler sleeps with a `due_at` of 1900, until a claim lists that type. Only this index has the
+-- collation, so a statement that names it can use no other.
+create index inbox_waiting_unhandled on :schema.inbox_waiting (consumer collate pg_catalog."C", type, seq)
+  where (due_at <= '1900-01-01 00:00+00') is true;
 
 -- These functions fix their plans, because the table is often empty when it is analysed, and full a moment later. `is true`
 -- hides a condition from the indexes, which leaves the planner one index for each table that it reads.
@@ -20,6 +26,30 @@ begin
   return found;
 end
 $wake$;
+
+-- Wakes up to 1,000 rows that now have a handler. Null stands for all types. The claims that call it fix its plans.
+create function :schema.inbox_wake_handled(p_consumer text, p_types text[]) returns void language plpgsql volatile as $handled$
+declare
+  v_ids uuid[];
+begin
+  if p_types is null then
+    v_ids := array(
+      select id from :schema.inbox_waiting
+      where consumer collate pg_catalog."C" = p_consumer and (due_at <= '1900-01-01 00:00+00') is true
+      limit 1000 for update skip locked
+    );
+  else
+    v_ids := array(
+      select id from :schema.inbox_waiting
+      where consumer collate pg_catalog."C" = p_consumer and type = any(p_types) and (due_at <= '1900-01-01 00:00+00') is true
+      limit 1000 for update skip locked
+    );
+  end if;
+  if v_ids <> '{}' then
+    perform :schema.inbox_wake(v_ids);
+  end if;
+end
+$handled$;
 
 create function :schema.inbox_wake_next() returns trigger language plpgsql volatile as $next$
 begin
@@ -48,7 +78,7 @@ set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set p
 as $due$
 declare
   v_now timestamptz := pg_catalog.clock_timestamp();
-  v_after timestamptz := case when p_heads_only then timestamptz 'epoch' else '-infinity' end;
+  v_after timestamptz := case when p_heads_only then timestamptz 'epoch' else '1900-01-01 00:00+00' end;
   v_row record;
   v_places tid[] := '{}';
   v_wakers uuid[] := '{}';
@@ -80,6 +110,7 @@ declare
 begin
   r_suspects := false;
   r_more := false;
+  perform :schema.inbox_wake_handled(p_consumer, p_types);
   open v_due;
   while pg_catalog.cardinality(v_places) < p_limit and not r_more loop
     fetch v_due into v_row;

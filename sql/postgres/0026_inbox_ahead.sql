@@ -21,6 +21,7 @@ declare
   v_later tid[];
   v_bytes bigint;
 begin
+  perform :schema.inbox_wake_handled(p_consumer, p_types);
   select pg_catalog.array_agg(place) filter (where is_free and bytes - size < p_bytes_max),
     coalesce(pg_catalog.bool_or(not is_free), false), pg_catalog.max(bytes)
   into v_firsts, suspects, v_bytes

@@ -4,6 +4,7 @@
 -- fence. A due row that still has an owner is a suspect: it may have crashed that owner's process.
 --
 -- A row behind another one of its key sleeps until that one leaves (0024_inbox_sleep.sql). Its `due_at` is 'epoch' meanwhile.
+-- A row without a handler sleeps too, unless its type is too long for an index.
 --
 -- Updates name their ids in an array. If the table was empty when it was analysed, a join would walk the whole index.
 
@@ -17,7 +18,11 @@ with stored as (
     queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history, wakes
   )
   select id, consumer, source, message_id, fingerprint, member_digests, reason, attempts,
-    case when sleeps then 'epoch' else pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end,
+    case
+      when sleeps then 'epoch'
+      when reason = 'no-handler' and due_in_ms = 0 and pg_catalog.octet_length(type) <= 255 then '1900-01-01 00:00+00'
+      else pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond'
+    end,
     queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
     case when error is null then '[]'::jsonb else pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
       'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', error
@@ -123,7 +128,10 @@ returning waiting.id;
 update :schema.inbox_waiting
 set owner = null,
   reason = :reason::text,
-  due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond',
+  due_at = case
+    when :reason::text = 'no-handler' and :dueInMs::bigint = 0 and pg_catalog.octet_length(type) <= 255 then '1900-01-01 00:00+00'
+    else pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
+  end,
   attempts = case when :reason::text = 'failed' then :attempt::int else :attempt::int - 1 end,
   last_error = coalesce(:error::text, last_error),
   history = case when :error::text is null then history else :schema.inbox_history(history, pg_catalog.jsonb_build_object(

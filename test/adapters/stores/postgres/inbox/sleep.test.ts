@@ -1,5 +1,5 @@
 /** Rows sleep behind an earlier row of their key. However that row leaves, the next one can be claimed. */
-import { randomUUID } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { statements } from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
@@ -231,4 +231,21 @@ describe('a delete and a claim at the same time', () => {
     expect(await open.commit(undefined, [])).toBe('committed')
     expect(await key.drain()).toBe(`${word.slice(1)}cde`)
   })
+})
+
+test.each([
+  ['a consumer', { headsOnly: false, types: ['new'] }],
+  ['a consumer of all types', {}],
+  ['a listener', { checks: true, types: ['old', 'new'] }],
+])('messages without a handler sleep, until %s has one', async (_name, handling) => {
+  const { options, asleep } = newKey()
+  const row = (messageId: string, type: string, reason: NewWaiting['reason']) =>
+    waitingOf(markOf('a', { consumer: options.consumer, messageId }), { delivery: deliveryOf({ type }), reason })
+  const lacking = { ...options, ...handling, types: ['old'] }
+  const tooLong = randomBytes(3_000).toString('hex')
+  await inbox.wait([row('a', 'new', 'no-handler'), row('b', 'new', 'failed'), row('c', tooLong, 'no-handler')])
+  await inbox.postpone(single((await inbox.claimDue(lacking)).claimed).claim, { reason: 'no-handler', dueInMs: 0 })
+  expect([(await inbox.claimDue(lacking)).claimed, await asleep()]).toEqual([[], 'ab'])
+  const { claimed } = await inbox.claimDue({ ...options, ...handling })
+  expect(namesOf(claimed)).toEqual('types' in handling ? ['a', 'b'] : ['a', 'b', 'c'])
 })

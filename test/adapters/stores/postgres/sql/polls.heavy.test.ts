@@ -17,6 +17,7 @@ import * as lanesSql from '../../../../../src/adapters/stores/postgres/outbox/la
 import * as outboxSql from '../../../../../src/adapters/stores/postgres/outbox/operator.sql.ts'
 import * as retentionSql from '../../../../../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../../../../../src/adapters/stores/postgres/retention/batch.ts'
+import { deliveryOf, markOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 
 const SCHEMA = 'effectively_once'
@@ -92,24 +93,19 @@ const STATISTICS: Readonly<Record<string, readonly [readonly string[], readonly 
 }
 
 const claim = { consumer: 'c', owner: OWNER, limit: 10, leaseMs: 1_000, headsOnly: true, except: [] }
+const lacking = { ...claim, consumer: 'lacking', types: ['handled'] }
+const next = { among: 92, bytesMax: 1_000, perKey: 10, counted: 0, mayPass: true }
 const waiting = waitingSql.statements(SCHEMA)
 const operator = operatorSql.statements(SCHEMA)
 const aside = asideSql.statements(SCHEMA)
 const retention = retentionSql.statements(SCHEMA)
 const batch = { graceMs: 0, limit: 10, after: null }
 const POLLS: Readonly<Record<string, PgStatement>> = {
+  'inbox.claimDue of a consumer that lacks a handler': waiting.claimDue({ ...lacking, headsOnly: false, sleepMax: 10 }),
+  'inbox.claimNext of a listener that lacks a handler': nextSql.statements(SCHEMA).claimNext({ ...next, ...lacking }),
   'inbox.claimDue': waiting.claimDue({ ...claim, limit: 100, types: null, sleepMax: 10 }),
   'inbox.claimSuspect': waiting.claimSuspect({ ...claim, types: null }),
-  'inbox.claimNext': nextSql.statements(SCHEMA).claimNext({
-    ...claim,
-    types: null,
-    limit: 30,
-    among: 92,
-    bytesMax: 1_000,
-    perKey: 10,
-    counted: 0,
-    mayPass: true,
-  }),
+  'inbox.claimNext': nextSql.statements(SCHEMA).claimNext({ ...claim, ...next, types: null, limit: 30 }),
   'the gates of messages': {
     name: 'behind',
     text: `select ${SCHEMA}.inbox_behind('c', array[md5('900')::uuid, md5('2000')::uuid], array['stopped', '2000'], true)`,
@@ -164,6 +160,10 @@ test.each(Object.entries(STATISTICS))('polls read few rows of tables that %s', a
   for (const statement of first) await pool.query(statement)
   await widePolls(early)
   for (const statement of backlog) await pool.query(statement)
+  const unhandled = { reason: 'no-handler', delivery: deliveryOf({ type: 'unhandled' }) } as const
+  await postgres(pool).inbox.wait(
+    Array.from({ length: 2 * READ_MAX }, () => waitingOf(markOf('a', { consumer: lacking.consumer }), unhandled)),
+  )
   // One claim puts the stopped key to sleep, and still finds a row of another key.
   expect((await postgres(pool).inbox.claimDue({ ...claim, limit: 1, leaseMs: 3_600_000 })).claimed).toHaveLength(1)
   expect({ early: await widePolls(early), late: await widePolls(late) }).toEqual({ early: {}, late: {} })
