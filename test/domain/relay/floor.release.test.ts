@@ -1,18 +1,13 @@
 /** The floor beside the code of earlier releases, prepared transactions and a server that has lost commits. */
-import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import pg from 'pg'
-import { tsImport } from 'tsx/esm/api'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { writeSqlModules } from '../../../scripts/build/sql-modules.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { RISE_MIN } from '../../../src/domain/relay/floor.ts'
 import { createOnce, type Once } from '../../../src/index.ts'
 import { overlaid } from '../../../src/shared/overlaid.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
+import { codeOf, type Release } from '../../support/released-code.ts'
 import { floorOf } from '../../support/scenes/floor.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
 
@@ -21,27 +16,19 @@ const SEQUENCE = `${SCHEMA}.outbox_seq_seq`
 const ORDER = { topic: 'order', payload: 0 }
 const operation = () => ({ scope: 'floor', key: randomUUID(), payload: null })
 
-describe.each([
-  { commit: '5e9edd9', door: 'stores/postgres/index.ts' },
-  { commit: '45c9c98', door: 'adapters/stores/postgres/index.ts' },
-])('beside the code of $commit', ({ commit, door }) => {
-  let folder: string
+describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit) => {
+  let release: Release
   let bench: Bench
   let old: Once<pg.PoolClient>
   beforeAll(async () => {
-    mkdirSync('.tmp', { recursive: true })
-    folder = mkdtempSync(resolve('.tmp', commit))
-    const input = execFileSync('git', ['archive', commit, 'src', 'sql', 'package.json'], { maxBuffer: 2 ** 26 })
-    execFileSync('tar', ['-x', '-C', folder], { input })
-    writeSqlModules(folder)
-    const load = (file: string) => tsImport(pathToFileURL(`${folder}/src/${file}`).href, import.meta.url)
+    release = await codeOf(commit)
     bench = await openBench()
-    old = (await load('index.ts')).createOnce({ store: (await load(door)).postgres(bench.pool) })
+    old = release.createOnce({ store: release.postgres(bench.pool) })
   }, 600_000)
   afterEach(() => bench.reset())
   afterAll(async () => {
     await bench.close()
-    rmSync(folder, { recursive: true })
+    release.remove()
   })
 
   test('B37, I8: its open writer holds the floor', async () => {
