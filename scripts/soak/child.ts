@@ -1,5 +1,5 @@
 /**
- * One process of the soak: an API, a worker, a relay, a consumer or a purge.
+ * One process of the soak: an API, a worker, a relay with a listener, a consumer or a purge.
  *
  * Environment: ROLE, PORT (api), DATABASE_URL, BROKER_ADDRESS, PROVIDER (an `At` as JSON), CLOCK_AHEAD_MS (the error of its
  * clock, on which nothing may depend). Leases are one to two seconds, so that the work of a dead process is taken over
@@ -11,9 +11,10 @@ import { pause } from '../../src/shared/waiting.ts'
 import { type At, type Charge, LEASE_MS } from '../../test/support/scenes/charge.ts'
 // The bundle has the file of `--broker` in this place, so that a process loads only one vendor's client.
 import { brokerAt, sourceAt } from './brokers/rabbitmq.ts'
-import { DEADLY, PROJECTION, SCOPE, TOPIC } from './names.ts'
+import { DEADLY, FAILING, PROJECTION, SCOPE, TICKET, TOPIC } from './names.ts'
 // The same for `--store`.
 import { applicationAt } from './stores/postgres-application.ts'
+import { ticketHandler } from './tickets.ts'
 
 const env = process.env
 putClockForward(Number(env['CLOCK_AHEAD_MS'] ?? 0))
@@ -21,12 +22,16 @@ const at = JSON.parse(env['PROVIDER'] ?? '{}') as At
 const address = env['BROKER_ADDRESS'] ?? ''
 const application = applicationAt(env['DATABASE_URL'] ?? '', env['ROLE'] ?? '')
 const { once } = application
+/** Here deaths are the rule, not a sign of a message that kills. */
+const PATIENT = { leaseMs: LEASE_MS, claimsMax: 1_000, failuresMax: 1_000 }
 const charges = once.define('charge.book', {
-  leaseMs: LEASE_MS,
-  // Here deaths are the rule, not a sign of a message that kills.
-  claimsMax: 1_000,
-  failuresMax: 1_000,
+  ...PATIENT,
   handler: (op, charge: Charge) => application.chargeAndBook(op, at, charge),
+})
+const tickets = once.define(TICKET, {
+  ...PATIENT,
+  backoff: { minMs: 50, maxMs: 500 },
+  handler: ticketHandler(application, at),
 })
 const deadly = once.define(DEADLY.kind, {
   leaseMs: LEASE_MS,
@@ -42,18 +47,10 @@ switch (env['ROLE'] ?? '') {
     serve()
     break
   case 'worker':
-    await once.worker({ kinds: [charges, deadly], pollMs: 200 }).start()
+    await once.worker({ kinds: [charges, tickets, deadly], pollMs: 200 }).start()
     break
   case 'relay':
-    await once
-      .relay({
-        broker: brokerAt(address),
-        leaseMs: 1_500,
-        publishTimeoutMs: 500,
-        pollMs: 200,
-        backoff: { minMs: 50, maxMs: 500 },
-      })
-      .start()
+    await listen()
     break
   case 'consumer':
     const consumer = once.consumer({
@@ -85,6 +82,29 @@ switch (env['ROLE'] ?? '') {
 }
 process.stdout.write('ready\n')
 
+function listen(): Promise<unknown> {
+  const relay = { leaseMs: 1_500, publishTimeoutMs: 500, pollMs: 200, backoff: { minMs: 50, maxMs: 500 } }
+  return once.listen(
+    {
+      notes: {
+        topics: [TOPIC],
+        leaseMs: 1_000,
+        pollMs: 200,
+        attemptsMax: 1_000,
+        backoff: { minMs: 100, maxMs: 800 },
+        async handleBatch({ tx, messages }) {
+          for (const { body, attempt } of messages) {
+            const { key, n } = body as { key: string; n: number }
+            await application.note(tx, { key, event: { n, attempt, among: messages.length } })
+            if (FAILING.keys.test(key) && n % 10 === 1 && attempt <= FAILING.times) throw new Error('not yet')
+          }
+        },
+      },
+    },
+    { broker: brokerAt(address), brokerTopics: [TOPIC], relay },
+  )
+}
+
 /** Cleans up all the time, as if everything were past its time. */
 async function purge(): Promise<never> {
   for (;;) {
@@ -113,12 +133,7 @@ function serve(): void {
     }),
     '/charge': idempotency(
       once,
-      {
-        ...options,
-        operation: 'charge',
-        mode: 'run',
-        run: { leaseMs: LEASE_MS, claimsMax: 1_000, failuresMax: 1_000 },
-      },
+      { ...options, operation: 'charge', mode: 'run', run: PATIENT },
       async (request, response, { op, key }) => {
         const { payload } = (await bodyOf(request)) as { payload: string }
         const delivery = payload.startsWith('r') ? 'reconciled' : 'keyed'

@@ -4,9 +4,11 @@ import { PROGRESS_SCOPE } from '../../src/domain/progress/progress.ts'
 import type { FakeProvider } from '../../tools/testing/provider/index.ts'
 import type { Facts } from './check.ts'
 import type { KeptFacts } from './check-kept.ts'
+import type { TicketFacts } from './check-tickets.ts'
 import type { Entry } from './history.ts'
-import { DEADLY, SCOPE } from './names.ts'
+import { DEADLY, SCOPE, TICKET } from './names.ts'
 import type { Stored, StoreServer } from './stores/all.ts'
+import type { AskedTicket } from './tickets.ts'
 
 /** Default of every outcome, milliseconds. */
 const RETENTION_MS = 30 * 24 * 3_600_000
@@ -30,6 +32,15 @@ export async function factsOf(
   return { rows, effects, stuck: await server.left(), committed, arrivals, projected }
 }
 
+export function ticketsOf(asked: readonly AskedTicket[], stored: Stored, { effects, committed }: Facts): TicketFacts {
+  const outcomes = new Map(stored.outcomes.map((one) => [one.id, one]))
+  const tickets = asked.map((ticket) => {
+    const found = outcomes.get(identify(TICKET, ticket.key).id)
+    return { ...ticket, outcome: found?.state === 'rejected' ? String(JSON.parse(found.outcome).code) : found?.state }
+  })
+  return { tickets, effects, committed, notes: stored.notes, lostAhead: stored.lostAhead }
+}
+
 /** @param from - The database's clock before anything was stored. */
 export async function keptOf(
   server: StoreServer,
@@ -47,18 +58,22 @@ export async function keptOf(
   const charges = new Map<string, string[]>()
   for (const { id, reference = '' } of provider.effects())
     charges.set(reference, [...(charges.get(reference) ?? []), id])
+  // A cancelled ticket may have a refused charge; ./check-tickets.ts judges their calls.
+  const tickets = new Set(outcomes.filter(({ scope }) => JSON.parse(scope)[0] === TICKET).map(({ id }) => id))
   const deadly = await server.deadly()
   return {
     // A consumer of Kafka notes its takeovers as chunks, whose records have a shorter retention.
     outcomes: outcomes
       .filter(({ scope }) => JSON.parse(scope)[0] !== PROGRESS_SCOPE)
       .map(({ id, createdAt = from, expiresAt }) => ({ key: keys.get(id) ?? id, createdAt, expiresAt })),
-    effects: effects.map(({ id, state, result, settled }) => ({
-      reference: keys.get(id) ?? id,
-      state,
-      charge: result === null ? undefined : (JSON.parse(result) as { readonly id?: string }).id,
-      settled,
-    })),
+    effects: effects
+      .filter(({ id }) => !tickets.has(id))
+      .map(({ id, state, result, settled }) => ({
+        reference: keys.get(id) ?? id,
+        state,
+        charge: result === null ? undefined : (JSON.parse(result) as { readonly id?: string }).id,
+        settled,
+      })),
     charges,
     unmarked: unmarked.map((id) => `message ${id}`),
     from,

@@ -1,7 +1,7 @@
 /**
- * `npm run soak`: real processes under load (APIs, workers, relays, consumers, purges; some with a wrong clock) and
- * the database itself are killed at random or stopped beyond their leases, and one job kills its workers. Afterwards the
- * answers that callers and operators got are compared with the final state.
+ * `npm run soak`: real processes under load (APIs, workers, relays with listeners, consumers, purges; some with a wrong
+ * clock) and the database itself are killed at random or stopped beyond their leases, and some jobs kill their workers.
+ * Afterwards the answers that callers and operators got are compared with the final state.
  *
  * `--kills N` default 300 · `--seed N` default at random; the same seed draws the same operations and disturbances, their
  * moments are the machine's · `--mutant ID` breaks the processes as `npm run mutants` does: then violations are due.
@@ -25,12 +25,14 @@ import { BROKERS } from './brokers/all.ts'
 import { Callers } from './callers.ts'
 import { check } from './check.ts'
 import { checkKept } from './check-kept.ts'
-import { factsOf, keptOf } from './facts.ts'
+import { checkTickets, pathsOf } from './check-tickets.ts'
+import { factsOf, keptOf, ticketsOf } from './facts.ts'
 import { History } from './history.ts'
-import { DEADLY, SCOPE } from './names.ts'
+import { DEADLY, SCOPE, TICKET } from './names.ts'
 import { operate } from './operator.ts'
 import { Slot } from './processes.ts'
 import { STORES } from './stores/all.ts'
+import { Buyers, type Ticket } from './tickets.ts'
 
 const CALLERS = 6
 /** Mean pause between disturbances, milliseconds. */
@@ -40,6 +42,10 @@ const SETTLE_MS = 60_000
 const FOLDER = '.tmp/soak'
 /** How often the operator redrives the job that kills its process. */
 const ACTS = 3
+/** A run of so many kills must reach every path. */
+const ALL_PATHS_KILLS = 100
+/** On a slow machine the callers go on after the last kill, so that the listener gets enough events. */
+const OPERATIONS_PER_KILL_MIN = 2
 /** Clocks of the processes, in turn, milliseconds from the right one. */
 const CLOCKS_AHEAD_MS = [0, 3_600_000, -3_600_000]
 
@@ -123,10 +129,13 @@ async function soak(): Promise<readonly string[]> {
   let giveUpAt = Number.POSITIVE_INFINITY
   let stopped = false
   const callers = new Callers({ ports, history, random: seededRandom(seed), giveUpAt: () => giveUpAt })
-  const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => callers.run(`c${n}`, () => stopped)))
+  const hasEnough = () => stopped && callers.keys.length >= kills * OPERATIONS_PER_KILL_MIN
+  const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => callers.run(`c${n}`, hasEnough)))
   const operating = operate(server, history, { acts: ACTS, stopped: () => stopped })
+  const kind = server.once.define(TICKET, { handler: (_op, _ticket: Ticket) => {} })
+  const buyers = new Buyers({ kind, provider, random: seededRandom(seed + 2), giveUpAt: () => giveUpAt })
   await pause(2_000)
-  await disturb()
+  await disturb(buyers)
   stopped = true
   await operating
   giveUpAt = performance.now() + SETTLE_MS
@@ -141,6 +150,7 @@ async function soak(): Promise<readonly string[]> {
       }
     }),
   )
+  await buyers.ended()
   for (let fewest = Number.POSITIVE_INFINITY; ; ) {
     const left = await server.left()
     if (left.length < fewest) giveUpAt = performance.now() + SETTLE_MS
@@ -157,11 +167,19 @@ async function soak(): Promise<readonly string[]> {
   const kept = await keptOf(server, stored, provider, history.entries, from)
   console.log(`${arrivals.length} messages of orders reached the broker, and ${facts.projected.length} were applied`)
   const { appliesInOrder } = broker
-  return [...check(history.entries, { ...facts, appliesInOrder }), ...checkKept(history.entries, kept)]
+  const tickets = ticketsOf(buyers.asked, stored, facts)
+  const paths = Object.entries(pathsOf(tickets))
+  console.log(paths.map(([path, count]) => `${count} ${path}`).join(', '))
+  return [
+    ...check(history.entries, { ...facts, appliesInOrder }),
+    ...checkKept(history.entries, kept),
+    ...checkTickets(tickets),
+    ...paths.filter(([, count]) => count === 0 && kills >= ALL_PATHS_KILLS).map(([path]) => `not reached: ${path}`),
+  ]
 }
 
 /** Kills and stops, one after the other. */
-async function disturb(): Promise<void> {
+async function disturb(buyers: Buyers): Promise<void> {
   const random = seededRandom(seed + 1)
   const frozen: Promise<void>[] = []
   while (done < kills) {
@@ -181,6 +199,7 @@ async function disturb(): Promise<void> {
       else slot.kill()
     }
     done += 1
+    buyers.buy(done)
     history.add({ kind: 'disturbed', at: performance.now(), what })
     if (done % 25 === 0) console.log(`${done}/${kills} kills, ${Math.round(performance.now() / 1000)} s`)
   }

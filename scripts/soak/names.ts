@@ -15,3 +15,10 @@ export const BROKER_LEASE_MS = 2_000
 
 /** The job whose handler kills its process, and after how many claims it is to be set aside. */
 export const DEADLY = { kind: 'deadly', key: 'deadly', claimsMax: 3 } as const
+
+/** The kind and scope of the jobs that compensate, are cancelled, or come in bursts. */
+export const TICKET = 'ticket'
+/** The provider's reference of a ticket's refund. */
+export const refundOf = (key: string): string => `refund-${key}`
+/** The listener fails so many times at every tenth event of these ordering keys. */
+export const FAILING: { readonly keys: RegExp; readonly times: number } = { keys: /^k[0-2]$/, times: 6 }

@@ -4,6 +4,7 @@ import type { Once, Op } from '../../../src/index.ts'
 import type { At, Charge, Charged } from '../../../test/support/scenes/charge.ts'
 import type { Facts } from '../check.ts'
 import type { KeptEffect, KeptFacts } from '../check-kept.ts'
+import type { Note, TicketFacts } from '../check-tickets.ts'
 
 /** The side of the processes. */
 export interface Application<Tx = pg.PoolClient> {
@@ -15,11 +16,15 @@ export interface Application<Tx = pg.PoolClient> {
     payload: string,
   ): Promise<{ readonly id: string; readonly key: string; readonly n: number }>
   project(tx: Tx, message: { readonly key: string; readonly n: number; readonly id: string }): Promise<unknown>
+  readonly note: (tx: Tx, note: Note) => Promise<void>
   chargeAndBook(op: Op<Tx>, at: At, charge: Charge): Promise<Charged>
 }
 
 /** The final state, read without our adapters. Lists are oldest first, and instants are milliseconds. */
-export interface Stored extends Pick<Facts, 'projected'>, Pick<KeptFacts, 'audit'> {
+export interface Stored
+  extends Pick<Facts, 'projected'>,
+    Pick<KeptFacts, 'audit'>,
+    Pick<TicketFacts, 'notes' | 'lostAhead'> {
   readonly orders: readonly { readonly ref: string; readonly id: string }[]
   /** `isOfJob`: the outcome of a job names this booking. */
   readonly bookings: readonly { readonly ref: string; readonly charge: string; readonly isOfJob: boolean }[]
@@ -28,6 +33,9 @@ export interface Stored extends Pick<Facts, 'projected'>, Pick<KeptFacts, 'audit
   readonly outcomes: readonly {
     readonly id: string
     readonly scope: string
+    readonly state: string
+    /** JSON. */
+    readonly outcome: string
     readonly createdAt: number | undefined
     readonly expiresAt: number
   }[]

@@ -20,6 +20,9 @@ export function applicationAt(url: string, role: string): Application<MongoTx<Db
       return { id, key, n: counted?.['n'] }
     },
     project: (tx, message) => tx.collection('projection').insertOne({ ...message, seq: new Timestamp({ t: 0, i: 0 }) }),
+    async note(tx, note) {
+      await tx.collection('notes').insertOne({ ...note, seq: new Timestamp({ t: 0, i: 0 }) })
+    },
     async chargeAndBook(op, at, charge) {
       const { id } = await op.effect('charge', chargeEffect(at, charge))
       return await op.transaction('book', async ({ tx, outbox }) => {

@@ -33,7 +33,7 @@ export async function startServer(): Promise<StoreServer> {
     once,
     async prepare() {
       await once.migrate()
-      for (const name of ['orders', 'bookings', 'projection']) await db.createCollection(name)
+      for (const name of ['orders', 'bookings', 'projection', 'notes']) await db.createCollection(name)
       await db
         .collection('counter')
         .insertMany(Array.from({ length: KEYS_OF_ORDERS }, (_, n) => ({ key: `k${n}`, n: 0 })))
@@ -106,9 +106,13 @@ async function storedIn(db: Db): Promise<Stored> {
     })),
     counters: await all<Stored['counters'][number]>(db, 'counter', { n: { $gt: 0 } }),
     projected,
-    outcomes: finished.map(({ _id: id, scope, job, expiresAt }) => ({
+    notes: await all<Stored['notes'][number]>(db, 'notes', {}, { seq: 1 }),
+    lostAhead: undefined,
+    outcomes: finished.map(({ _id: id, scope, state, outcome, job, expiresAt }) => ({
       id,
       scope,
+      state,
+      outcome,
       createdAt: job?.createdAt.getTime(),
       expiresAt: Number(expiresAt),
     })),

@@ -24,6 +24,7 @@ export function applicationAt(url: string, role: string): Application {
       return { id: String(rows[0].id), key, n: counted[0].n }
     },
     project: (tx, { key, n, id }) => tx.query('insert into projection (key, n, id) values ($1, $2, $3)', [key, n, id]),
+    note: async (tx, note) => void (await tx.query('insert into notes (note) values ($1)', [note])),
     chargeAndBook,
   }
 }

@@ -5,7 +5,7 @@ import { createOnce } from '../../../src/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import { crashBackend, crashServer, isRunning } from '../../../test/support/services/crash.ts'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
-import { DEADLY, KEYS_OF_ORDERS, PROJECTION } from '../names.ts'
+import { DEADLY, KEYS_OF_ORDERS, PROJECTION, TICKET } from '../names.ts'
 import type { Stored, StoreServer } from './all.ts'
 
 /** On a busy machine killed backends take their time to go. */
@@ -15,6 +15,7 @@ const TABLES = `
   create table orders (id int generated always as identity, ref text not null, payload text not null);
   create table bookings (id int generated always as identity, ref text not null, charge text not null);
   create table projection (seq bigint generated always as identity, key text not null, n int not null, id text not null);
+  create table notes (seq bigint generated always as identity, note json not null);
   create table counter (key text primary key, n int not null);
   insert into counter select 'k' || g, 0 from generate_series(0, ${KEYS_OF_ORDERS - 1}) g`
 
@@ -30,6 +31,11 @@ const LEFT = `
     from effectively_once.inbox_quarantine
   union all select 'messages of ' || c.key || ' are not applied' from counter c
     where c.n <> (select count(distinct p.n) from projection p where p.key = c.key)`
+
+/** A claim that is not counted, and that no owner has given back, was made ahead. */
+const LOST_AHEAD = `
+  select count(*)::int from effectively_once.operation o where kind = '${TICKET}' and fence > 1 and claims < fence
+    and not exists (select from effectively_once.job_event e where e.operation_id = o.id and e.event <> 'takenOver')`
 
 export async function startServer(): Promise<StoreServer> {
   const server = await startPostgres()
@@ -56,8 +62,10 @@ export async function startServer(): Promise<StoreServer> {
         from bookings b order by b.id`),
       counters: await ask('select key, n from counter where n > 0'),
       projected: await ask('select key, n from projection order by seq'),
+      notes: (await ask('select note from notes order by seq')).map(({ note }) => note),
+      lostAhead: (await ask(LOST_AHEAD))[0].count,
       outcomes: await ask(`
-        select id, scope::text, (extract(epoch from created_at) * 1000)::float8 as "createdAt",
+        select id, scope::text, state, outcome, (extract(epoch from created_at) * 1000)::float8 as "createdAt",
           (extract(epoch from expires_at) * 1000)::float8 as "expiresAt"
         from effectively_once.operation where state in ('succeeded', 'rejected')`),
       effects: await ask(`

@@ -1,0 +1,97 @@
+/**
+ * Compares the outcomes of tickets with the provider's ledger and the application's notes, checks the listener's notes, and
+ * finds the paths that a run has not reached. Pure.
+ */
+import { FAILING, refundOf } from './names.ts'
+import type { AskedTicket } from './tickets.ts'
+
+/** A row that a ticket's step or the listener has written in its transaction. */
+export interface Note {
+  /** Of a ticket, or the ordering key of an event. */
+  readonly key: string
+  readonly seat?: 'taken' | 'freed'
+  /** `among`: the size of its batch. */
+  readonly event?: { readonly n: number; readonly attempt: number; readonly among: number }
+}
+
+export interface TicketFacts {
+  /** `outcome`: `succeeded`, or the code of the rejection. */
+  readonly tickets: readonly (AskedTicket & { readonly outcome: string | undefined })[]
+  /** How often the provider has applied each reference. */
+  readonly effects: ReadonlyMap<string, number>
+  /** Oldest first. */
+  readonly notes: readonly Note[]
+  /** The last number that was committed for each ordering key. */
+  readonly committed: ReadonlyMap<string, number>
+  /** Jobs whose worker was lost while they were claimed ahead; undefined if the store never claims ahead. */
+  readonly lostAhead: number | undefined
+}
+
+export function checkTickets(facts: TicketFacts): readonly string[] {
+  const seats = new Map<string, string>()
+  for (const { key, seat } of facts.notes) if (seat) seats.set(key, `${seats.get(key) ?? ''} ${seat}`.trim())
+  return [
+    ...facts.tickets.flatMap((ticket) => checkTicket(ticket, seats.get(ticket.key) ?? '', facts)),
+    ...checkEvents(facts),
+  ]
+}
+
+function checkTicket(
+  ticket: TicketFacts['tickets'][number],
+  seat: string,
+  { effects }: TicketFacts,
+): readonly string[] {
+  const { key, payload, cancel, outcome } = ticket
+  if (outcome === undefined) return [`I12: ticket ${key} has no outcome`]
+  const found: string[] = []
+  const own = payload.end === 'soldOut' ? 'SOLD_OUT' : 'succeeded'
+  // A job that compensates already keeps its own rejection.
+  const isAccepted = cancel === 'cancelled' || cancel === 'cancelling'
+  const allowed = isAccepted ? ['CANCELLED', ...(own === 'SOLD_OUT' ? [own] : [])] : [own]
+  if (cancel === 'notFound' || !allowed.includes(outcome)) {
+    found.push(`I3: ticket ${key} is ${outcome}, and the answer to its cancel was ${cancel ?? 'never asked for'}`)
+  }
+  const [charges = 0, refunds = 0] = [effects.get(key), effects.get(refundOf(key))]
+  const isSold = outcome === 'succeeded'
+  // Only a cancel may end a ticket before one of its steps.
+  const mayLack = outcome === 'CANCELLED'
+  const isCharged = charges === Number(payload.pays !== undefined) || (mayLack && charges === 0 && seat === '')
+  if (!isCharged || refunds !== (isSold ? 0 : charges)) {
+    found.push(`I10: ticket ${key} is ${outcome}, with ${charges} charges and ${refunds} refunds`)
+  }
+  const due = isSold ? 'taken' : 'taken freed'
+  if (seat !== (payload.takesSeat ? due : '') && !(mayLack && seat === '')) {
+    found.push(`I1: ticket ${key} is ${outcome}, and its seat was: ${seat || 'never taken'}`)
+  }
+  return found
+}
+
+function checkEvents({ notes, committed }: TicketFacts): readonly string[] {
+  const found: string[] = []
+  const last = new Map<string, number>()
+  for (const { key, event } of notes) {
+    if (event === undefined) continue
+    const before = last.get(key) ?? 0
+    if (event.n !== before + 1) found.push(`I9: the listener applied ${key}#${event.n} after #${before}`)
+    last.set(key, event.n)
+  }
+  for (const key of new Set([...committed.keys(), ...last.keys()])) {
+    const [applied = 0, made = 0] = [last.get(key), committed.get(key)]
+    if (applied !== made) found.push(`I9: the listener ended at ${key}#${applied}, and #${made} was committed`)
+  }
+  return found
+}
+
+/** How often the run has taken each path. */
+export function pathsOf({ tickets, effects, notes, lostAhead }: TicketFacts): Readonly<Record<string, number>> {
+  const count = (code: string, refunds: number) =>
+    tickets.filter(({ key, outcome }) => outcome === code && (effects.get(refundOf(key)) ?? 0) === refunds).length
+  return {
+    'refunds after a rejection': count('SOLD_OUT', 1),
+    'refunds after a cancel': count('CANCELLED', 1),
+    'cancels without a charge': count('CANCELLED', 0),
+    ...(lostAhead !== undefined && { 'jobs lost while claimed ahead': lostAhead }),
+    'events in batches': notes.filter(({ event }) => event && event.among > 1).length,
+    'events that failed for a while': notes.filter(({ event }) => event && event.attempt > FAILING.times).length,
+  }
+}
