@@ -3,18 +3,31 @@
  * delays, refuses or loses. The clock is simulated, so a seed always takes the same course.
  *
  * To add a feature, draw it in case.ts, use it in application.ts and state its promise in guarantees.ts. To follow a failure,
- * give the printed case to `play` and read its `trace`.
+ * give the printed case to `play` and read its `trace`. A path that few cases reach belongs in paths.ts.
  */
-import { beforeAll, describe, expect, test } from 'vitest'
-import { type Case, drawCase } from '../support/any-order/case.ts'
-import { play } from '../support/any-order/play.ts'
+import pg from 'pg'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { jobAheadCases } from '../../tools/conformance/store/job-ahead.cases.ts'
+import { claimJobsAhead } from '../support/any-order/ahead.ts'
+import { type Case, drawCase, drawRush } from '../support/any-order/case.ts'
+import { PATHS } from '../support/any-order/paths.ts'
+import { type Played, play } from '../support/any-order/play.ts'
 import { shrink } from '../support/any-order/shrink.ts'
+import { SLEEP_PATHS, SleepingRows } from '../support/any-order/sleeping.ts'
+import { migratedDatabase } from '../support/database.ts'
+import { memoryHarness } from '../support/harnesses/memory.ts'
 import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
 import { resetWatches } from '../support/watches.ts'
 
-const CASES = sized(40, 350, 3_000)
-const ROUTED_CASES = sized(10, 43, 375)
+const CASES = sized(22, 240, 3_000)
+const ROUTED_CASES = sized(5, 30, 375)
+const RUSHES = sized(0, 45, 1_500)
+/** Together these few rushes reach all paths. After a change of the product, others may have to follow them. */
+const TELLING_RUSHES = [1, 2, 4, 7, 8, 14, 18]
+const SLEEP_CASES = sized(1, 10, 300)
+/** A sample that has missed a path goes on for at most so many cases. */
+const EXTRA_CASES_MAX = 150
 /** Cases that find a fault which the sample misses. They stay the same as long as case.ts adds new draws at its end. */
 const RARE = {
   'a redelivered message stays behind a paused one of its key': 79,
@@ -22,17 +35,32 @@ const RARE = {
 }
 const TRACE_LINES_MAX = 300
 /** The cases of two seeds do not overlap. */
-const seeds = Array.from({ length: CASES }, (_, index) => (SEED - 1) * 100_000 + index + 1)
+const seedOf = (index: number) => (SEED - 1) * 100_000 + index + 1
+const seeds = Array.from({ length: CASES }, (_, index) => seedOf(index))
 
 // Watches only warn, and share one real timer with other tests.
 beforeAll(() => resetWatches({ mayStart: false }))
 
-async function keepsPromises(drawn: Case): Promise<void> {
+async function keepsPromises(drawn: Case): Promise<Played> {
   const first = await play(drawn)
-  if (first.broken === undefined) return
+  if (first.broken === undefined) return first
   const { shortest, played } = await shrink(drawn, first)
   const trace = played.trace.slice(0, TRACE_LINES_MAX)
-  expect.fail([`${played.broken} (SEED=${SEED})`, JSON.stringify(shortest), ...trace].join('\n'))
+  return expect.fail([`${played.broken} (SEED=${SEED})`, JSON.stringify(shortest), ...trace].join('\n'))
+}
+
+/** Plays the `first` seeds and at least `count` more, which together must reach all paths. */
+async function reaches(
+  paths: readonly string[],
+  first: readonly number[],
+  count: number,
+  playOne: (seed: number, reach: (path: string) => void) => Promise<void>,
+): Promise<void> {
+  const missed = new Set(paths)
+  for (let index = 0; index < first.length + count + (missed.size > 0 ? EXTRA_CASES_MAX : 0); index++) {
+    await playOne(first[index] ?? seedOf(index + Math.max(0, ...first)), (path) => missed.delete(path))
+  }
+  expect([...missed], 'paths that no case has reached').toEqual([])
 }
 
 describe(`any order of answers (SEED=${SEED})`, () => {
@@ -40,7 +68,9 @@ describe(`any order of answers (SEED=${SEED})`, () => {
     for (const seed of seeds) await keepsPromises(drawCase(seed))
   }, 3_600_000)
 
-  test.for(Object.entries(RARE))('%s', ([, seed]) => keepsPromises({ ...drawCase(seed), host: undefined }))
+  test.for(Object.entries(RARE))('%s', async ([, seed]) => {
+    await keepsPromises({ ...drawCase(seed), host: undefined })
+  })
 
   test('the same holds for a relay that routes topics to two brokers', async () => {
     for (const drawn of seeds.slice(0, ROUTED_CASES).map(drawCase)) {
@@ -48,8 +78,35 @@ describe(`any order of answers (SEED=${SEED})`, () => {
     }
   }, 3_600_000)
 
+  test('the same holds in a rush, with claims ahead, batches, startMany, cancels and compensation', async () => {
+    await reaches(PATHS, TELLING_RUSHES, RUSHES, async (seed, reach) => {
+      for (const path of (await keepsPromises(drawRush(seed))).history.reached) reach(path)
+    })
+  }, 3_600_000)
+
+  test('the same holds on PostgreSQL for rows that sleep behind a failing key', async () => {
+    const database = await migratedDatabase()
+    const pool = new pg.Pool({ connectionString: database.url })
+    onTestFinished(() => pool.end().then(() => database.drop()))
+    await reaches(SLEEP_PATHS, [], SLEEP_CASES, async (seed, reach) => {
+      const rows = new SleepingRows(pool, seed, reach)
+      await rows.play().catch((cause: unknown) => {
+        throw new Error([`${String(cause)} (seed ${seed})`, ...rows.trace].join('\n'), { cause })
+      })
+    })
+  }, 3_600_000)
+
+  test('the simulated store claims jobs ahead as the contract says', async () => {
+    const open = async () => {
+      const opened = await memoryHarness.open()
+      claimJobsAhead(opened.store)
+      return opened
+    }
+    for (const one of jobAheadCases) await one.run({ ...memoryHarness, open })
+  })
+
   test('a case takes the same course again, with its faults drawn or given', async () => {
-    for (const drawn of seeds.slice(0, 3).map(drawCase)) {
+    for (const drawn of [...seeds.slice(0, 2).map(drawCase), drawRush(8)]) {
       // The first play may have to load files.
       await play(drawn)
       const { trace, faults } = await play(drawn)

@@ -17,9 +17,10 @@ import type { MemoryBroker } from '../../../tools/memory/broker/index.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import { remoteBroker, remoteSource } from './broker.ts'
 import type { Case, Planned, Step } from './case.ts'
-import type { Body, History } from './history.ts'
+import { AUDIT, type Body, eventOf, type History } from './history.ts'
 import { HANDLER_FAILS, Host } from './host.ts'
 import type { Life } from './network.ts'
+import { RETRY_MS, Stamps } from './stamps.ts'
 import { remoteStore } from './store.ts'
 
 /** The servers and records that outlive a process. */
@@ -39,7 +40,6 @@ export interface Part {
 
 export const QUEUE = 'billing'
 const KEYS = { current: 'k', keys: { k: new Uint8Array(32).fill(7) } }
-const RETRY_MS = 100
 const HOST_PREFETCH = 20
 /** A longer call may outlast its lease. Its answer then continues a job that seemed to wait for a person. */
 const SLOW_CALL_MS = 300
@@ -52,6 +52,7 @@ export class Application {
   readonly #once: Once<MemoryTx>
   readonly #kind
   readonly #trip
+  readonly #stamps: Stamps
 
   constructor(world: World, life: Life) {
     const { lanes, encryption } = world.played
@@ -65,33 +66,39 @@ export class Application {
     })
     this.#kind = this.#defineKind()
     this.#trip = this.#defineTrip()
+    this.#stamps = new Stamps(this.#once, world.played, world.history, life, this.#behave.bind(this))
   }
 
   /** The loops of one process. */
   parts(isFirst: boolean): Part[] {
-    const { consumer, competing, listeners, jobs, relay, burstMax, routes } = this.#world.played
+    const { consumer, competing, listeners, jobs, relay, burstMax, routes, steps } = this.#world.played
     const remote = () => ({ ...remoteBroker(this.#world.broker, this.#life, this.#world.history), burstMax })
     const broker = routes ? routeByTopic({ mail: remote() }, remote()) : remote()
     const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
     if (consumer !== undefined && (isFirst || competing)) parts.push(...this.#readers(consumer))
-    if (jobs !== undefined)
-      parts.push(this.#once.worker({ kinds: [this.#kind, this.#trip], concurrency: jobs.concurrency }))
+    const hasStamps = steps.some((step) => step.act === 'send' && step.stamps !== undefined)
+    const kinds = [this.#kind, this.#trip, ...(hasStamps ? this.#stamps.kinds : [])]
+    if (jobs !== undefined) parts.push(this.#once.worker({ kinds, concurrency: jobs.concurrency }))
     return parts
   }
 
   /** A caller that repeats its request until it has an outcome. */
-  async send(key: string, { messages, job }: Extract<Step, { act: 'send' }>): Promise<void> {
+  async send(key: string, { messages, job, joins, ...step }: Extract<Step, { act: 'send' }>): Promise<void> {
     const { history, played } = this.#world
+    const stamps = played.jobs && step.stamps
     for (;;) {
       try {
         await this.#once.transaction({ scope: 'orders', key, payload: null }, async (context) => {
           history.write(context.tx, { kind: 'operation', key })
           for (const message of messages) await history.add(context, message)
+          if (stamps && joins) await this.#stamps.startJoined(key, stamps)
           if (job === undefined || played.jobs === undefined) return
           history.write(context.tx, { kind: 'started', job: key })
           await this.#kind.startIn(context.tx, { scope: 'jobs', key, payload: { id: key, topic: 'job', body: job } })
         })
         history.confirmed.push(key)
+        if (stamps && !joins) await this.#stamps.startAlone(key, stamps)
+        if (stamps) await this.#stamps.follow(key, stamps)
         const { cancelsAfterMs } = played.jobs ?? {}
         if (job !== undefined && cancelsAfterMs !== undefined) await this.#cancelTrip(key, cancelsAfterMs)
         return
@@ -117,6 +124,7 @@ export class Application {
     return this.#once.define('trip', {
       leaseMs: this.#world.played.jobs?.leaseMs,
       handler: async (op) => {
+        this.#noteJob(op)
         const effect = (name: string) =>
           op.effect(name, {
             delivery: 'keyed',
@@ -151,7 +159,7 @@ export class Application {
   #listeners(broker: ReturnType<typeof remoteBroker>): Part {
     const { listeners, relay, jobs, brokerTopics } = this.#world.played
     const { withoutBroker, batchMax, ...options } = listeners ?? {}
-    const handling = { ...this.#handling('listener:audit', batchMax), ...(batchMax && { batchMax }) }
+    const handling = { ...this.#handling(AUDIT, batchMax), ...(batchMax && { batchMax }) }
     const listening = () =>
       this.#once.listen(
         {
@@ -171,12 +179,23 @@ export class Application {
   }
 
   #handling(by: string, batchMax: number | undefined): Pick<InboxOptions<MemoryTx>, 'handle' | 'handleBatch'> {
-    if (batchMax === undefined) return { handle: (one) => this.#apply(by, one) }
+    const { history } = this.#world
+    const handleBatch: InboxOptions<MemoryTx>['handleBatch'] = async ({ messages, tx, outbox }) => {
+      if (by === AUDIT && messages.length > 1) history.reach('a listener handles several events in one batch')
+      for (const message of messages) this.#noteStart(by, message)
+      for (const message of messages) await this.#apply(by, { tx, outbox, message })
+    }
+    if (batchMax !== undefined) return { handleBatch }
     return {
-      handleBatch: async ({ messages, tx, outbox }) => {
-        for (const message of messages) await this.#apply(by, { tx, outbox, message })
+      handle: (one) => {
+        this.#noteStart(by, one.message)
+        return this.#apply(by, one)
       },
     }
+  }
+
+  #noteStart(by: string, { body, attempt }: HandlerContext<MemoryTx>['message']): void {
+    if (by === AUDIT && !this.#life.isDead) this.#world.history.started(eventOf((body as Body).number), attempt)
   }
 
   async #apply(by: string, context: Pick<HandlerContext<MemoryTx>, 'tx' | 'outbox' | 'message'>): Promise<void> {
@@ -195,6 +214,7 @@ export class Application {
       leaseMs,
       concurrency: kindConcurrency,
       handler: async (op, { id: job, body }: JobMessage) => {
+        this.#noteJob(op)
         await op.transaction('reserve', ({ tx }) => history.write(tx, { kind: 'step', job, step: 'reserve' }))
         await op.effect('charge', {
           delivery,
@@ -214,6 +234,10 @@ export class Application {
         return compensates && (await this.#shipOrReject(op, job, body as Planned))
       },
     })
+  }
+
+  #noteJob({ id, attempt, fence }: Required<Op<MemoryTx>>): void {
+    if (!this.#life.isDead) this.#world.history.started(id, attempt, fence)
   }
 
   /** The decision changes between attempts, as one that depends on the time would. */

@@ -20,8 +20,24 @@ export interface Planned {
   readonly leadsTo?: string | undefined
 }
 
+/** A short job (./stamps.ts). Its step and its compensation both behave as planned. */
+export interface Stamp extends Pick<Planned, 'failures' | 'takesMs' | 'crashes'> {
+  readonly isSeal?: true | undefined
+  readonly rejects?: true | undefined
+  /** Its first owner waits this long after the step. */
+  readonly lingersMs?: number | undefined
+  readonly cancelsAfterMs?: number | undefined
+}
+
 export type Step = { readonly afterMs?: number | undefined } & (
-  | { readonly act: 'send'; readonly messages: readonly Planned[]; readonly job?: Planned | undefined }
+  | {
+      readonly act: 'send'
+      readonly messages: readonly Planned[]
+      readonly job?: Planned | undefined
+      /** `startMany` stores them after the transaction, or inside it with `joins`. */
+      readonly stamps?: readonly Stamp[] | undefined
+      readonly joins?: true | undefined
+    }
   /** A writer draws its number and commits after `forMs`. Other messages go by meanwhile, and one of its key follows. */
   | { readonly act: 'late'; readonly forMs: number }
   | { readonly act: 'stop' | 'kill'; readonly process: number; readonly forMs: number }
@@ -43,6 +59,8 @@ export interface Case {
   readonly spared?: readonly Area[] | undefined
   /** If given, these calls fail and no others. */
   readonly faults?: readonly (readonly [call: string, fault: Fault])[] | undefined
+  /** No call fails, no process dies and no handler is cut off, so each attempt that counts has reached its handler. */
+  readonly isUndisturbed?: true | undefined
   readonly twoProcesses?: true | undefined
   readonly encryption?: true | undefined
   /** The sequence has wide gaps, so that the relay's floor rises after each message. */
@@ -81,6 +99,7 @@ export interface Case {
         readonly concurrency?: number | undefined
         readonly kindConcurrency?: number | undefined
         readonly leaseMs?: number | undefined
+        readonly claimsMax?: number | undefined
         /** After its booking, every second owner rejects the job, and the others ship it. */
         readonly compensates?: true | undefined
         /** The caller of each job also starts a trip, and cancels it after this time. */
@@ -96,12 +115,20 @@ const BACKOFFS = [
   { minMs: 200, maxMs: 2_000 },
 ]
 
-export function drawCase(seed: number): Case {
+function drawing(seed: number) {
   const random = seededRandom(seed)
   const oneOf = <const T>(...values: readonly T[]): T => values[Math.floor(random() * values.length)] as T
   const maybe = <const T>(chance: number, ...values: readonly T[]) => (random() < chance ? oneOf(...values) : undefined)
-  const several = <T>(count: number, draw: () => T): T[] => Array.from({ length: count }, draw)
+  return { random, oneOf, maybe }
+}
 
+const several = <T>(count: number, draw: () => T): T[] => Array.from({ length: count }, draw)
+
+/** Without the members that are undefined. */
+const plain = (drawn: Case): Case => JSON.parse(JSON.stringify(drawn)) as Case
+
+export function drawCase(seed: number): Case {
+  const { random, oneOf, maybe } = drawing(seed)
   const keys = oneOf(['a'], ['a', 'b'], ['a', 'b', 'c', 'd'])
   const gapsMs = oneOf([1, 3, 10], [1, 10, 30, 100], [10, 100, 600])
   const upsets = oneOf(0, 0.2, 0.4)
@@ -194,14 +221,76 @@ export function drawCase(seed: number): Case {
   const compensates = maybe(0.4, true)
   const listening = listeners && { ...listeners, batchMax: maybe(0.5, 2, 5, 50) }
   const cancelsAfterMs = maybe(0.4, 1, 100, 400, 1_000, 3_000)
-  // Without the members that are undefined.
-  return JSON.parse(
-    JSON.stringify({
-      ...drawn,
-      jobs: jobs && { ...jobs, compensates, cancelsAfterMs },
-      host,
-      steps,
-      listeners: listening,
-    }),
-  ) as Case
+  return plain({ ...drawn, jobs: jobs && { ...jobs, compensates, cancelsAfterMs }, host, steps, listeners: listening })
+}
+
+/**
+ * A rush: dozens of short jobs or events, and then the first steps of the usual case. Workers and listeners claim ahead only
+ * after 20 short handlers, and give back only behind a slow one.
+ */
+export function drawRush(seed: number): Case {
+  const usual = drawCase(seed)
+  const { oneOf, maybe } = drawing(-seed)
+  const isUndisturbed = maybe(0.25, true)
+  const behaviour = () => ({
+    failures: maybe(0.1, 1, 2),
+    takesMs: maybe(0.1, 30, 400, 400, 1_500),
+    crashes: maybe(isUndisturbed ? 0 : 0.04, true),
+  })
+  const stamp = (): Stamp => ({
+    ...behaviour(),
+    isSeal: maybe(0.1, true),
+    rejects: maybe(0.25, true),
+    ...maybe<Stamp>(0.08, { lingersMs: 500, cancelsAfterMs: 400 }, { cancelsAfterMs: 1 }),
+    ...maybe<Stamp>(0.25, ...[100, 200, 350, 600].map((cancelsAfterMs) => ({ cancelsAfterMs }))),
+  })
+  const event = (): Planned => ({ ...behaviour(), key: maybe(0.6, 'a', 'a', 'b', 'c', 'd', 'e') })
+  const of = oneOf('jobs', 'jobs', 'events', 'events', 'both')
+  // The handlers of the first ones are all short.
+  const stamps = of === 'events' ? undefined : [...several(20, () => ({})), ...several(oneOf(12, 24), stamp)]
+  const messages = of === 'jobs' ? [] : [...several(20, () => ({})), ...several(oneOf(12, 24), event)]
+  const rush: Step = { act: 'send', messages, stamps, joins: maybe(0.4, true) }
+  const upset: Step = {
+    afterMs: oneOf(100, 200, 300, 500),
+    act: isUndisturbed ? 'stop' : oneOf('stop', 'kill'),
+    process: 0,
+    forMs: oneOf(1, 500),
+  }
+  const later = usual.steps.filter((step) => !isUndisturbed || (step.act === 'send' && !crashesIn(step))).slice(0, 2)
+  const listeners = {
+    concurrency: oneOf(1, 2, 4),
+    attemptsMax: maybe(0.3, 3),
+    handlerTimeoutMs: maybe(isUndisturbed ? 0 : 0.3, 1_000),
+    leaseMs: oneOf(1_000, 3_000),
+    pollMs: oneOf(100, 400),
+    backoff: oneOf(...BACKOFFS),
+    batchMax: maybe(0.4, 2, 5, 50),
+    withoutBroker: maybe(0.8, true),
+  }
+  const jobs = {
+    ...usual.jobs,
+    concurrency: oneOf(1, 2, 3),
+    kindConcurrency: oneOf(1, 2),
+    leaseMs: oneOf(1_000, 3_000),
+    claimsMax: maybe(0.4, 2, 3),
+  }
+  return plain({
+    seed,
+    isUndisturbed,
+    latencyMs: oneOf(2, 2, 10),
+    faultRate: isUndisturbed ? 0 : oneOf(0.02, 0.05, 0.15),
+    noticedMs: usual.noticedMs,
+    spared: oneOf<readonly Area[]>([], ['relay']),
+    twoProcesses: usual.twoProcesses,
+    encryption: usual.encryption,
+    gaps: usual.gaps,
+    relay: { leaseMs: 600, pollMs: 400, backoff: usual.relay.backoff, strictOrder: usual.relay.strictOrder },
+    listeners: of === 'jobs' ? undefined : listeners,
+    jobs: of === 'events' ? undefined : jobs,
+    steps: [rush, ...(maybe(0.6, true) ? [upset] : []), ...later],
+  })
+}
+
+function crashesIn({ messages, job }: Extract<Step, { act: 'send' }>): boolean {
+  return [...messages, job].some((planned) => planned?.crashes)
 }

@@ -2,12 +2,10 @@
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { QUEUE } from './application.ts'
 import type { Case } from './case.ts'
-import { type Body, type History, idOf, numberOf, type Publication } from './history.ts'
+import { AUDIT, type Body, type History, idOf, numberOf, type Publication } from './history.ts'
 
 /** Yields the evidence of each breach. */
 type Check = (played: Case, history: History) => Iterable<string>
-
-const AUDIT = 'listener:audit'
 
 const CHECKS: Readonly<Record<string, Check>> = {
   'no surprise': (_, history) => history.surprises,
@@ -95,9 +93,55 @@ const CHECKS: Readonly<Record<string, Check>> = {
     yield* onceEach(expected, committed)
   },
 
-  *'a job is refunded at most once'(played, history) {
-    for (const { job } of jobsOf(played, history)) if (refunds(history, job) > 1) yield job
+  *'a job is refunded once if it is rejected, and otherwise never'(played, history) {
+    for (const { job, id } of jobsOf(played, history)) {
+      const outcome = history.outcomes.get(id)
+      if (refunds(history, job) !== Number(outcome === 'rejected')) yield `${job} is ${outcome}`
+    }
   },
+
+  *'a stamp is rejected if and only if its handler or a cancel says so'(_, history) {
+    for (const [job, { id, rejects }] of history.stamps) {
+      const answer = history.stampCancels.get(job) ?? 'decided'
+      const expected = rejects || answer !== 'decided' ? 'rejected' : 'succeeded'
+      const outcome = history.outcomes.get(id)
+      if (outcome !== expected || answer === 'notFound') yield `${job} is ${outcome} after ${answer}`
+    }
+  },
+
+  *'I12 a stamp commits once, and its compensation once if and only if it is rejected after that'(_, history) {
+    const facts = history.facts('stamp')
+    for (const [job, { id }] of history.stamps) {
+      const steps = facts.flatMap((fact) => (fact.job === job ? fact.step : [])).join()
+      const isCancelled = (history.stampCancels.get(job) ?? 'decided') !== 'decided'
+      const expected = history.outcomes.get(id) === 'rejected' ? 'stamp,unstamp' : 'stamp'
+      if (steps !== expected && !(isCancelled && steps === '')) yield `${job} has committed [${steps}]`
+    }
+  },
+
+  *'I15 the claim of a job is counted if it has begun, and given back if not'(_, history) {
+    for (const { id, hasBegun, starts } of history.settlements) {
+      if (hasBegun !== starts > 0) yield `${id} is ${hasBegun ? 'counted' : 'given back'} after ${starts} starts`
+    }
+  },
+
+  *'I15 work that was given back is not counted'({ isUndisturbed }, history) {
+    for (const [subject, starts] of history.starts) {
+      for (const [index, { attempt, claims }] of starts.entries()) {
+        if (attempt <= Math.min(claims, isUndisturbed ? index + 1 : claims)) continue
+        yield `${subject} has attempt ${attempt} after ${claims} claims and ${index} starts`
+      }
+    }
+  },
+
+  *'I3 no two owners of a job start with one fence'(_, history) {
+    for (const [id, starts] of history.starts) {
+      const fences = starts.flatMap(({ fence }) => fence ?? [])
+      if (new Set(fences).size < fences.length) yield `${id} has the fences ${fences.join()}`
+    }
+  },
+
+  'a kind keeps its concurrency': (_, history) => history.crowded,
 
   *'I1 a cancelled job has paid nothing or got it back, and any other has paid'(_played, history) {
     for (const [job, answer] of history.cancels) {
@@ -105,6 +149,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
         (name) => new Set(history.calls.filter((call) => call.job === `${job} ${name}`).map(({ key }) => key)).size,
       )
       const isKept = answer === 'decided' ? paid === 1 && back === 0 : answer !== 'notFound' && paid === back
+      const outcome = history.outcomes.get(identify('trips', job).id)
+      if (outcome !== (answer === 'decided' ? 'succeeded' : 'rejected')) yield `${job} is ${outcome} after ${answer}`
       if (!isKept || Number(paid) > 1) yield `${job} paid ${paid} times and got ${back} back after ${answer}`
     }
   },
@@ -162,7 +208,7 @@ function isOnlyForListeners({ listeners, brokerTopics }: Case, history: History,
   return publicationsOf(history, number).some(({ refusal }) => refusal === 'returned')
 }
 
-function jobsOf({ listeners, jobs }: Case, history: History): { job: string; isUnknown: boolean }[] {
+function jobsOf({ listeners, jobs }: Case, history: History): { job: string; id: string; isUnknown: boolean }[] {
   const stepped = new Set(history.facts('step').map(({ job }) => job))
   const mails = added(history)
     .filter(
@@ -172,6 +218,7 @@ function jobsOf({ listeners, jobs }: Case, history: History): { job: string; isU
   const started = history.facts('started').map(({ job }) => ({ scope: 'jobs', job }))
   return [...started, ...mails].map(({ scope, job }) => ({
     job,
+    id: identify(scope, job).id,
     isUnknown: jobs?.delivery === 'at-most-once' && history.unknown.has(identify(scope, job).id),
   }))
 }

@@ -2,7 +2,8 @@
 import type { OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
 import type { Outbox } from '../../../src/domain/outbox/buffer.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
-import type { Planned } from './case.ts'
+import type { Planned, Stamp } from './case.ts'
+import type { Path } from './paths.ts'
 
 /** The payload of a message. `number` is new in each attempt of its transaction. */
 export interface Body extends Planned {
@@ -15,6 +16,15 @@ export type Fact =
   | { readonly kind: 'applied'; readonly by: string; readonly body: Body }
   | { readonly kind: 'started'; readonly job: string }
   | { readonly kind: 'step'; readonly job: string; readonly step: string }
+  | { readonly kind: 'stamp'; readonly job: string; readonly step: string }
+
+/** One start of the handler of a job or of the listener. */
+interface Start {
+  readonly attempt: number
+  /** The claims until then, without those that were given back. */
+  readonly claims: number
+  readonly fence: bigint | undefined
+}
 
 /** One call of `publish`. Its instants come from `History.next`. */
 export interface Publication {
@@ -25,6 +35,8 @@ export interface Publication {
   refusal?: 'refused' | 'returned' | 'invalid' | 'swallowed'
 }
 
+export const AUDIT = 'listener:audit'
+export const eventOf = (number: number): string => `m${number}`
 export const idOf = (number: number): string => `00000000-0000-4000-8000-${String(number).padStart(12, '0')}`
 export const numberOf = (id: string | undefined): number => Number(id?.slice(-12))
 
@@ -42,11 +54,26 @@ export class History {
   readonly redriven: Set<string> = new Set()
   /** The answer to the cancel of each trip. */
   readonly cancels: Map<string, string> = new Map()
+  /** The stamps that their caller knows to be stored, by their key. */
+  readonly stamps: Map<string, Stamp & { readonly id: string }> = new Map()
+  readonly stampCancels: Map<string, string> = new Map()
+  /** Stamps whose compensation has begun. */
+  readonly compensations: Set<string> = new Set()
+  /** The state of each job that has an outcome, by its id. */
+  readonly outcomes: Map<string, string> = new Map()
+  /** By the id of the job, or by `eventOf`. */
+  readonly starts: Map<string, Start[]> = new Map()
+  /** What workers have said about jobs that they had claimed ahead, and how often the handler had started by then. */
+  readonly settlements: { readonly id: string; readonly hasBegun: boolean; readonly starts: number }[] = []
+  /** Moments at which a kind ran more jobs than its `concurrency`. */
+  readonly crowded: string[] = []
+  readonly reached: Set<Path> = new Set()
   /** Jobs that wait for a proof. */
   readonly unknown: Set<string> = new Set()
   /** Errors that the application had no reason to expect. */
   readonly surprises: string[] = []
   readonly #store: MemoryStore
+  readonly #claims = new Map<string, number>()
   #instants = 0
   #messages = 0
 
@@ -58,6 +85,26 @@ export class History {
   next(): number {
     this.#instants += 1
     return this.#instants
+  }
+
+  reach(path: Path): void {
+    this.reached.add(path)
+  }
+
+  claimed(subject: string): void {
+    this.#claims.set(subject, (this.#claims.get(subject) ?? 0) + 1)
+  }
+
+  givenBack(subject: string): void {
+    this.#claims.set(subject, (this.#claims.get(subject) ?? 0) - 1)
+  }
+
+  started(subject: string, attempt: number, fence?: bigint): void {
+    this.starts.set(subject, [...this.startsOf(subject), { attempt, fence, claims: this.#claims.get(subject) ?? 0 }])
+  }
+
+  startsOf(subject: string): readonly Start[] {
+    return this.starts.get(subject) ?? []
   }
 
   /** Each fact has a name of its own, so one that is committed twice appears twice. */

@@ -6,8 +6,10 @@ import { detached } from '../../../src/shared/detached.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { claimJobsAhead, tableOf } from './ahead.ts'
 import { Application, type Part, QUEUE, type World } from './application.ts'
 import type { Case } from './case.ts'
+import { recordClaims } from './claims.ts'
 import { Clock } from './clock.ts'
 import { brokenGuarantee } from './guarantees.ts'
 import { History, numberOf } from './history.ts'
@@ -34,6 +36,8 @@ export async function play(played: Case): Promise<Played> {
   const network = new Network(clock, played)
   const store = memory()
   const history = new History(store)
+  claimJobsAhead(store)
+  recordClaims(store, history)
   const world: World = { played, store, broker: memoryBroker(), history, runs: new Map() }
   const surprise = (error: unknown) => history.surprises.push(String((error as Error).stack ?? error))
   process.on('unhandledRejection', surprise)
@@ -91,6 +95,11 @@ async function direct(world: World, network: Network): Promise<void> {
   for (const one of processes) follow(one.stop())
   await until('a stop does not end', () => underWay.size === 0)
   for (const { id } of await world.store.jobs.list({ states: ['unknown'], limit: 1_000 })) history.unknown.add(id)
+  const { records } = tableOf(world.store)
+  for (const { id } of records.allJobs()) {
+    const outcome = records.finished(id)
+    if (outcome !== undefined) history.outcomes.set(id, outcome.state)
+  }
 }
 
 async function commitLate(world: World, caller: Application, clock: Clock, key: string, forMs: number): Promise<void> {

@@ -1,0 +1,65 @@
+/**
+ * Lets the memory store claim jobs ahead, which otherwise only PostgreSQL does. It follows 0025_job_claim.sql and
+ * `job.settle_ahead`, and passes the same conformance cases.
+ */
+import { randomUUID } from 'node:crypto'
+import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job.ts'
+import { AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/job-ahead.ts'
+import type { Store } from '../../../src/contracts/store/store.ts'
+import type { MemoryTx } from '../../../tools/memory/store/index.ts'
+import { JobTable } from '../../../tools/memory/store/job-table.ts'
+import type { MemoryOperations } from '../../../tools/memory/store/operations.ts'
+import { recordOf } from '../../../tools/memory/store/records.ts'
+
+type Jobs = Required<JobStore<MemoryTx>>
+
+export const tableOf = (store: Store<MemoryTx>): JobTable => new JobTable(store.operations as MemoryOperations)
+
+export function isAhead(table: JobTable, id: string): boolean {
+  const job = table.records.unfinished(id)
+  return job?.claims === 0 && table.isHeld(job)
+}
+
+export function claimJobsAhead(store: Store<MemoryTx>): void {
+  const table = tableOf(store)
+  const jobs = store.jobs as Jobs
+  const { cancel, replace } = jobs
+  const claimDue = jobs.claimDue.bind(jobs)
+  const settled = <Answer>(id: string, act: () => Promise<Answer>) =>
+    whenSettled<Answer>(async (waits) => (waits && isAhead(table, id) ? 'ahead' : await act()))
+  Object.assign(jobs, {
+    async claimDue(kinds, limit, options) {
+      const due = await claimDue(kinds, limit, options)
+      const ahead = claimAhead(table, kinds, options?.ahead ?? 0)
+      if (ahead.length === 0) return due
+      return { ...due, ahead, nextDueInMs: (await claimDue(kinds, 0)).nextDueInMs }
+    },
+    async settleAhead(settlements) {
+      for (const { job, hasBegun } of settlements) {
+        const row = table.records.unfinished(job.id)
+        if (row?.token !== job.token || row.claims > 0 || row.leaseUntilMs === null) continue
+        table.put(hasBegun ? { ...row, claims: 1 } : { ...row, fence: 0n, leaseUntilMs: null, dueAtMs: job.wasDueAtMs })
+      }
+      return settlements.map(() => 'settled')
+    },
+    cancel: (asked, tx) => settled(asked.id, () => cancel(asked, tx)),
+    replace: (job, delayMs) => settled(job.id, () => replace(job, delayMs)),
+  } satisfies Partial<Jobs>)
+}
+
+function claimAhead(table: JobTable, kinds: readonly ClaimableKind[], limit: number): AheadJob[] {
+  const ahead: AheadJob[] = []
+  const { now } = table
+  const due = limit === 0 ? [] : table.records.jobs().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= now)
+  for (const job of due.sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs))) {
+    const kind = kinds.find((one) => one.kind === job.kind && one.version === job.version)
+    if (kind === undefined) continue
+    const isSmall = Buffer.byteLength(job.payload ?? '') <= AHEAD_BYTES_MAX
+    if (ahead.length === limit || kind.mayAhead !== true || job.fence > 0n || !isSmall) break
+    const { leaseMs } = kind
+    const lease = { id: job.id, token: randomUUID(), fence: 1n }
+    const owned = table.put({ ...job, ...lease, leaseUntilMs: now + leaseMs, dueAtMs: now + leaseMs })
+    ahead.push({ ...recordOf(owned, now), claims: 1, lease, leaseMs, wasDueAtMs: Number(job.dueAtMs) })
+  }
+  return ahead
+}
