@@ -14,6 +14,7 @@ import {
   type Message,
   type Once,
   type Op,
+  rejected,
   unprocessable,
 } from '../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
@@ -27,6 +28,8 @@ export interface Data {
   readonly card: string
   /** Its handler fails until the customer `isMended`. */
   readonly fails?: boolean
+  /** The work that compensates a booking fails until then. */
+  readonly failsToRefund?: boolean
 }
 
 export interface Setting {
@@ -41,6 +44,8 @@ type Handled = { readonly message: { readonly body: unknown } }
 
 const SECRETS = { current: 's', keys: { s: keyOf(9) } }
 const FAST = { pollMs: 20 }
+/** Only a test that moves the clock sees the next attempt. */
+const LATER = { minMs: 600_000, maxMs: 600_000 }
 
 export class Customer {
   readonly id: string
@@ -48,7 +53,7 @@ export class Customer {
   readonly scope: readonly string[]
   readonly once: Once<unknown>
   readonly messageIds: string[] = []
-  readonly kinds: { readonly pay: Paying<Data>; readonly index: Paying<Data>; readonly mail: Paying<JobMessage<Data>> }
+  readonly kinds: Readonly<Record<'pay' | 'index' | 'book', Paying<Data>>> & { readonly mail: Paying<JobMessage<Data>> }
   readonly route: WebhookEndpoint<(request: Request) => Promise<Response>, unknown>
   readonly inbox: Inbox
   /** The cause of all failures is corrected. */
@@ -69,6 +74,7 @@ export class Customer {
     this.kinds = {
       pay: once.define('pay', { failuresMax: 1, handler: (op, data: Data) => this.pay(op, data) }),
       index: once.define('index', { handler: (op, data: Data) => this.pay(op, data) }),
+      book: once.define('book', { failuresMax: 1, handler: (op, data: Data) => this.book(op, data) }),
       mail: once.define('mail', {
         failuresMax: 1,
         handler: (op, { body }: JobMessage<Data>) => this.pay(op, body),
@@ -110,6 +116,13 @@ export class Customer {
     return this.work(data)
   }
 
+  /** Charges, and is rejected unless it fails before. Its refund has one step of each type. */
+  async book(op: Required<Op<unknown>>, data: Data): Promise<unknown> {
+    await op.effect('deposit', { request: data, delivery: 'keyed', call: () => data })
+    op.onRejected('refund', () => this.pay(op, { ...data, fails: data.failsToRefund === true }))
+    return rejected(this.work(data))
+  }
+
   /** A message that names the customer in each way. */
   message(topic: string, more: object = {}): Message & { readonly id: string } {
     const id = randomUUID()
@@ -127,8 +140,16 @@ export class Customer {
   async pump(): Promise<void> {
     const { once, kinds } = this
     const handle = (context: Handled) => this.#handle(context)
+    const handleBatch = ({ messages }: { readonly messages: readonly Handled['message'][] }) => {
+      for (const { body } of messages) this.work(body as Data)
+    }
     const listeners = await once.listen(
-      { mail: { topics: ['mailed'], job: kinds.mail, ...FAST }, sales: { topics: ['sold'], handle, ...FAST } },
+      {
+        mail: { topics: ['mailed'], job: kinds.mail, ...FAST },
+        sales: { topics: ['sold'], handle, ...FAST },
+        // Its events wait, and the other customer's process must not get them.
+        [`stock-${this.id}`]: { topics: [`stocked-${this.id}`], handleBatch, backoff: LATER, ...FAST },
+      },
       { broker: this.#broker, relay: { history: this.#history, ...FAST } },
     )
     try {
@@ -144,7 +165,7 @@ export class Customer {
       handlers,
       ...FAST,
     })
-    const worker = once.worker({ kinds: [kinds.pay, kinds.index, this.route.parked], ...FAST })
+    const worker = once.worker({ kinds: [kinds.pay, kinds.index, kinds.book, this.route.parked], ...FAST })
     await Promise.all([this.#consume(consumer), drained(worker), this.inbox.drain()])
   }
 

@@ -103,7 +103,38 @@ const received =
 const FAILS = { fails: true }
 const TOO_LARGE = { filling: 'x'.repeat(2_000) }
 
+const booking = (customer: Customer, key: string, more: object) => () =>
+  customer.once.run(named(customer, key), (op) => customer.book(op, { ...customer.data, ...more }))
+
+/** Cancel, compensation, `startMany` and batches. One test takes them all, so that no sample misses them. */
+export const JOB_CONTROLS: Readonly<Record<string, Feature>> = {
+  'compensated job': (customer, key) => sent(() => customer.kinds.book.start(named(customer, key))),
+  'job that is parked in its compensation': (customer, key) =>
+    sent(() => customer.kinds.book.start(named(customer, key, { failsToRefund: true }))),
+  'run that is abandoned in its compensation': (customer, key) => sent(booking(customer, key, { failsToRefund: true })),
+  async 'cancelled job that has a compensation'(customer, key) {
+    const stored = await sent(() => customer.kinds.book.run(named(customer, key, FAILS)))
+    await customer.kinds.book.cancel({ scope: customer.scope, key })
+    return stored
+  },
+  async 'cancelled run that has a compensation'(customer, key) {
+    const stored = await sent(booking(customer, key, FAILS))
+    await customer.once.admin.cancel({ scope: customer.scope, key }, ACT)
+    return stored
+  },
+  'jobs of startMany'(customer, key) {
+    const jobs = [named(customer, key), { ...named(customer, `${key}-later`), delayMs: 100 * 86_400_000 }]
+    return sent(() => customer.kinds.pay.startMany(jobs), { hasNoKey: true })
+  },
+  async 'events that sleep behind a failing one'(customer, key) {
+    const messages = [{}, FAILS, {}, {}].map((more) => customer.message(`stocked-${customer.id}`, more))
+    await customer.once.transaction(named(customer, key), ({ outbox }) => outbox.add(messages))
+    return {}
+  },
+}
+
 export const FEATURES: Readonly<Record<string, Feature>> = {
+  ...JOB_CONTROLS,
   transaction: (customer, key) => sent(() => customer.once.transaction(named(customer, key), () => customer.data)),
   route: route('atomic'),
   'route in steps': route('run'),

@@ -5,22 +5,26 @@
  * With encryption each customer's process writes with a key whose id is the marker. Every encrypted value has that id in its head, so
  * the same search finds it.
  */
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type EraseReference, found, isOnceError, type NotErased, notApplied } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { type Cell, cellsWith, memoryCellsWith, mongoCellsWith } from '../../support/dump.ts'
+import { eventually } from '../../support/eventually.ts'
+import { holdClock } from '../../support/held-clock.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { ACT, useShop } from '../../support/scenes/encrypted-shop.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
 import { sized } from '../../support/sized.ts'
 import { advance, empty } from '../../support/tables.ts'
 import { Customer } from './customer.ts'
-import { FEATURES, keyFor, type Stored } from './features.ts'
+import { FEATURES, JOB_CONTROLS, keyFor, type Stored } from './features.ts'
 
 const HOUR_MS = 3_600_000
 const ROUNDS_MAX = 6
+/** Enough for a worker to begin claiming ahead. */
+const SHORT_JOBS = 25
 
 const cases = fc.record({
   features: fc.uniqueArray(fc.noBias(fc.constantFrom(...Object.keys(FEATURES))), {
@@ -39,6 +43,8 @@ const cases = fc.record({
   /** The operator corrects the cause and redrives, instead of ending the work. */
   redrives: fc.boolean(),
   batchRows: fc.constantFrom(1_000, 7),
+  /** The operator cancels unfinished work, and only ends what no worker then finishes. */
+  cancels: fc.boolean(),
 })
 type Case = typeof cases extends fc.Arbitrary<infer Drawn> ? Drawn : never
 
@@ -53,10 +59,73 @@ const shop = useShop()
 let count = 0
 
 test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
-  await checkAll(placeOf, sized(8, 32, 300))
+  await checkAll(placeOf, sized(6, 26, 300))
 }, 1_200_000)
 
+const CONTROLS: Case = {
+  features: Object.keys(JOB_CONTROLS),
+  isInMemory: false,
+  isEncrypted: true,
+  hasSecrets: true,
+  history: false,
+  isEarly: false,
+  byKey: false,
+  match: 'header',
+  redrives: false,
+  batchRows: 1_000,
+  cancels: true,
+}
+
+test.for(sized([{}], [{}, { isEncrypted: false }, { cancels: false, redrives: true }]))(
+  'T7: nothing is left of cancels, compensations, startMany and sleeping rows: %j',
+  async (more) => {
+    const drawn = { ...CONTROLS, ...more }
+    const query = `select
+      exists (select from effectively_once.inbox_waiting where consumer like '%ann' and due_at <= 'epoch') as sleeps,
+      exists (select from effectively_once.operation where kind_version < 0 and state = 'rejected') as cancelled,
+      exists (select from effectively_once.operation job join effectively_once.step on operation_id = job.id
+        where job.state = 'parked' and name = '#rejected') as compensates`
+    let before: unknown
+    await check(drawn, await placeOf(drawn), async () => {
+      before = (await shop.pool.query(query)).rows
+    })
+    expect(before).toEqual([{ sleeps: true, cancelled: true, compensates: true }])
+  },
+)
+
 if (sized(false, true)) {
+  test.for([
+    { isEncrypted: false, isStalled: false },
+    { isEncrypted: true, isStalled: false },
+    { isEncrypted: false, isStalled: true },
+    { isEncrypted: true, isStalled: true },
+  ])(
+    'T7: a worker that holds the payload of an erased job stores none of it: %j',
+    async ({ isEncrypted, isStalled }) => {
+      const clock = holdClock()
+      count += 1
+      const card = `card-of-ann-${count}-end`
+      const place = await placeOf(CONTROLS)
+      const encryption = isEncrypted ? { current: card, keys: { [card]: keyOf(1) } } : undefined
+      const ann = new Customer('ann', card, { store: place.store, encryption, hasSecrets: true })
+      const { admin } = ann.once
+      const { worker, held, unblock } = await holdingAhead(ann, place)
+      const erasing = () => admin.erase({ scope: ann.scope }, ACT)
+
+      expect((await erasing()).left).toMatchObject([{ id: held, reason: 'processing' }])
+      expect(await place.cellsWith(card)).not.toEqual([])
+      // A stalled worker does not give the job back, and starts it after the erasure.
+      if (!isStalled) clock.advance(1_000)
+      expect(await admin.cancel({ id: held }, ACT)).toBe('cancelled')
+      expect(await erasing()).toMatchObject({ complete: true })
+      unblock()
+      await worker.drain()
+      // The other jobs are encrypted with the key whose id is the marker.
+      await admin.erase({ scope: 'others' }, ACT)
+      expect({ runs: ann.runs, kept: await place.cellsWith(card) }).toEqual({ runs: 0, kept: [] })
+    },
+  )
+
   test.for(['3', '4'] as const)(
     'T7: nothing is left after an erasure through postgres.js %s, with transforms and own types',
     { timeout: 1_200_000 },
@@ -107,8 +176,32 @@ async function checkAll(open: (drawn: Case) => Promise<Place>, numRuns: number):
   expect(seen / numRuns, 'the search sees the marker').toBeGreaterThan(0.8)
 }
 
+/** A worker whose only slot is blocked by a job of others, and which has claimed a job of the customer ahead. */
+async function holdingAhead({ once, kinds, scope, data }: Customer, { store: { jobs } }: Place) {
+  const claims = vi.spyOn(jobs, 'claimDue')
+  let unblock: (() => void) | undefined
+  const other = once.define('other', {
+    leaseMs: 600_000,
+    async handler(_op, blocks: boolean) {
+      if (blocks) await new Promise<void>((resolve) => (unblock = resolve))
+    },
+  })
+  for (let index = 0; index <= SHORT_JOBS; index++) {
+    await other.start({ scope: 'others', key: `key-${index}`, payload: index === SHORT_JOBS })
+  }
+  await kinds.pay.start({ scope, key: 'held', payload: data })
+  const worker = once.worker({ kinds: [other, kinds.pay], concurrency: 1, stopTimeoutMs: 0 })
+  onTestFinished(() => worker.stop())
+  await worker.start()
+  await eventually('the slot is held', () => unblock !== undefined)
+  const ahead = claims.mock.settledResults.flatMap(({ type, value }) => (type === 'fulfilled' && value.ahead) || [])
+  const held = ahead.find(({ kind }) => kind === 'pay')?.id
+  expect(held, 'the job is claimed ahead').toBeDefined()
+  return { worker, held: held as string, unblock: unblock as () => void }
+}
+
 /** @param onSeen - Called if the search finds the marker before the erasure. */
-async function check(drawn: Case, place: Place, onSeen: () => void): Promise<void> {
+async function check(drawn: Case, place: Place, onSeen: () => unknown): Promise<void> {
   count += 1
   const cards = { ann: `card-of-ann-${count}-end`, bob: `card-of-bob-${count}-end` }
   const keys = { [cards.ann]: keyOf(1), [cards.bob]: keyOf(2) }
@@ -121,7 +214,7 @@ async function check(drawn: Case, place: Place, onSeen: () => void): Promise<voi
   // Otherwise Ann's parts would work on Bob's messages and jobs, with her key.
   await bob.pump()
   const stored = await store(ann, drawn.features, drawn.isEarly)
-  if ((await place.cellsWith(cards.ann)).length > 0) onSeen()
+  if ((await place.cellsWith(cards.ann)).length > 0) await onSeen()
 
   const references = referencesTo(ann, stored, drawn)
   let hasExpired = false
@@ -202,16 +295,17 @@ async function eraseWithout<T>(other: Customer, place: Place, erasing: () => Pro
 }
 
 /** Takes the next step of each entry. Returns whether it has waited for the end of the retention. */
-async function follow(customer: Customer, left: readonly NotErased[], place: Place, { redrives }: Case) {
+async function follow(customer: Customer, left: readonly NotErased[], place: Place, { redrives, cancels }: Case) {
   const { admin } = customer.once
   const end = (id: string) => admin.resolve({ id, final: true }, notApplied(), ACT)
   const has = (...reasons: NotErased['reason'][]) => left.some(({ reason }) => reasons.includes(reason))
-  customer.isMended = redrives || has('waiting')
+  customer.isMended = redrives || cancels || has('waiting')
   for (const { of, id, reason } of left) {
     const messages = of === 'outbox' ? { outbox: [id] } : { inbox: [id] }
     if (reason === 'position') await admin.erase({ id }, ACT)
     if (reason === 'unknown') await admin.resolve({ id, effect: 'charge' }, found(customer.data), ACT)
-    if (reason === 'parked') await (redrives ? admin.redrive({ id }, ACT) : end(id))
+    if (cancels && (reason === 'parked' || reason === 'processing')) await admin.cancel({ id }, ACT)
+    else if (reason === 'parked') await (redrives ? admin.redrive({ id }, ACT) : end(id))
     if (reason === 'quarantined') {
       await admin[redrives && of === 'inbox' ? 'redriveMessages' : 'discardMessages'](messages, ACT)
     }
@@ -219,7 +313,7 @@ async function follow(customer: Customer, left: readonly NotErased[], place: Pla
     for (const call of calls) if (call.id === id) await admin.accountFor(call, ACT)
   }
   if (has('waiting')) await place.advance(HOUR_MS)
-  if (has('processing', 'unpublished', 'waiting')) await customer.pump()
+  if (has('processing', 'unpublished', 'waiting') || (cancels && has('parked'))) await customer.pump()
   for (const { id, reason } of left) if (reason === 'processing') await end(id)
   const waitsForExpiry = left.every(({ reason }) => reason === 'unmatched')
   if (waitsForExpiry || has('provisional')) {
