@@ -77,7 +77,8 @@ export interface OnceAdmin {
   finish(reference: OperationReference, job: FinishingJob, act: Act): Promise<FinishAnswer>
   /**
    * Ends a job, a request or an operation of `run` as rejected with `{ code: 'CANCELLED' }`, after its work of `op.onRejected`.
-   * A key of `whenExists: 'latest'` names all its unfinished runs. Cannot be undone. Written to the audit log.
+   * A key of `whenExists: 'latest'` names all its unfinished runs, and `id` may be the `operation_ref` of an accepted job.
+   * Cannot be undone. Written to the audit log.
    */
   cancel(reference: OperationReference, options: CancelOptions): Promise<CancelAnswer>
   /**

@@ -4,8 +4,10 @@
  * @module
  */
 import type { EffectReference } from '../../contracts/store/job.ts'
+import type { Store } from '../../contracts/store/store.ts'
 import { describe } from '../../shared/options.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
+import { idOfReference, REFERENCE } from '../operation/reference-text.ts'
 
 /** Names an effect by its operation and name or by the key that the provider got; or names an operation. */
 export type ResolveReference =
@@ -42,6 +44,16 @@ export function isName(option: string, name: unknown): name is string {
 export function idOf(reference: OperationReference): string {
   checkReference(reference)
   return 'id' in reference ? checkId(reference.id) : identify(reference.scope, reference.key).id
+}
+
+/** Also takes an `operation_ref` as the id, which is the only name that a route has for an accepted job. */
+export async function findId(
+  { references }: Pick<Store<unknown>, 'references'>,
+  reference: OperationReference,
+): Promise<string | undefined> {
+  checkReference(reference)
+  if (!('id' in reference && typeof reference.id === 'string' && REFERENCE.test(reference.id))) return idOf(reference)
+  return await idOfReference(reference.id, await references?.secret(), references)
 }
 
 export function checkReference(reference: unknown): void {

@@ -11,6 +11,8 @@ import { EffectRefused } from '../../../src/domain/effect/failure.ts'
 import type { Op } from '../../../src/domain/job/step/op.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
+import { referenceOfId } from '../../../src/domain/operation/reference-text.ts'
+import type { AcceptedJob } from '../../../src/http/exchange.ts'
 import { References } from '../../../src/http/routes/references.ts'
 import { createOnce } from '../../../src/index.ts'
 import { operationText } from '../../../tools/cli/list/operation.ts'
@@ -76,6 +78,28 @@ test("T16: the status of a job does not have the codes of a provider's refusal",
   const text = await (await operationStatus(once, { scope })(await finished())).text()
   expect(text).toContain('"status":402')
   expect(text).not.toContain('stolen_card')
+})
+
+test('the reference of an accepted job names it for show and cancel, and its status then has the rejection', async () => {
+  const { once, route } = reports()
+  const act = { actor: 'ada', reason: 'the customer called' }
+  const { operation_ref: id, location } = (await (await route(post())).json()) as AcceptedJob
+  const shown = await once.admin.show({ id })
+  expect(shown?.state).toBe('processing')
+  // The form of earlier releases can be computed from scope and key.
+  const plain = referenceOfId(String(shown?.id), undefined)
+  for (const unknown of [plain, `op_2${'A'.repeat(22)}`]) {
+    expect([await once.admin.show({ id: unknown }), await once.admin.cancel({ id: unknown }, act)]).toEqual([
+      undefined,
+      'notFound',
+    ])
+  }
+  expect(await once.admin.cancel({ id }, act)).toBe('cancelled')
+  const status = await operationStatus(once, { scope })(new Request(`http://127.0.0.1${location}`))
+  expect(await status.json()).toMatchObject({
+    state: 'completed',
+    result: { status: 422, body: { code: 'CANCELLED' } },
+  })
 })
 
 test('T3: the status never has the outcome of an operation that no route has accepted', async () => {

@@ -27,7 +27,7 @@ import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
 import { RESOURCE_STEP, resourceInOutcome } from '../../operation/resource.ts'
 import { refuseWrongPartition } from '../../operation/store-parts.ts'
 import { peek } from '../peek.ts'
-import { checkReference, idOf, isName, type OperationReference } from '../reference.ts'
+import { checkReference, findId, isName, type OperationReference } from '../reference.ts'
 
 /** Names an operation, also by any key that a provider got for one of its effects. */
 export type ShowReference =
@@ -114,13 +114,14 @@ export async function show(
   }
 }
 
-async function find({ jobs, traits = {} }: Store<unknown>, reference: ShowReference): Promise<string | undefined> {
+async function find(store: Store<unknown>, reference: ShowReference): Promise<string | undefined> {
+  const { jobs, traits = {} } = store
   checkReference(reference)
   if ('partition' in reference && reference.partition !== undefined) {
     refuseWrongPartition(traits, 'once.admin.show', reference.partition)
     return identify(reference.scope, reference.key, reference.partition).id
   }
-  if (!('providerKey' in reference)) return idOf(reference)
+  if (!('providerKey' in reference)) return await findId(store, reference)
   if (jobs.effect === undefined) throw new TypeError('once.admin.show: this store cannot search by providerKey')
   const { providerKey } = reference
   return isName('once.admin.show providerKey', providerKey) ? (await jobs.effect({ providerKey }))?.id : undefined

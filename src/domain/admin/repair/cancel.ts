@@ -16,7 +16,7 @@ import { knownRings } from '../../job/known-rings.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
 import { type ActOptions, checkAct, flagOf } from '../act.ts'
-import { idOf, type OperationReference } from '../reference.ts'
+import { findId, type OperationReference } from '../reference.ts'
 import { explain, nextLine } from './explain.ts'
 import { CANCEL_ANSWERS, CANCEL_IS_FINAL, NOTHING_CHANGED } from './notices.ts'
 import { retentionOf } from './resolve.ts'
@@ -35,7 +35,8 @@ export async function cancel<Tx>(
   // A misspelt `dryRun` must not cancel.
   refuseUnknownOptions('once.admin.cancel', options, ['actor', 'reason', 'onNotice', 'dryRun'])
   const dryRun = flagOf('once.admin.cancel dryRun', options.dryRun)
-  const id = idOf(reference)
+  const id = await findId(engine.store, reference)
+  if (id === undefined) return 'notFound'
   const job = await engine.store.jobs.find(id)
   const ending = cancelledEnding(job, job && ringOf(engine, job))
   const outcome = storedOutcome(ending, job === undefined ? RETENTION_DEFAULT_MS : retentionOf(job))
