@@ -23,7 +23,7 @@ import { changeEffect, type EffectPort, readAgain, readStep, submitAnswer, submi
 import { repeatEffect } from './repeat.ts'
 import { findResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
-import { reportKeyChanged } from './trouble.ts'
+import { reportKeyChanged, reportRefusalInDoubt } from './trouble.ts'
 
 const NOT_APPLIED = { state: 'notApplied' } as const
 
@@ -75,6 +75,8 @@ class Effect<Request, Result> {
   #failed: Extract<CallEnd, { readonly kind: 'failed' }> | undefined
   /** The key for which this owner got a stored failure. */
   #failingKey: string | undefined
+  /** The first refusal in doubt is not reported: the provider may mark the next one as a replay. */
+  #wasRefused = false
 
   constructor(
     port: EffectPort,
@@ -200,6 +202,10 @@ class Effect<Request, Result> {
     }
     const next = after(known, { kind: 'failed', failure: answer.failure })
     if (next.refused) return await this.#refuse(next, answer.failure)
+    if (answer.failure.kind === 'refused') {
+      if (this.#wasRefused) reportRefusalInDoubt(this.#port, this.#name)
+      this.#wasRefused = true
+    }
     this.#failed = answer
     if (answer.failure.kind === 'storedFailure') this.#failingKey = known.providerKey
     if (answer.failure.kind === 'applied')

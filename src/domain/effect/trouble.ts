@@ -58,6 +58,12 @@ function cureOf({ kind, status, codes }: Classified): string {
   return codes.length > 0 ? 'Check the address of the provider, and that it is up' : 'Check the code of call'
 }
 
+export function reportRefusalInDoubt({ reporter, operationId }: Caller, name: string): void {
+  const cause = `The provider refuses effect "${name}" of operation ${operationId}, but an earlier attempt may have taken effect, so the call is retried`
+  const next = "If this refusal holds for every attempt with the key, give the profile a rule with decides: 'effect'"
+  reporter.trouble('refusal-in-doubt', `${cause}. ${next}`, name)
+}
+
 export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
   if (failing.get(reporter)?.delete(name) !== true) return
   reporter.recovered('provider-failed', `Calls of effect "${name}" succeed again`, name)
