@@ -56,6 +56,12 @@ test('the next job starts while an outcome is on its way, and drain, stop and he
   expect(worker.health().running).toBe(0)
 })
 
+test('a drain that times out names a worker that was never started', async () => {
+  const { once } = slowOutcomes()
+  const worker = once.worker({ kinds: [once.define('mail', { handler: () => 1 })] })
+  await expect(worker.drain({ timeoutMs: 0 })).rejects.toThrow('had not been started')
+})
+
 test('drain waits for the run of latest that was behind an outcome on its way', async () => {
   const { once, open, completes } = slowOutcomes()
   const seen: string[] = []

@@ -50,7 +50,7 @@ export interface Worker {
    */
   start(): Promise<void>
   /**
-   * Waits until no job of these kinds is due or running. Takes options, or only an AbortSignal.
+   * Waits until no job of these kinds is due or running. It does not start the worker. Takes options, or only an AbortSignal.
    *
    * @throws After `timeoutMs` (default 60_000; 0 to 86_400_000), or the reason of the signal if that aborts first.
    * @throws {TypeError} An unknown option, or a value out of range.
@@ -146,7 +146,10 @@ export class JobWorker<Tx> implements Worker {
     const before = this.#look
     while (!this.#isDrained(before)) {
       signal?.throwIfAborted()
-      if (performance.now() > untilMs) throw new Error(`The worker still had work after ${timeoutMs} ms (timeoutMs)`)
+      if (performance.now() > untilMs) {
+        const why = this.#loop.state === 'idle' ? 'had not been started' : 'still had work'
+        throw new Error(`The worker ${why} after ${timeoutMs} ms (timeoutMs)`)
+      }
       this.#loop.wake.ring()
       await this.#quiet.sleep(DRAIN_POLL_MS)
     }
