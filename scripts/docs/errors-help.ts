@@ -125,7 +125,7 @@ services inside a transaction; then raise the limit, or the \`max\` of the pool.
 
   LEASE_LOST: `
 **Cause.** The process was paused or could not reach the database for longer than \`leaseMs\`, so another one took the operation
-over. Or \`once.stop()\` ended the work because this process shuts down.
+over. Or \`once.stop()\` ended the work because this process shuts down, or the operation was cancelled.
 
 **What to do.** Retry with the same key. If it happens without a shutdown, raise \`leaseMs\`, and look for code that blocks the
 event loop.`,
