@@ -3,6 +3,20 @@
 -- lock:       none on existing objects; functions only.
 -- compatible: yes. To the previous release a job that is claimed ahead is one that runs.
 
+-- A session keeps its plans until the next ANALYZE. Those for a nearly empty table scan all of it for each job, and so does the
+-- check of a foreign key, which no statement can influence. So a session plans anew after the table has grown sixteenfold.
+create function :schema.replan_if_grown(p_table regclass) returns void language plpgsql volatile as $replan$
+declare
+  v_name text := 'effectively_once.size_of_' || p_table::oid;
+  v_digits text := pg_catalog.length(pg_catalog.to_hex(pg_catalog.pg_relation_size(p_table)));
+begin
+  if pg_catalog.current_setting(v_name, true) is distinct from v_digits then
+    discard plans;
+    perform pg_catalog.set_config(v_name, v_digits, false);
+  end if;
+end
+$replan$;
+
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
 -- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
 --
@@ -30,7 +44,7 @@ begin
   if pg_catalog.current_setting('transaction_read_only') = 'on' then
     raise exception 'read-only' using errcode = 'EO005';
   end if;
-  perform :schema.sees_operations();
+  perform :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass);
   r_has_spared := false;
   for v_candidate in
     select oldest.id, sent.*

@@ -9,6 +9,7 @@ import type { PgStatement } from '../../../../../src/adapters/stores/postgres/co
 import * as nextSql from '../../../../../src/adapters/stores/postgres/inbox/next.sql.ts'
 import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import * as claimsSql from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as operatorSql from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
 import * as progressSql from '../../../../../src/adapters/stores/postgres/job/progress.sql.ts'
 import * as moveSql from '../../../../../src/adapters/stores/postgres/move/move.sql.ts'
@@ -167,4 +168,37 @@ test.each(Object.entries(STATISTICS))('polls read few rows of tables that %s', a
   // One claim puts the stopped key to sleep, and still finds a row of another key.
   expect((await postgres(pool).inbox.claimDue({ ...claim, limit: 1, leaseMs: 3_600_000 })).claimed).toHaveLength(1)
   expect({ early: await widePolls(early), late: await widePolls(late) }).toEqual({ early: {}, late: {} })
+})
+
+test('a claim of jobs ends the plans that its session made for a nearly empty table, and only after growth', async () => {
+  const database = await migratedDatabase()
+  const client = new pg.Client(database.url)
+  onTestFinished(async () => {
+    await client.end()
+    await database.drop()
+  })
+  await client.connect()
+  const kinds = { kind: ['none'], version: [1], leaseMs: [1_000], claimsMax: [3], mayAhead: [false] }
+  const poll = claimsSql
+    .statements(SCHEMA)
+    .claimDue({ ...kinds, limit: 1, ahead: 0, aheadBytesMax: 0, sparesLast: false })
+  const rowsForOneJob = async () => {
+    await client.query('begin')
+    const before = Number((await client.query(READ)).rows[0].rows)
+    await client.query({ name: 'job', text: `select from ${SCHEMA}.operation where id = '${OWNER}'` })
+    const rows = Number((await client.query(READ)).rows[0].rows) - before
+    await client.query('rollback')
+    return rows
+  }
+  await client.query(`alter table ${SCHEMA}.operation set (autovacuum_enabled = off); ${fill(1)}; ${ANALYZE}`)
+  await client.query(poll)
+  expect(await rowsForOneJob()).toBe(1)
+  await client.query('set enable_seqscan = off')
+  await client.query(poll)
+  // A new plan would use the index now, and read no row.
+  expect(await rowsForOneJob()).toBe(1)
+  await client.query(`reset enable_seqscan; ${EMPTY}; ${fill(ROWS)}`)
+  expect(await rowsForOneJob()).toBe(ROWS)
+  await client.query(poll)
+  expect(await rowsForOneJob()).toBe(0)
 })
