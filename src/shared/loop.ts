@@ -17,10 +17,9 @@ type LoopState = 'idle' | 'running' | 'stopping' | 'stopped'
 export class Loop {
   /** Rung by `stop`. */
   readonly wake: Wake = new Wake()
-  /** Aborted by `stop`. */
-  readonly signal: AbortSignal
   readonly #name: string
   readonly #abort = new AbortController()
+  #signal: AbortSignal | undefined
   #state: LoopState = 'idle'
   #work: Promise<void> | undefined
   #stopped: Promise<void> | undefined
@@ -28,9 +27,16 @@ export class Loop {
   /** @param name - Names the owner in errors: `worker`. */
   constructor(name: string) {
     this.#name = name
-    this.signal = this.#abort.signal
-    // Every concurrent handler may wait on the signal, which is not a leak.
-    setMaxListeners(0, this.signal)
+  }
+
+  /** Aborted by `stop`. Made at its first use, because it takes over a kilobyte and there may be thousands of schedules. */
+  get signal(): AbortSignal {
+    if (this.#signal === undefined) {
+      this.#signal = this.#abort.signal
+      // Every concurrent handler may wait on the signal, which is not a leak.
+      setMaxListeners(0, this.#signal)
+    }
+    return this.#signal
   }
 
   get state(): LoopState {

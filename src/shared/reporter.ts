@@ -46,6 +46,7 @@ export class Reporter {
   readonly #troubles: Troubles = new Troubles((code, message, count) => this.#say(code, message, count))
   /** Takes the warnings for which `onEvent` throws. */
   #console: Reporter | undefined
+  #silent: Reporter | undefined
 
   constructor({ onEvent, quiet = false }: ReporterOptions = {}, shortage?: () => string | undefined) {
     this.#shortage = shortage
@@ -102,7 +103,9 @@ export class Reporter {
 
   /** The reporter for failures that a part also passes to its own `listener`, which then takes the place of the console. */
   unlessHeardBy(listener: unknown): Reporter {
-    return listener === undefined || this.#onEvent !== undefined ? this : new Reporter({ quiet: true })
+    return listener === undefined || this.#onEvent !== undefined
+      ? this
+      : (this.#silent ??= new Reporter({ quiet: true }))
   }
 
   #say(code: string, message: string, count?: number): void {

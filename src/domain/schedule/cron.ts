@@ -73,21 +73,30 @@ export function parseCron(expression: string): CronFields {
   ) {
     throw new TypeError(`a cron expression has five fields (minute hour day month weekday), got ${parts.length}`)
   }
-  const days = new Set(valuesOf(DAY, day))
-  const months = new Set(valuesOf(MONTH, month))
-  const weekdays = new Set(valuesOf(WEEKDAY, weekday).map((value) => value % 7))
+  const days = bitsOf(valuesOf(DAY, day))
+  const months = bitsOf(valuesOf(MONTH, month))
+  const weekdays = bitsOf(valuesOf(WEEKDAY, weekday).map((value) => value % 7))
   // As in crontab(5): a field that begins with * restricts together with the other, else either is enough.
   const both = day.startsWith('*') || weekday.startsWith('*')
-  const possible = [...months].some((one) => [...days].some((number) => number <= (DAYS_OF_MONTH[one] ?? 0)))
+  const possible = DAYS_OF_MONTH.some((last, one) => has(months, one) && (days & (2 ** (last + 1) - 1)) !== 0)
   if (both && !possible) throw new TypeError('no date matches this cron expression')
   return {
     minutes: valuesOf(MINUTE, minute),
     hours: valuesOf(HOUR, hour),
     matchesDay(inMonth, number, ofWeek) {
-      if (!months.has(inMonth)) return false
-      return both ? days.has(number) && weekdays.has(ofWeek) : days.has(number) || weekdays.has(ofWeek)
+      if (!has(months, inMonth)) return false
+      return both ? has(days, number) && has(weekdays, ofWeek) : has(days, number) || has(weekdays, ofWeek)
     },
   }
+}
+
+/** Values up to 31. A process may have thousands of schedules, and a `Set` of days takes a kilobyte. */
+function bitsOf(values: readonly number[]): number {
+  return values.reduce((bits, value) => bits | (1 << value), 0)
+}
+
+function has(bits: number, value: number): boolean {
+  return (bits & (1 << value)) !== 0
 }
 
 /** Ascending values of one field. */

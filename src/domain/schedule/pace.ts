@@ -11,6 +11,7 @@ import type { ProgressRecord } from '../../contracts/store/progress.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Wake } from '../../shared/wake.ts'
+import { GiveWay } from './give-way.ts'
 
 /** Schedules that use the store at once. With one, a tick that waits for a lock would hold up all others. */
 export const TURNS_MAX = 2
@@ -39,7 +40,8 @@ export class Pace {
   readonly #store: PacedStore
   readonly #running = new Set<Wake>()
   readonly #failing = new Set<Wake>()
-  readonly #waiters = new Set<Waiter>()
+  readonly #waiters = new Map<Wake, Waiter>()
+  readonly #giveWay = new GiveWay(this.#waiters)
   #turns = 0
   /** Turns in a row that have found the store unavailable. */
   #unavailable = 0
@@ -73,24 +75,25 @@ export class Pace {
   /**
    * Calls `turn` after the schedules that asked earlier.
    *
-   * @returns undefined if `signal` aborted first.
+   * @param spareMs - How long the schedule can wait without losing a tick.
+   * @returns undefined after `withdraw`.
    * @throws {OnceError} Also STORE_UNAVAILABLE of other schedules: each one would otherwise wait for its own time-out.
    */
-  async inTurn<T>(signal: AbortSignal, turn: () => Promise<T>): Promise<T | undefined> {
+  async inTurn<T>(schedule: Wake, spareMs: () => number, turn: () => Promise<T>): Promise<T | undefined> {
     if (this.#turns < TURNS_MAX) this.#turns += 1
-    else if (!(await this.#wait(signal))) return undefined
+    else if (!(await this.#wait(schedule, spareMs()))) return undefined
     try {
       const result = await turn()
       this.#unavailable = 0
       return result
     } catch (error) {
       this.#unavailable = isOnceError(error, 'STORE_UNAVAILABLE') ? this.#unavailable + 1 : 0
-      if (this.#unavailable > TURNS_MAX) for (const waiter of this.#waiters) waiter.reject(error)
+      if (this.#unavailable > TURNS_MAX) this.#failWaiters(error)
       throw error
     } finally {
-      const [next] = this.#waiters
-      if (next === undefined) this.#turns -= 1
-      else next.resolve(true)
+      const resting = this.#giveWay.rest()
+      if (resting === undefined) this.#passOn()
+      else void resting.then(() => this.#passOn())
     }
   }
 
@@ -122,20 +125,29 @@ export class Pace {
     this.#failing.clear()
   }
 
-  #wait(signal: AbortSignal): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      const ending =
-        <T>(settle: (value: T) => void) =>
-        (value: T) => {
-          this.#waiters.delete(waiter)
-          signal.removeEventListener('abort', abort)
-          settle(value)
-        }
-      const waiter: Waiter = { resolve: ending(resolve), reject: ending(reject) }
-      const abort = () => waiter.resolve(false)
-      signal.addEventListener('abort', abort)
-      this.#waiters.add(waiter)
-    })
+  /** Ends the wait of a schedule that stops. */
+  withdraw(schedule: Wake): void {
+    this.#waiters.get(schedule)?.resolve(false)
+    this.#waiters.delete(schedule)
+  }
+
+  #passOn(): void {
+    const [next] = this.#waiters
+    if (next === undefined) this.#turns -= 1
+    else {
+      this.#waiters.delete(next[0])
+      next[1].resolve(true)
+    }
+  }
+
+  #failWaiters(error: unknown): void {
+    for (const waiter of this.#waiters.values()) waiter.reject(error)
+    this.#waiters.clear()
+  }
+
+  #wait(schedule: Wake, spareMs: number): Promise<boolean> {
+    this.#giveWay.joining(spareMs)
+    return new Promise((resolve, reject) => this.#waiters.set(schedule, { resolve, reject }))
   }
 }
 

@@ -108,19 +108,22 @@ export class TickLoop<Tx, Payload> implements Scheduler {
 
   async stop(...given: readonly never[]): Promise<void> {
     refuseBound('schedule.stop', given, 'it only waits for the current tick')
-    await this.#loop.stop()
+    const stopping = this.#loop.stop()
+    this.#pace.withdraw(this.#loop.wake)
+    await stopping
   }
 
   /** @param onRest - Called whenever the due ticks are stored, or cannot be stored now. */
   async #work(onRest: () => void): Promise<void> {
-    const { wake, signal } = this.#loop
+    const { wake } = this.#loop
+    const spareMs = () => this.#spareMs()
     let failures = 0
     this.#pace.join(wake)
     while (this.#loop.state === 'running') {
       const askedMs = performance.now()
       let sleepMs: number | undefined
       try {
-        sleepMs = await this.#pace.inTurn(signal, () => this.#outage.watched(this.#turn(askedMs)))
+        sleepMs = await this.#pace.inTurn(wake, spareMs, () => this.#outage.watched(this.#turn(askedMs)))
         if (sleepMs === undefined) break
         this.#outage.answered()
         this.#pace.succeeded(wake)
@@ -137,6 +140,13 @@ export class TickLoop<Tx, Payload> implements Scheduler {
     }
     this.#pace.leave(wake)
     onRest()
+  }
+
+  /** The time until the tick after the awaited one, which `catchUp` may start in its place. */
+  #spareMs(): number {
+    const nowMs = Date.now()
+    const following = this.#settings.schedule.next(this.#awaited?.at ?? new Date(nowMs))
+    return (following?.at.getTime() ?? Number.POSITIVE_INFINITY) - nowMs
   }
 
   /** @returns how long to sleep, milliseconds. */

@@ -81,6 +81,27 @@ test('the wait for other schedules makes no tick too late for catchUp none', asy
   expect(ticked()).toBe(20)
 })
 
+test.each([
+  ['rests while the process is busy', 1, HOUR, 'rests'],
+  ['moves on in an idle process', 0, HOUR, 'moves'],
+  ['moves on if a rest could cost a tick', 1, 1_000, 'moves'],
+])('a long line of schedules %s', async (_name, utilization, everyMs, expected) => {
+  const { counts, outage, start } = crowd(MANY, { everyMs })
+  Object.assign(performance, { eventLoopUtilization: () => ({ utilization }) })
+  outage.before = () => after(10)
+  const starting = start()
+  await vi.dynamicImportSettled()
+  await vi.advanceTimersByTimeAsync(500)
+  const { reads } = counts
+  await vi.advanceTimersByTimeAsync(450)
+  // Without any rest there are 90 reads in this time.
+  expect(counts.reads - reads).toBeGreaterThan(expected === 'rests' ? 20 : 60)
+  expect(counts.reads - reads).toBeLessThan(expected === 'rests' ? 45 : 100)
+  outage.before = undefined
+  await vi.advanceTimersByTimeAsync(500)
+  await starting
+})
+
 test('a schedule that waits for its turn stops at once', async () => {
   const { counts, outage, schedules } = crowd(TURNS_MAX + 1, {})
   outage.before = () => after(1_000)
