@@ -57,7 +57,7 @@ interface Batch {
 
 /** A statement takes no further message after this many rows, or bytes of payload. */
 const ROWS_MAX = 1_000
-const BYTES_MAX = 4_194_304
+const BYTES_MAX = 1_048_576
 /** With a longer queue, parked messages wait for the broker before listeners get them. */
 const QUEUE_MAX = 20_000
 const CONFIRMED: PublishResult = { kind: 'confirmed' }

@@ -26,6 +26,8 @@ import { consumerOf, readSubscriptions, subscribe } from './subscriptions.ts'
 import { ABSENT_MS, LISTENERS, LISTENERS_AND_BROKER, reportAbsent } from './trouble.ts'
 
 const DRAIN_TIMEOUT = { min: 0, max: 86_400_000, default: 60_000 }
+/** Less than a plain relay reads ahead, because this process also holds each payload in its fan-out and its listeners. */
+const RELAY_BYTES_MAX = 4_194_304
 
 export async function listen<Tx>(
   engine: Engine<Tx>,
@@ -148,7 +150,12 @@ function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker' | 'brokerTopics'>, 
   }
   if ('broker' in relay) throw new TypeError('once.listen: give the broker as { broker }, not inside relay')
   const broker = options.broker ?? NO_BROKER
-  const settings = relaySettings({ ...relay, broker, store: engine.store.outbox })
+  const settings = relaySettings({
+    ...relay,
+    bytesMax: relay.bytesMax ?? RELAY_BYTES_MAX,
+    broker,
+    store: engine.store.outbox,
+  })
   const hasBroker = broker !== NO_BROKER
   checkTopics('once.listen: brokerTopics', brokerTopics)
   if (brokerTopics.length > 0 && !hasBroker) throw new TypeError('once.listen: brokerTopics needs the option broker')

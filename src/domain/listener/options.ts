@@ -73,7 +73,7 @@ export interface ListenOptions {
    * Other messages are done if a listener takes them. The database remembers the list; `[]` empties it.
    */
   readonly brokerTopics?: readonly string[] | undefined
-  /** Options of the relay that takes the messages from the outbox, as for `once.relay`. */
+  /** Options of the relay that takes the messages from the outbox, as for `once.relay`. `bytesMax` is 4 MiB here. */
   readonly relay?: Omit<RelayOptions, 'broker'> | undefined
   /** How long `stop` waits for running handlers and jobs, milliseconds. Default 10_000; 0 to 600_000. */
   readonly stopTimeoutMs?: number | undefined

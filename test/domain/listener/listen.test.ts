@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { outside, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { currentOutbox, type JobMessage } from '../../../src/index.ts'
+import { createOnce, currentOutbox, type JobMessage } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { advance } from '../../support/tables.ts'
@@ -11,6 +11,7 @@ import { Booking, isTaken } from '../job/step/failures.cases.ts'
 import { scene, writes } from './scene.ts'
 
 const { pool, once, warnings, listen, add, seen } = await scene()
+const MIB = 1_048_576
 const KEY = { orderingKey: 'order-7' }
 const FAST = { pollMs: 10, backoff: { minMs: 1, maxMs: 1 } }
 const on = (name: string, ...topics: string[]) => ({ [name]: { topics, handle: writes(name), ...FAST } })
@@ -48,6 +49,18 @@ describe('delivery', () => {
     await listeners.stop()
     await (await listen(on('hanging', 'placed'))).drain()
     expect(await seen('hanging')).toHaveLength(25)
+  })
+
+  test('a backlog of large messages is read and stored in portions of a few megabytes', async () => {
+    await (await listen(on('stock', 'placed'))).stop()
+    await add('placed', [...Array(24).keys()], { payload: 'x'.repeat(MIB / 4) })
+    const store = postgres(pool)
+    const [read, wait] = [vi.spyOn(store.outbox, 'read'), vi.spyOn(store.inbox, 'wait')]
+    const listeners = await createOnce({ store }).listen({ stock: { topics: ['placed'], handle() {} } })
+    onTestFinished(() => listeners.stop())
+    await listeners.drain()
+    expect(Math.max(...read.mock.calls.map(([, , , bytesMax]) => bytesMax))).toBe(4 * MIB)
+    expect(Math.max(...wait.mock.calls.map(([rows]) => rows.length))).toBeLessThanOrEqual(4)
   })
 
   test('many messages that wait for one of their key do not hold up another key', async () => {

@@ -18,7 +18,7 @@ const STALE_MS = 250
 /** Most messages that are claimed ahead. With batches it is one more batch for each slot. */
 const COUNT_MAX = 200
 /** Nothing is claimed ahead while the claimed bodies have this size. One claim takes half of it, and at least one row. */
-const BYTES_MAX = 8_388_608
+const BYTES_MAX = 4_194_304
 /** Messages that must end before their times are trusted. */
 const SAMPLES_MIN = 20
 /** Weight of the latest transaction in the average. */

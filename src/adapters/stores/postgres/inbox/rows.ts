@@ -15,7 +15,7 @@ import type {
   WaitingEntry,
 } from '../../../../contracts/store/inbox.ts'
 import { storedAttempts } from '../../../../contracts/store/stored-attempts.ts'
-import { PgArray } from '../connection/wire/array.ts'
+import { binaryArray, PgArray } from '../connection/wire/array.ts'
 import type { Statements } from './waiting.sql.ts'
 
 type Row = Record<string, unknown>
@@ -95,22 +95,24 @@ export function toClaimed(row: Row, owner: string, suspect: boolean): ClaimedWai
 export function messageColumns(
   rows: readonly (NewWaiting | NewQuarantine)[],
 ): Omit<Parameters<Statements['wait']>[0], 'dueInMs' | 'memberDigests' | 'sleeps' | 'wakes'> {
+  const column = (type: PgArray['type'], of: (row: NewWaiting | NewQuarantine) => unknown) =>
+    binaryArray(type, rows.map(of))
   return {
     ids: rows.map((row) => row.mark.id),
-    consumers: rows.map((row) => row.mark.consumer),
-    sources: rows.map((row) => row.mark.source),
-    messageIds: rows.map((row) => row.mark.messageId ?? null),
-    fingerprints: rows.map((row) => row.mark.fingerprint),
-    reasons: rows.map((row) => row.reason),
+    consumers: column('text', (row) => row.mark.consumer),
+    sources: column('text', (row) => row.mark.source),
+    messageIds: column('text', (row) => row.mark.messageId ?? null),
+    fingerprints: column('bytea', (row) => row.mark.fingerprint),
+    reasons: column('text', (row) => row.reason),
     attempts: rows.map((row) => row.attempts),
-    queues: rows.map((row) => row.delivery.queue),
-    topics: rows.map((row) => row.delivery.topic),
-    types: rows.map((row) => row.delivery.type ?? null),
-    contentTypes: rows.map((row) => row.delivery.contentType ?? null),
-    orderingKeys: rows.map((row) => row.delivery.orderingKey ?? null),
+    queues: column('text', (row) => row.delivery.queue),
+    topics: column('text', (row) => row.delivery.topic),
+    types: column('text', (row) => row.delivery.type ?? null),
+    contentTypes: column('text', (row) => row.delivery.contentType ?? null),
+    orderingKeys: column('text', (row) => row.delivery.orderingKey ?? null),
     sentAtMs: rows.map((row) => row.delivery.sentAtMs ?? null),
-    transports: rows.map((row) => row.delivery.transport),
-    bodies: rows.map((row) => row.delivery.body),
+    transports: column('text', (row) => row.delivery.transport),
+    bodies: column('bytea', (row) => row.delivery.body),
     errors: rows.map((row) => row.error ?? null),
   }
 }

@@ -34,9 +34,9 @@ import { actError, readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { unlessBusy } from '../connection/lock-limit.ts'
 import { SchemaLocks } from '../connection/locks.ts'
-import { owned } from '../connection/own-types.ts'
 import { repeated } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { wireOf } from '../connection/wire/strategies.ts'
 import type { PostgresMoves } from '../move/store.ts'
 import { PostgresRetention } from '../retention/batch.ts'
 import { sessionError } from '../schema/session.ts'
@@ -335,7 +335,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
 
   #send(statement: PgStatement): Promise<PgResult> {
     return repeated(this.#settings, statement, 1, (sent) =>
-      this.#connections.use(this.#settings.answerTimeoutMs, (client) => client.query(owned(sent))),
+      this.#connections.use(this.#settings.answerTimeoutMs, (client) => wireOf(client).one(sent)),
     )
   }
 }

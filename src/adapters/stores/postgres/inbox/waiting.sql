@@ -10,6 +10,7 @@
 
 -- name: inbox.wait
 -- prepared: no
+-- columns: id
 -- The wait for locks is limited, because a frozen consumer may hold the row of the same message.
 -- The last part returns nothing. It wakes the rows that were to sleep behind a message that was not inserted.
 with stored as (

@@ -8,7 +8,7 @@ import type { Cancel } from '../../../../contracts/store/cancel.ts'
 import type { Lease, NewJob, NewStep } from '../../../../contracts/store/job.ts'
 import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
-import { bytesText, PgArray } from '../connection/wire/array.ts'
+import { binaryArray, type PgArray } from '../connection/wire/array.ts'
 import type { Statements as Inserts } from './inserts.sql.ts'
 import type { Statements as Leases } from './leases.sql.ts'
 import type { Statements as QueueStatements } from './queue.sql.ts'
@@ -115,13 +115,6 @@ export function columnsOf<Row extends object>(
     columns[name] = type === undefined ? values : binaryArray(type, values)
   }
   return columns
-}
-
-/** Falls back to text if there are nulls, which `PgArray` cannot hold. */
-function binaryArray(type: PgArray['type'], values: readonly unknown[]): object {
-  if (values.every((value) => typeof value === 'string' || value instanceof Uint8Array))
-    return new PgArray(type, values)
-  return values.map((value) => (value instanceof Uint8Array ? bytesText(value) : value))
 }
 
 export type CancelValues = Omit<Parameters<QueueStatements['cancel']>[0], 'transactionId' | 'waits'>

@@ -26,6 +26,13 @@ export class PgArray {
   }
 }
 
+/** Falls back to text if there are nulls, which `PgArray` cannot hold. */
+export function binaryArray(type: PgArray['type'], values: readonly unknown[]): object {
+  if (values.every((value) => typeof value === 'string' || value instanceof Uint8Array))
+    return new PgArray(type, values)
+  return values.map((value) => (value instanceof Uint8Array ? bytesText(value) : value))
+}
+
 /** Bytes as an element of an array that is sent as text. */
 export function bytesText(bytes: Uint8Array): string {
   return `\\x${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')}`
