@@ -142,10 +142,13 @@ where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
 
 -- name: inbox.release
 -- prepared: no
--- Gives claims back, together with the attempts that they counted.
+-- Gives claims back, together with the attempts that they counted. A row that was claimed ahead also gets back its place.
 update :schema.inbox_waiting waiting
 set owner = null, attempts = claim.before,
-  due_at = pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
+  due_at = case
+    when :dueInMs::bigint = 0 and claim.before = claim.attempts then least(created_at, pg_catalog.clock_timestamp())
+    else pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
+  end
 from unnest(:ids::uuid[], :owners::uuid[], :attempts::int[], :before::int[]) as claim(id, owner, attempts, before)
 where waiting.id = any(:ids::uuid[])
   and waiting.id = claim.id and waiting.owner = claim.owner and waiting.attempts = claim.attempts;

@@ -6,6 +6,7 @@ import * as marksSql from '../../../../../src/adapters/stores/postgres/inbox/mar
 import { messageColumns } from '../../../../../src/adapters/stores/postgres/inbox/rows.ts'
 import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import type { ClaimedDue } from '../../../../../src/contracts/store/inbox.ts'
 import { deliveryOf, markOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
 import { type Guard, openGuard } from '../../../../support/scenes/guard.ts'
 
@@ -132,3 +133,16 @@ test.each([undefined, 100])(
     expect(await inbox.claimSuspect(options)).toMatchObject({ claim: { id: free.id, attempts: 3 } })
   },
 )
+
+test('a row that was claimed ahead and goes back stays before newer rows', async () => {
+  const consumer = randomUUID()
+  const [older, newer] = [markOf('a', { consumer }), markOf('a', { consumer })]
+  for (const mark of [older, newer]) await inbox.wait([waitingOf(mark)])
+  const options = { consumer, owner: randomUUID(), limit: 1, leaseMs: 600_000, headsOnly: true, except: [] }
+  const ahead = { owner: randomUUID(), limit: 1, bytesMax: 1_000_000, perKey: 1 }
+  const { claimed }: ClaimedDue = await inbox.claimDue({ ...options, ahead })
+  const claims = claimed.map(({ claim }) => claim)
+  expect(claims).toMatchObject([{ id: older.id, uncounted: true }])
+  await inbox.release(claims, 0)
+  expect((await inbox.claimDue(options)).claimed).toMatchObject([{ claim: { id: older.id } }])
+})
