@@ -29,7 +29,7 @@ export interface LeaseOptions extends LateRepeatOptions {
   readonly version?: number | undefined
   /**
    * Park the operation after this many attempts that ended without a result, for example because the process crashed.
-   * Default 10; 1 to 1_000.
+   * A crash counts against all running operations, so with 1 it parks each of them. Default 10; 1 to 1_000.
    */
   readonly claimsMax?: number | undefined
   /** Park the operation after this many failed attempts. Default 20; 1 to 1_000. */
