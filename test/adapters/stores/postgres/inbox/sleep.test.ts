@@ -238,14 +238,15 @@ test.each([
   ['a consumer of all types', {}],
   ['a listener', { checks: true, types: ['old', 'new'] }],
 ])('messages without a handler sleep, until %s has one', async (_name, handling) => {
-  const { options, asleep } = newKey()
+  const key = newKey()
+  const { options } = key
   const row = (messageId: string, type: string, reason: NewWaiting['reason']) =>
     waitingOf(markOf('a', { consumer: options.consumer, messageId }), { delivery: deliveryOf({ type }), reason })
   const lacking = { ...options, ...handling, types: ['old'] }
   const tooLong = randomBytes(3_000).toString('hex')
   await inbox.wait([row('a', 'new', 'no-handler'), row('b', 'new', 'failed'), row('c', tooLong, 'no-handler')])
   await inbox.postpone(single((await inbox.claimDue(lacking)).claimed).claim, { reason: 'no-handler', dueInMs: 0 })
-  expect([(await inbox.claimDue(lacking)).claimed, await asleep()]).toEqual([[], 'ab'])
+  expect([(await inbox.claimDue(lacking)).claimed, await key.asleep()]).toEqual([[], 'ab'])
   const { claimed } = await inbox.claimDue({ ...options, ...handling })
   expect(namesOf(claimed)).toEqual('types' in handling ? ['a', 'b'] : ['a', 'b', 'c'])
 })
