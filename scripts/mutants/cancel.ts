@@ -2,6 +2,7 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const CANCEL = 'test/domain/job/cancel/cancel.test.ts'
+const SUITE = 'test/tools/conformance/job.test.ts'
 
 export const cancelMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/cancel/cancel.ts', {
@@ -12,6 +13,22 @@ export const cancelMutants: readonly Mutant[] = [
       'is aborted at once',
     ],
     'cancel-reported-as-lost-lease': ["entry.event === 'cancelled'", 'false', CANCEL, 'is aborted at once'],
+  }),
+  ...inFile('src/domain/job/owner/cancelled.ts', {
+    'cancelled-job-not-compensated': [
+      '!finishes || run.isBegun || ending instanceof Rejection',
+      'ending instanceof Rejection',
+      CANCEL,
+      'a parked job is refunded although its handler still throws',
+    ],
+  }),
+  ...inFile('sql/postgres/0027_cancel.sql', {
+    'cancel-ends-job-with-steps': [
+      'and not exists (select from :schema.step where operation_id = p_id) then',
+      'then',
+      SUITE,
+      'postgres, pipelined pool I5: a cancelled job with steps is claimed only under its negated version',
+    ],
   }),
   ...inFile('src/domain/job/cancel/of-kind.ts', {
     'cancel-survives-rollback': ['around?.open === true', 'false', CANCEL, 'commits and rolls back'],

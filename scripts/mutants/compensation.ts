@@ -13,6 +13,7 @@ export const compensationMutants: readonly Mutant[] = [
       'a stored rejection holds if the next attempt succeeds',
     ],
     'rejected-handler-goes-forward': ['run.halt(new Halted())', '', TEST, 'if the next attempt takes a new step'],
+    'first-work-compensated-first': ['works.toReversed()', 'works', TEST, 'the last registered work runs first'],
     'missing-refund-skipped': ['if (missing === undefined) return', 'return', TEST, 'no longer registers a work'],
     'parallel-charge-not-refunded': [
       'await inTime(() => run.windDown())',

@@ -3,6 +3,9 @@ import { inFile, type Mutant } from './mutant.ts'
 
 const LISTEN = 'test/domain/listener/listen.test.ts'
 const BATCH = 'test/domain/listener/batch.test.ts'
+const SLEEP = 'test/adapters/stores/postgres/inbox/sleep.test.ts'
+const ANY_ORDER = 'test/domain/any-order.test.ts'
+const SLEEPING = 'rows that sleep behind a failing key'
 
 export const listenerMutants: readonly Mutant[] = [
   ...inFile('src/domain/inbox/apply/attempt.ts', {
@@ -27,6 +30,29 @@ export const listenerMutants: readonly Mutant[] = [
       'void 0',
       BATCH,
       'events that were claimed ahead and do not start go back without an attempt',
+    ],
+  }),
+  ...inFile('src/domain/inbox/dispatch/ahead.ts', {
+    'listener-gives-back-only-once': [
+      'claims.some((claim) => this.returning.has(claim))',
+      'false',
+      'test/domain/inbox/ahead.test.ts',
+      'a release that fails is repeated',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/inbox/rows.ts', {
+    'row-sleeps-without-waker': ['wakes[earlier] = mark.id', '', ANY_ORDER, SLEEPING],
+  }),
+  ...inFile('src/adapters/stores/postgres/inbox/next.ts', {
+    'event-claimed-ahead-is-counted': ['counted: ahead === undefined ? 1 : 0', 'counted: 1', ANY_ORDER, SLEEPING],
+  }),
+  ...inFile('sql/postgres/0024_inbox_sleep.sql', {
+    'sleeping-row-never-wakes': ['perform :schema.inbox_wake(array[old.wakes]);', '', ANY_ORDER, SLEEPING],
+    'sleeping-row-loses-its-waker': [
+      'coalesce(wakes, v_row.id) = v_row.id',
+      'true',
+      SLEEP,
+      'a row that commits late, between two others, leaves the later one its waker',
     ],
   }),
   ...inFile('src/domain/listener/fan-out.ts', {

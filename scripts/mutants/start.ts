@@ -11,6 +11,12 @@ export const startMutants: readonly Mutant[] = [
       MANY,
       'a call that outlives its failed work stores no job by itself',
     ],
+    'start-many-hides-a-failure': [
+      'if (this.#failure !== undefined) throw this.#failure.error',
+      '',
+      MANY,
+      'the error names the first job that fails',
+    ],
     'start-many-ignores-sizes': [
       'this.#chars >= CHARS_MAX',
       'this.#chars < 0',
