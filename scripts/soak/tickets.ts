@@ -103,7 +103,7 @@ export class Buyers {
     for (const one of asked.filter(({ payload }) => isCancelled(payload))) {
       const { key, payload } = one
       const afterCharge = payload.end === 'waits' || (payload.pays !== undefined && random() < 0.5)
-      const afterMs = random() ** 4 * CANCEL_WITHIN_MS
+      const afterMs = random() ** (payload.end === 'waits' ? 1 : 4) * CANCEL_WITHIN_MS
       const cancel = async () => {
         await started
         if (afterCharge) await this.#until(async () => provider.count(key) > 0)
