@@ -44,6 +44,8 @@ const FOLDER = '.tmp/soak'
 const ACTS = 3
 /** A run of so many kills must reach every path. */
 const ALL_PATHS_KILLS = 100
+/** A burst may kill a worker that holds no job ahead. If all did, such a run adds up to so many. */
+const MORE_BURSTS_MAX = 20
 /** On a slow machine the callers go on after the last kill, so that the listener gets enough events. */
 const OPERATIONS_PER_KILL_MIN = 2
 /** Clocks of the processes, in turn, milliseconds from the right one. */
@@ -150,13 +152,18 @@ async function soak(): Promise<readonly string[]> {
       }
     }),
   )
-  await buyers.ended()
-  for (let fewest = Number.POSITIVE_INFINITY; ; ) {
-    const left = await server.left()
-    if (left.length < fewest) giveUpAt = performance.now() + SETTLE_MS
-    fewest = Math.min(fewest, left.length)
-    if (left.length === 0 || performance.now() > giveUpAt) break
-    await pause(500)
+  const settles = async (): Promise<boolean> => {
+    await buyers.ended()
+    for (let fewest = Number.POSITIVE_INFINITY; ; await pause(500)) {
+      const left = await server.left()
+      if (left.length < fewest) giveUpAt = performance.now() + SETTLE_MS
+      fewest = Math.min(fewest, left.length)
+      if (left.length === 0 || performance.now() > giveUpAt) return left.length === 0
+    }
+  }
+  for (let more = 1; (await settles()) && kills >= ALL_PATHS_KILLS && more <= MORE_BURSTS_MAX; more += 1) {
+    if ((await server.stored()).lostAhead !== 0) break
+    buyers.burst(`m${more}`, true)
   }
   if (broker.backlog !== undefined && (await server.left()).length > 0) console.log(await broker.backlog())
   // Lets the last messages arrive from the broker.

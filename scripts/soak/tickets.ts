@@ -79,13 +79,17 @@ export class Buyers {
     const paid = (): Ticket => ({ pays: random() < 0.5 ? 'keyed' : 'reconciled', takesSeat: true })
     const tickets = [paid(), { ...paid(), end: kill % 4 === 0 ? 'waits' : 'soldOut' } as const]
     this.#start(`t${kill}`, tickets, ({ end }) => end === 'waits' || random() < 0.5)
-    if (kill % BURST.everyKills !== 0) return
+    if (kill % BURST.everyKills === 0) this.burst(`b${kill}`, kill % (2 * BURST.everyKills) !== 0)
+  }
+
+  burst(name: string, kills: boolean): void {
+    const { random } = this.#options
     const burst: Ticket[] = [
       ...Array.from({ length: BURST.withoutStep }, () => ({})),
-      kill % (2 * BURST.everyKills) === 0 ? { end: 'kills' } : {},
+      kills ? { end: 'kills' } : {},
       ...Array.from({ length: BURST.withStep }, () => ({ takesSeat: true })),
     ]
-    this.#start(`b${kill}`, burst, ({ takesSeat = false }) => takesSeat && random() < BURST.cancelled)
+    this.#start(name, burst, ({ takesSeat = false }) => takesSeat && random() < BURST.cancelled)
   }
 
   async ended(): Promise<void> {
