@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000
 const JOB = { scope: 'shop', key: 'a', payload: 1 }
 const numbers = (length: number) => Array.from({ length }, (_, n) => n + 1)
 const note = async (tx: Tx, what: unknown) => void (await tx.query('insert into notes values ($1)', [String(what)]))
-const noting = (op: Op<Tx>, what: unknown) => op.transaction(`note-${what}`, ({ tx }) => note(tx, what))
+const noting = (op: Op<Tx>, what: string | number) => op.transaction(`note-${what}`, ({ tx }) => note(tx, what))
 
 let release: Release
 beforeAll(async () => {
@@ -172,7 +172,7 @@ test('it runs each job once that a dead worker had claimed ahead', async () => {
   expect(await work(old, kind)).toEqual([])
   await advance(pool, HOUR_MS)
   await work(old, kind)
-  expect((await notes()).sort()).toEqual(numbers(9).map(String))
+  expect((await notes()).map(Number).sort((a, b) => a - b)).toEqual(numbers(9))
 })
 
 test.each([
