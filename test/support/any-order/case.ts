@@ -246,8 +246,9 @@ export function drawRush(seed: number): Case {
   })
   const event = (): Planned => ({ ...behaviour(), key: maybe(0.6, 'a', 'a', 'b', 'c', 'd', 'e') })
   const of = oneOf('jobs', 'jobs', 'events', 'events', 'both')
-  // The handlers of the first ones are all short.
-  const stamps = of === 'events' ? undefined : [...several(20, () => ({})), ...several(oneOf(12, 24), stamp)]
+  // The handlers of the first ones are all short. Only seals that are due together can crowd their kind.
+  const short = [...several<Stamp>(4, () => ({ isSeal: true })), ...several(16, () => ({}))]
+  const stamps = of === 'events' ? undefined : [...short, ...several(oneOf(12, 24), stamp)]
   const messages = of === 'jobs' ? [] : [...several(20, () => ({})), ...several(oneOf(12, 24), event)]
   const rush: Step = { act: 'send', messages, stamps, joins: maybe(0.4, true) }
   const upset: Step = {
