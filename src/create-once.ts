@@ -37,7 +37,9 @@ import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-rin
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { Once } from './once.ts'
 import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
+import { EventStream } from './shared/events/stream.ts'
 import { FirstUse } from './shared/first-use.ts'
+import { failureOf } from './shared/listener.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable } from './shared/option-table.ts'
 import { describe } from './shared/options.ts'
 import { Reporter, type Warning } from './shared/reporter.ts'
@@ -76,6 +78,8 @@ export interface OnceOptions<Tx> {
   readonly onEvent?: ((event: Warning) => unknown) | undefined
   /** Turns off warnings on the console. Default false. */
   readonly quiet?: boolean | undefined
+  /** Adds keys, scopes and correlation ids to events, logs and spans. Default false. */
+  readonly identify?: boolean | undefined
 }
 
 /** The options for a store with the members `Has`, which may lack parts. */
@@ -100,6 +104,7 @@ export const ONCE_OPTIONS: OptionTable<
   weakKeys: choice(['report', 'refuse', 'allow'], 'report'),
   onEvent: AS_GIVEN,
   quiet: boolean(false),
+  identify: boolean(false),
 }))
 
 const chunks = new FirstUse(() => import('./domain/progress/chunk.ts'))
@@ -168,6 +173,15 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
       engine.tables.checked = true
       return unstarted.after(store.check().then(() => engine.outboxLimits.capture?.check()))
     },
+    subscribe(listener) {
+      if (typeof listener !== 'function')
+        throw new TypeError(`once.subscribe takes a function, got ${describe(listener)}`)
+      const { reporter } = engine
+      return reporter.events.subscribe(
+        (event) => withoutWork(() => listener(event)),
+        failureOf('of once.subscribe', reporter),
+      )
+    },
     admin,
     ...deprecatedMembers(admin),
   }
@@ -195,7 +209,8 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   if (traits.partitioned === true) refuseWithDebezium(chosen, 'A partitioned store')
   // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
   const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
-  const reporter = new Reporter({ onEvent: listener, quiet }, () => given.shortage?.())
+  const events = new EventStream(settings.identify)
+  const reporter = new Reporter({ onEvent: listener, quiet, events }, () => given.shortage?.())
   const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }

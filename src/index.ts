@@ -162,3 +162,4 @@ export type FullKind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Res
 export type Kind<Tx, Payload, Result> = PlainKind<Tx, Payload, Awaited<Result>>
 export type { EncryptionKeys } from './encryption/key-ring.ts'
 export type { FingerprintSecrets } from './fingerprint/stored.ts'
+export type { OnceEvent } from './shared/events/event.ts'

@@ -28,6 +28,7 @@ import type { RelayOptions } from './domain/relay/options.ts'
 import type { Relay } from './domain/relay/relay.ts'
 import type { Scheduler, SchedulerOptions } from './domain/schedule/index.ts'
 import type { WorkContext } from './domain/transaction/context.ts'
+import type { OnceEvent } from './shared/events/event.ts'
 
 /**
  * The object from `createOnce`.
@@ -35,7 +36,7 @@ import type { WorkContext } from './domain/transaction/context.ts'
  * - Writes to your database: `transaction`, `statement`, `in`, `chunk`, `checkpoint`.
  * - Calls to other services, and jobs: `run`, `define`, `worker`, `schedule`, `stop`.
  * - Messages: `listen`, `relay`, `consumer`, `wake`.
- * - Setup and operations: `migrate`, `check`, `admin`.
+ * - Setup and operations: `migrate`, `check`, `subscribe`, `admin`.
  */
 export interface Once<Tx> extends DeprecatedMembers {
   /** Functions for operators: list and repair stuck work, and delete expired data. */
@@ -182,6 +183,13 @@ export interface Once<Tx> extends DeprecatedMembers {
    * the messages at their next poll.
    */
   wake(): void
+  /**
+   * Calls `listener` with the events of all parts. It changes neither warnings nor `onEvent` callbacks. If it throws, that is
+   * reported once, and the work continues.
+   *
+   * @returns A function that unsubscribes.
+   */
+  subscribe(listener: (event: OnceEvent) => unknown): () => void
   /** Creates or updates the tables. Safe to call in several processes at once. */
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**

@@ -8,6 +8,7 @@
  */
 
 import { isOnceError } from './errors.ts'
+import { EventStream } from './events/stream.ts'
 import { failureOf, tell } from './listener.ts'
 import { Troubles } from './troubles.ts'
 
@@ -29,6 +30,8 @@ export interface ReporterOptions {
   readonly onEvent?: ((event: Warning) => unknown) | undefined
   /** true: nothing is written to the console. Default false. */
   readonly quiet?: boolean | undefined
+  /** Gets every warning, also with `onEvent` or `quiet`. Default: a stream of its own. */
+  readonly events?: EventStream | undefined
 }
 
 /** Mistakes of one code that are reported, so that an endless variety of them fills neither the memory nor the log. */
@@ -39,6 +42,8 @@ const LINE_MAX = 1_000
 const CONTROL = /[\p{Cc}\u2028\u2029]+/gu
 
 export class Reporter {
+  /** Every part has a reporter, so it also leads to the stream. */
+  readonly events: EventStream
   readonly #onEvent: ReporterOptions['onEvent']
   readonly #quiet: boolean
   readonly #shortage: (() => string | undefined) | undefined
@@ -48,7 +53,8 @@ export class Reporter {
   #console: Reporter | undefined
   #silent: Reporter | undefined
 
-  constructor({ onEvent, quiet = false }: ReporterOptions = {}, shortage?: () => string | undefined) {
+  constructor({ onEvent, quiet = false, events }: ReporterOptions = {}, shortage?: () => string | undefined) {
+    this.events = events ?? new EventStream()
     this.#shortage = shortage
     this.#onEvent = onEvent
     this.#quiet = quiet
@@ -105,19 +111,24 @@ export class Reporter {
   unlessHeardBy(listener: unknown): Reporter {
     return listener === undefined || this.#onEvent !== undefined
       ? this
-      : (this.#silent ??= new Reporter({ quiet: true }))
+      : (this.#silent ??= new Reporter({ quiet: true, events: this.events }))
   }
 
   #say(code: string, message: string, count?: number): void {
+    this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', code, { count: count ?? 1 })
+    this.#write(code, message, count)
+  }
+
+  #write(code: string, message: string, count?: number): void {
     const warning = { event: 'warning', kind: 'warning', code, message } as const
     if (this.#onEvent === undefined) {
       if (!this.#quiet) print(message)
       return
     }
     tell(this.#onEvent, count === undefined ? warning : { ...warning, count }, (error) => {
-      this.#console ??= new Reporter({ quiet: this.#quiet })
+      this.#console ??= new Reporter({ quiet: this.#quiet, events: this.events })
       failureOf('onEvent of createOnce', this.#console)(error)
-      this.#console.#say(code, message)
+      this.#console.#write(code, message)
     })
   }
 }

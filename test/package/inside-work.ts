@@ -193,6 +193,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.wake': loop(() => once.wake()),
     'once.stop': loop(() => createOnce({ store }).stop()),
     'once.migrate': tables(() => once.migrate()),
+    'once.subscribe': local(() => once.subscribe(() => {})()),
     'once.check': tables(() => once.check()),
     'op.transaction': refused('A step', () => op.transaction('a', () => 1)),
     'op.memo': refused('A step', () => op.memo('b', () => 1)),

@@ -68,7 +68,7 @@ export class JobReporter extends Reporter {
   readonly #kind: string
 
   constructor(to: Reporter, listener: string, kind: string) {
-    super()
+    super({ events: to.events })
     this.#to = to
     this.#listener = listener
     this.#kind = kind

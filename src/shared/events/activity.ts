@@ -1,0 +1,42 @@
+/**
+ * Activity: work with a beginning and an end, such as a request or an attempt of a job. Its end is an event, and with a tracer it
+ * is also a span. Without a subscriber there is none, so callers hold `Activity | undefined`.
+ *
+ * @module
+ */
+
+import type { EventFacts, EventsOfPart, OnceEvent, Part } from './event.ts'
+import type { EventStream } from './stream.ts'
+import type { Span } from './tracer.ts'
+
+export class Activity<P extends Part> {
+  readonly #stream: EventStream
+  readonly #part: P
+  readonly #name: string
+  readonly #facts: EventFacts | undefined
+  readonly #beganMs: number = performance.now()
+  readonly span: Span | undefined
+  #isEnded = false
+
+  constructor(stream: EventStream, part: P, name: string, facts: EventFacts | undefined, span: Span | undefined) {
+    this.#stream = stream
+    this.#part = part
+    this.#name = name
+    this.#facts = facts
+    this.span = span
+  }
+
+  /** Only the first end counts. */
+  end(result: EventsOfPart[P], facts?: EventFacts): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    const durationMs = performance.now() - this.#beganMs
+    const name = `${this.#part}.${result}` as OnceEvent['event']
+    this.#stream.emit(name, this.#name, { durationMs, ...this.#facts, ...facts }, this.span)
+  }
+}
+
+/** Calls `work` with the activity's span as the active one. */
+export function during<T>(activity: { readonly span: Span | undefined } | undefined, work: () => T): T {
+  return activity?.span === undefined ? work() : activity.span.run(work)
+}

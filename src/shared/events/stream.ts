@@ -1,0 +1,61 @@
+/**
+ * Stream: hands the events of one `createOnce` to its subscribers, and to the diagnostics channel `effectively-once`.
+ *
+ * @module
+ */
+
+import { tell } from '../listener.ts'
+import { Activity } from './activity.ts'
+import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
+import type { Carrier, Span, Tracer } from './tracer.ts'
+
+interface Channel {
+  readonly hasSubscribers: boolean
+  publish(event: OnceEvent): void
+}
+
+interface Subscriber {
+  readonly listener: (event: OnceEvent) => unknown
+  readonly onFailure: ((error: unknown) => void) | undefined
+}
+
+export class EventStream {
+  /** Replaced at each change, so that a listener can unsubscribe during an event. */
+  #subscribers: readonly Subscriber[] = []
+  readonly #channel: Channel = process.getBuiltinModule('node:diagnostics_channel').channel('effectively-once')
+  /** `identify` of createOnce. Facts get an `identity` only if this is set. */
+  readonly identifies: boolean
+  tracer: Tracer | undefined
+
+  constructor(identifies = false) {
+    this.identifies = identifies
+  }
+
+  /** Ask this before building the facts of an event on a hot path. */
+  get isHeard(): boolean {
+    return this.#subscribers.length > 0 || this.tracer !== undefined || this.#channel.hasSubscribers
+  }
+
+  /** @returns a function that unsubscribes. */
+  subscribe(listener: Subscriber['listener'], onFailure?: Subscriber['onFailure']): () => void {
+    const subscriber = { listener, onFailure }
+    this.#subscribers = [...this.#subscribers, subscriber]
+    return () => {
+      this.#subscribers = this.#subscribers.filter((other) => other !== subscriber)
+    }
+  }
+
+  /** @param span - Ends with this event, after the subscribers have got it. */
+  emit(event: EventName, name: string, facts?: EventFacts, span?: Span): void {
+    if (span === undefined && !this.isHeard) return
+    const whole = { event, atMs: Date.now(), name, ...facts }
+    for (const { listener, onFailure } of this.#subscribers) tell(listener, whole, onFailure)
+    if (this.#channel.hasSubscribers) this.#channel.publish(whole)
+    span?.end(whole)
+  }
+
+  /** @param from - As in `Tracer.start`. */
+  begin<P extends Part>(part: P, name: string, facts?: EventFacts, from?: readonly Carrier[]): Activity<P> | undefined {
+    return this.isHeard ? new Activity(this, part, name, facts, this.tracer?.start(part, name, facts, from)) : undefined
+  }
+}

@@ -1,0 +1,23 @@
+/**
+ * Tracer: the part of an exporter that an event cannot replace, because it sets the active context and carries it to other
+ * processes. No method may throw.
+ *
+ * @module
+ */
+
+import type { EventFacts, OnceEvent, Part } from './event.ts'
+
+/** Headers with a trace context, such as `traceparent`. They come from outside, so they may hold anything. */
+export type Carrier = Readonly<Record<string, unknown>>
+
+export interface Tracer {
+  /** @param from - The stored contexts of the job or of the messages. Without them the parent is the active span. */
+  start(part: Part, name: string, facts: EventFacts | undefined, from: readonly Carrier[] | undefined): Span | undefined
+  /** The active context, to be stored beside a payload. */
+  carrier(): Readonly<Record<string, string>> | undefined
+}
+
+export interface Span {
+  run<T>(work: () => T): T
+  end(event: OnceEvent): void
+}
