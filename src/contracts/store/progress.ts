@@ -27,6 +27,20 @@ export interface ProgressRecord {
   readonly ageMs: number | null
 }
 
+/** Starts the scope of every schedule. */
+export const SCHEDULE_SCOPE_START = '["schedule",'
+
+export interface ProgressLine extends ProgressIdentity {
+  readonly number: number
+  readonly position: string
+}
+
+export interface ProgressLines {
+  readonly lines: readonly ProgressLine[]
+  /** The store's clock, milliseconds since 1970. Absent if there are no lines. */
+  readonly nowMs?: number | undefined
+}
+
 export interface ProgressStore<Tx> {
   /** Reads from the primary. @throws {OnceError} STORE_UNAVAILABLE, REPLICA_REFUSED, SCHEMA_MISSING. */
   read(id: string): Promise<ProgressRecord>
@@ -37,4 +51,6 @@ export interface ProgressStore<Tx> {
    * @throws {OnceError} NOT_A_TRANSACTION; the errors of a statement in the caller's transaction.
    */
   advanceIn(tx: Tx, identity: ProgressIdentity, from: number, position: string): Promise<'advanced' | 'fenced'>
+  /** Up to `limit` lines whose scope starts with `["schedule",`, by an index. Without it no schedule is listed as late. */
+  schedules?(limit: number): Promise<ProgressLines>
 }

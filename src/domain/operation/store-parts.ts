@@ -26,7 +26,7 @@ const STAND_INS = {
   outbox: { bell: { ring() {} }, quarantined: none, purgeHistory: purged, overdueHistoryMs: zero },
   inbox: { listQuarantine: none, purgeMarks: purged, overdueMarksMs: zero },
   jobs: { list: none, steps: none, history: none, unaccounted: none, find: async () => {} },
-  progress: {},
+  progress: { schedules: async () => ({ lines: [] }) },
 }
 
 export function completed<Tx>(given: PartialStore<Tx>): { readonly store: Store<Tx>; readonly parts: Parts } {

@@ -18,6 +18,12 @@ export interface Position {
   readonly times?: Times | undefined
 }
 
+export function positionOf({ position }: { readonly position: string | null }): Position | undefined {
+  if (position === null) return undefined
+  const stored = JSON.parse(position) as Omit<Position, 'at'> & { readonly at: string }
+  return { ...stored, at: new Date(stored.at) }
+}
+
 /**
  * The instant after which the ticks of `schedule` are due, if the position does not have its times.
  *

@@ -27,7 +27,7 @@ import { type MissedTicks, mergedInto, missedByChange, ticksBetween } from './mi
 import type { SchedulerOptions } from './options.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
 import { type Pace, paceOf } from './pace.ts'
-import { continuesAfter, isAbandoned, isTick, type Position } from './position.ts'
+import { continuesAfter, isAbandoned, isTick, type Position, positionOf } from './position.ts'
 import type { Schedule, Tick } from './schedule.ts'
 import type { Times } from './times.ts'
 import { reportEvent, reportTickFailed } from './trouble.ts'
@@ -341,10 +341,4 @@ export class TickLoop<Tx, Payload> implements Scheduler {
 
 function isInvalidPayload(error: unknown): boolean {
   return error instanceof TypeError || (isOnceError(error) && /NOT_REPRESENTABLE|TOO_LARGE/.test(error.code))
-}
-
-function positionOf({ position }: ProgressRecord): Position | undefined {
-  if (position === null) return undefined
-  const stored = JSON.parse(position) as Omit<Position, 'at'> & { readonly at: string }
-  return { ...stored, at: new Date(stored.at) }
 }

@@ -65,6 +65,28 @@ const cases: readonly StoreCase[] = [
     },
   },
   {
+    name: 'schedules, if the store has it, returns the lines of schedules and no others',
+    async run(harness) {
+      const open = await harness.open()
+      try {
+        const { progress } = open.store
+        if (progress.schedules === undefined) return
+        const scopes = ['["schedule","a"]', '["schedule","\u00e9","b"]', '["schedules","a"]', '["chunk","schedule"]']
+        const identities = scopes.map((scope) => ({ ...line(), scope }))
+        for (const identity of identities) await open.transaction((tx) => progress.advanceIn(tx, identity, 0, '7'))
+        const { lines, nowMs } = await progress.schedules(10_000)
+        assert.deepEqual(
+          identities.flatMap(({ id }) => lines.filter((found) => found.id === id)),
+          identities.slice(0, 2).map((identity) => ({ ...identity, number: 1, position: '7' })),
+        )
+        assert.ok(Number.isFinite(nowMs))
+        assert.equal((await progress.schedules(1)).lines.length, 1)
+      } finally {
+        await open.close()
+      }
+    },
+  },
+  {
     name: 'B43: an advance without a transaction is refused',
     async run(harness) {
       const open = await harness.open()

@@ -4,11 +4,18 @@
  * @module
  */
 
-import type { ProgressIdentity, ProgressRecord, ProgressStore } from '../../../src/contracts/store/progress.ts'
+import {
+  type ProgressIdentity,
+  type ProgressLines,
+  type ProgressRecord,
+  type ProgressStore,
+  SCHEDULE_SCOPE_START,
+} from '../../../src/contracts/store/progress.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 
 interface Line {
   readonly scope: string
+  readonly name: string
   readonly number: number
   readonly position: string
   readonly atMs: number
@@ -32,16 +39,25 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
 
   async advanceIn(
     tx: MemoryTx,
-    { id, scope }: ProgressIdentity,
+    { id, scope, name }: ProgressIdentity,
     from: number,
     position: string,
   ): Promise<'advanced' | 'fenced'> {
     await this.#assertTransaction(tx)
     const line = tx.get(nameOf(id)) as Line | undefined
     if ((line?.number ?? 0) !== from) return 'fenced'
-    const next: Line = { scope, number: from + 1, position, atMs: this.#database.now() }
+    const next: Line = { scope, name, number: from + 1, position, atMs: this.#database.now() }
     tx.put(nameOf(id), next)
     return 'advanced'
+  }
+
+  async schedules(limit: number): Promise<ProgressLines> {
+    const found = this.lines().filter(({ scope }) => scope.startsWith(SCHEDULE_SCOPE_START))
+    const lines = found.slice(0, limit).map(({ id }) => {
+      const { scope, name, number, position } = this.#database.data.get(nameOf(id)) as Line
+      return { id, scope, name, number, position }
+    })
+    return { lines, nowMs: this.#database.now() }
   }
 
   /** The lines that are not erased. */

@@ -15,15 +15,8 @@ import { UNDO_MS } from '../../../contracts/store/repair.ts'
 import type { PurgeBatch, Purged } from '../../../contracts/store/retention.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { pause } from '../../../shared/waiting.ts'
+import { MARK_GRACE_MS, purgeLag, RECORD_GRACE_MS } from './lag.ts'
 import { PURGE_OPTIONS, type PurgeOptions, type PurgeSettings } from './options.ts'
-
-/**
- * How long an expired record stays: an attempt whose answer to COMMIT was lost still looks for its own record, however
- * short the retention is, and a failover may turn the clock back a little.
- */
-const RECORD_GRACE_MS = 60_000
-/** As for consumers, which remove their marks by themselves. */
-const MARK_GRACE_MS = 24 * 3_600_000
 
 /** The result of a purge. */
 export interface PurgeReport {
@@ -75,8 +68,7 @@ export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): P
   }
   const complete = await untilDone(parts, settings)
   const lagMs = {
-    operations: await store.operations.overdueMs(RECORD_GRACE_MS),
-    marks: await store.inbox.overdueMarksMs(MARK_GRACE_MS),
+    ...(await purgeLag(store)),
     history: historyMs === undefined ? 0 : await store.outbox.overdueHistoryMs(historyMs),
   }
   return { ...counts, lagMs, complete }

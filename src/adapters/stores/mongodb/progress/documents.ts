@@ -24,6 +24,6 @@ export interface ProgressDocument {
 
 export const PROGRESS: CollectionDeclaration<ProgressDocument> = {
   name: `${PREFIX}progress`,
-  indexes: [],
+  indexes: [{ name: 'scope', key: { scope: 1 } }],
   shardKey: BY_ID,
 }

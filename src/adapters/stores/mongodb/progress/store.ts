@@ -4,7 +4,13 @@
  * @module
  */
 
-import type { ProgressIdentity, ProgressRecord, ProgressStore } from '../../../../contracts/store/progress.ts'
+import {
+  type ProgressIdentity,
+  type ProgressLines,
+  type ProgressRecord,
+  type ProgressStore,
+  SCHEDULE_SCOPE_START,
+} from '../../../../contracts/store/progress.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import { literals, NOW } from '../connection/expressions.ts'
@@ -26,6 +32,18 @@ export class MongoProgress implements ProgressStore<MongoTx> {
     if (line === null) return { number: 0, position: null, nowMs, ageMs: null }
     refuseNewerFormat('The progress', line, PROGRESS_FORMAT)
     return { number: line.number, position: line.position, nowMs, ageMs: nowMs - line.advancedAt.getTime() }
+  }
+
+  async schedules(limit: number): Promise<ProgressLines> {
+    const database = this.#database
+    // The next part of a scope starts with a quotation mark, and `#` is the character after that.
+    const filter = { scope: { $gt: SCHEDULE_SCOPE_START, $lt: `${SCHEDULE_SCOPE_START}#` } }
+    const found = await database.run('reading the schedules', () =>
+      database.collection(PROGRESS).find(filter, { limit }).toArray(),
+    )
+    for (const line of found) refuseNewerFormat('The progress', line, PROGRESS_FORMAT)
+    const lines = found.map(({ _id, scope, name, number, position }) => ({ id: _id, scope, name, number, position }))
+    return { lines, nowMs: (await database.now()).getTime() }
   }
 
   /** A concurrent advance is the driver's conflict. The transaction then runs again, and is fenced. */

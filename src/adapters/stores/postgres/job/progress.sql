@@ -23,3 +23,13 @@ update :schema.progress
 set number = number + 1, position = :position::text, advanced_at = pg_catalog.clock_timestamp()
 where id = :id::uuid and number = :from::bigint
 returning number::text;
+
+-- name: job.progress_schedules
+-- prepared: no
+-- The condition is that of the index progress_schedules.
+select id::text as id, scope, name, number::text as number, position,
+  extract(epoch from pg_catalog.statement_timestamp()) * 1000 as now_ms
+from :schema.progress
+where scope like '["schedule",%'
+order by progress.id
+limit :limit::int;

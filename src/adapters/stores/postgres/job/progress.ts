@@ -4,7 +4,12 @@
  * @module
  */
 
-import type { ProgressIdentity, ProgressRecord, ProgressStore } from '../../../../contracts/store/progress.ts'
+import type {
+  ProgressIdentity,
+  ProgressLines,
+  ProgressRecord,
+  ProgressStore,
+} from '../../../../contracts/store/progress.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
@@ -36,6 +41,18 @@ export class PostgresProgress<C extends PgClient> implements ProgressStore<C> {
       nowMs: Number(row?.['now_ms']),
       ageMs: number === null ? null : Number(row?.['age_ms']),
     }
+  }
+
+  async schedules(limit: number): Promise<ProgressLines> {
+    const { rows } = await this.#runner.ask(this.#sql.progressSchedules({ limit }), 'reading the schedules')
+    const lines = rows.map((row) => ({
+      id: String(row['id']),
+      scope: String(row['scope']),
+      name: String(row['name']),
+      number: Number(row['number']),
+      position: String(row['position']),
+    }))
+    return { lines, nowMs: rows[0] && Number(rows[0]['now_ms']) }
   }
 
   async advanceIn(tx: C, identity: ProgressIdentity, from: number, position: string): Promise<'advanced' | 'fenced'> {

@@ -1,0 +1,51 @@
+/**
+ * Lateness: how long the due tick of each schedule has waited. A position holds the times of its schedule, so any process can
+ * work that out, also for schedules that it has no code for.
+ *
+ * @module
+ */
+
+import type { ProgressLine } from '../../contracts/store/progress.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { LATE_MS } from './catch-up.ts'
+import { positionOf, readable } from './position.ts'
+import type { Schedule } from './schedule.ts'
+
+const SCHEDULES_MAX = 10_000
+
+/** All schedules of one name. `id` and `scope` are those of the latest. */
+export interface ScheduleLateness {
+  readonly name: string
+  /** Since the oldest due tick that has not been started; 0 if there is none. */
+  readonly lateMs: number
+  /** The schedules that have missed a tick. */
+  readonly count: number
+  readonly id: string
+  readonly scope: string
+}
+
+/** The latest first. */
+export async function scheduleLateness(store: Store<unknown>): Promise<readonly ScheduleLateness[]> {
+  const byName = new Map<string, ScheduleLateness>()
+  for (const { name, lateMs, id, scope } of await storedSchedules(store)) {
+    const latest = byName.get(name) ?? { name, lateMs, id, scope, count: 0 }
+    byName.set(name, { ...latest, count: latest.count + (lateMs > LATE_MS ? 1 : 0) })
+  }
+  return [...byName.values()]
+}
+
+/** The schedules whose times are stored and can be read, the latest first. */
+export async function storedSchedules(store: Store<unknown>): Promise<(ProgressLine & { readonly lateMs: number })[]> {
+  const { lines = [], nowMs = 0 } = (await store.progress.schedules?.(SCHEDULES_MAX)) ?? {}
+  // Thousands of tenants may have the same times.
+  const parsed = new Map<string, Schedule | undefined>()
+  const found = lines.flatMap((line) => {
+    const position = line.position.startsWith('{') ? positionOf(line) : undefined
+    if (position?.times === undefined) return []
+    const times = JSON.stringify(position.times)
+    if (!parsed.has(times)) parsed.set(times, readable(position.times))
+    const next = parsed.get(times)?.next(position.at)
+    return next === undefined ? [] : [{ ...line, lateMs: Math.max(0, Math.floor(nowMs - next.at.getTime())) }]
+  })
+  return found.sort((one, other) => other.lateMs - one.lateMs)
+}
