@@ -42,6 +42,7 @@ import { FirstUse } from './shared/first-use.ts'
 import { failureOf } from './shared/listener.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable } from './shared/option-table.ts'
 import { describe } from './shared/options.ts'
+import { Registry } from './shared/registry.ts'
 import { Reporter, type Warning } from './shared/reporter.ts'
 import type { Wake } from './shared/wake.ts'
 
@@ -119,7 +120,7 @@ const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
  */
 export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: OptionsOn<Tx, Has>): OnceOn<Tx, Has> {
   const engine = createEngine(options as OnceOptions<Tx>)
-  const { store, followUp, ring } = engine
+  const { store, followUp, ring, registry } = engine
   if (ring !== undefined) rememberRing(engine, ring)
   const unstarted = new Unstarted(engine.reporter)
   const wakes = new Set<Wake>()
@@ -147,7 +148,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     in: (tx) => inTransaction(engine, tx),
     run: (operation, handler, runOptions) => runLeased(engine, operation, handler, runOptions),
     define: (name, kindOptions) => defineKind(engine, workers, name, kindOptions),
-    worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions), followUp.jobs),
+    worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions, registry), followUp.jobs),
     schedule: (name, scheduleOptions) =>
       unstarted.follow(createScheduler(engine, workers, name, scheduleOptions), `schedule "${name}"`),
     chunk: async (chunkOptions, work) => await (await chunks.get()).runChunk(engine, chunkOptions, work),
@@ -156,13 +157,13 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     relay(relayOptions) {
       refuseWithDebezium(engine.outboxLimits, 'once.relay')
       const routing = async () => (await import('./domain/listener/routing.ts')).relayRouting(engine)
-      const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing)
+      const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing, registry)
       return unstarted.follow(relay, followUp.outbox)
     },
     listen: (...given) =>
       inBackground(async () => await unstarted.after((await listening.get()).listen(engine, wakes, ...given))),
     consumer: (consumerOptions) =>
-      unstarted.follow(createConsumer(consumerOptions, consumerHost), `consumer "${consumerOptions.name}"`),
+      unstarted.follow(createConsumer(consumerOptions, consumerHost, registry), `consumer "${consumerOptions.name}"`),
     inbox: (inboxOptions) => createInbox(inboxOptions, consumerHost),
     wake: () => store.outbox.bell.ring(),
     migrate: (migrateOptions) => {
@@ -235,6 +236,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     flow: { store: store.operations, outbox: limits, afterCommit, origin, traits },
     inFlight: new InFlight(),
     runs: new Runs(),
+    registry: new Registry(),
     horizons: new Horizons(options.horizon, reporter),
     routeCounts: new Map(),
     tables: { checked: false },

@@ -5,6 +5,7 @@
  */
 
 import { FirstUse } from '../../shared/first-use.ts'
+import type { Registry } from '../../shared/registry.ts'
 import { inBackground } from '../transaction/running.ts'
 import type { Consumer, ConsumerHealth, ConsumerHost, ConsumerOptions } from './options.ts'
 import { checkedSettings } from './settings.ts'
@@ -24,14 +25,21 @@ const IDLE: ConsumerHealth = {
  * @throws {TypeError} naming the option.
  * @throws {OnceError} HORIZON_TOO_SHORT if a repeat can arrive after its mark has expired.
  */
-export function createConsumer<Tx>(options: ConsumerOptions<Tx>, host: ConsumerHost<Tx>): Required<Consumer> {
+export function createConsumer<Tx>(
+  options: ConsumerOptions<Tx>,
+  host: ConsumerHost<Tx>,
+  registry?: Registry,
+): Required<Consumer> {
   const settings = checkedSettings(options, host)
   const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
-  return {
+  const part: Required<Consumer> = {
     start: (...given) => inBackground(async () => await (await consumer.get()).start(...given)),
     drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),
     stop: async (...given) => await (await consumer.get()).stop(...given),
     depth: async (signal) => await (await consumer.get()).depth(signal),
     health: () => consumer.value?.health() ?? IDLE,
   }
+  const { consumer: name, stopTimeoutMs } = settings
+  const ownState = () => part.health().state
+  return registry?.follow(part, { kind: 'consumer', name, stopTimeoutMs, ownState, depth: part.depth }) ?? part
 }

@@ -8,13 +8,14 @@
  */
 
 import { integerOption, refuseBound, shown, waitOptions } from '../../shared/options.ts'
+import type { PartFacts } from '../../shared/registry.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { DrainOptions } from '../job/worker/options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { refuseWithDebezium } from '../outbox/options.ts'
 import { relaySettings } from '../relay/options.ts'
-import { type Relay, RunningRelay } from '../relay/relay.ts'
+import { RunningRelay } from '../relay/relay.ts'
 import { inBackground } from '../transaction/running.ts'
 import type { FanOutHost } from './fan-out.ts'
 import { checkTopics, createListener, type ListenerHost, type ListenerParts } from './listener.ts'
@@ -41,18 +42,21 @@ export async function listen<Tx>(
     throw new TypeError('once.listen takes at least one listener by name, such as { mail: { topics, handle } }')
   }
   const running = new RunningListeners(engine, wakes, listeners, options)
-  await running.start(options.broker === undefined ? undefined : options.broker !== null, options.brokerTopics)
-  return {
-    drain: (bound) => inBackground(() => running.drain(bound)),
-    stop: (...given) => running.stop(...given),
-    health: () => running.health(),
+  const hasBroker = options.broker === undefined ? undefined : options.broker !== null
+  const part = {
+    start: () => running.start(hasBroker, options.brokerTopics),
+    stop: (...given: never[]) => running.stop(...given),
   }
+  const { start, stop } = engine.registry.follow(part, running.facts)
+  await start()
+  return { drain: (bound) => inBackground(() => running.drain(bound)), stop, health: () => running.health() }
 }
 
 class RunningListeners<Tx> implements Listeners {
+  readonly facts: PartFacts
   readonly #engine: Engine<Tx>
   readonly #listeners: readonly ListenerParts<Tx>[]
-  readonly #relay: Relay
+  readonly #relay: RunningRelay
   readonly #stopping = new AbortController()
   #watching: Promise<void> | undefined
   /** Handlers and jobs that have ended. */
@@ -79,14 +83,24 @@ class RunningListeners<Tx> implements Listeners {
     const consumers = new Map(this.#listeners.map(({ name, consumer }) => [consumerOf(name), consumer]))
     const retired = this.#listeners.flatMap((listener) => listener.retired)
     this.#relay = relayFor({ engine, retired, wake: (name) => consumers.get(name)?.wake() }, options)
+    this.facts = {
+      kind: 'listeners',
+      name: Object.keys(listeners).join(),
+      stopTimeoutMs,
+      ownState: () => this.#ownState(),
+      stopHandlers: () => this.#stopHandlers(),
+    }
   }
 
   async start(hasBroker: boolean | undefined, brokerTopics: readonly string[] | undefined): Promise<void> {
     await this.#engine.store.check()
     await checkOtherRelays(this.#engine, hasBroker)
+    this.#stopping.signal.throwIfAborted()
     await subscribe(this.#engine, this.#listeners, hasBroker, brokerTopics)
     try {
       for (const { consumer, worker } of this.#listeners) await Promise.all([consumer.start(), worker?.start()])
+      // Unlike the other parts, a relay would start after its stop.
+      this.#stopping.signal.throwIfAborted()
       await this.#relay.start()
     } catch (error) {
       await this.stop()
@@ -118,10 +132,20 @@ class RunningListeners<Tx> implements Listeners {
 
   async stop(...given: readonly never[]): Promise<void> {
     refuseBound('listeners.stop', given, 'set stopTimeoutMs of once.listen instead')
+    await Promise.all([this.#relay.stop(), this.#stopHandlers()])
+    await this.#watching
+  }
+
+  #stopHandlers(): Promise<unknown> {
     this.#stopping.abort(new Error('The listeners were stopped'))
     const parts = this.#listeners.flatMap(({ consumer, worker }) => (worker ? [consumer, worker] : [consumer]))
-    await Promise.all([this.#relay, ...parts].map((part) => part.stop()))
-    await this.#watching
+    return Promise.all(parts.map((part) => part.stop()))
+  }
+
+  #ownState(): string {
+    const waits = ({ consumer, worker }: ListenerParts<Tx>) =>
+      consumer.health().state === 'paused' || worker?.health().reason !== undefined
+    return this.#listeners.some(waits) ? 'storeUnavailable' : this.#relay.state().state
   }
 
   async health(): Promise<ListenersHealth> {
@@ -142,7 +166,7 @@ class RunningListeners<Tx> implements Listeners {
   }
 }
 
-function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker' | 'brokerTopics'>, options: ListenOptions): Relay {
+function relayFor<Tx>(host: Omit<FanOutHost<Tx>, 'hasBroker' | 'brokerTopics'>, options: ListenOptions): RunningRelay {
   const { engine } = host
   const { relay = {}, brokerTopics = [] } = options
   if (typeof relay !== 'object' || relay === null) {

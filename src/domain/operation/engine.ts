@@ -9,6 +9,7 @@ import type { StoreTraits } from '../../contracts/store/traits.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import { processWide } from '../../shared/process-wide.ts'
+import type { Registry } from '../../shared/registry.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { Horizons } from '../retention/horizon.ts'
@@ -35,6 +36,7 @@ export interface Engine<Tx> {
   readonly flow: FlowHost
   readonly inFlight: InFlight
   readonly runs: Runs
+  readonly registry: Registry
   readonly reporter: Reporter
   readonly followUp: { readonly jobs: FollowUp; readonly outbox: FollowUp }
   readonly horizons: Horizons

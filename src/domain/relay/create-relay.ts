@@ -6,6 +6,7 @@
 
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
 import { FirstUse } from '../../shared/first-use.ts'
+import type { Registry } from '../../shared/registry.ts'
 import { Reporter } from '../../shared/reporter.ts'
 import { inBackground } from '../transaction/running.ts'
 import { type RelayOptions, relaySettings } from './options.ts'
@@ -20,15 +21,19 @@ export function createRelay(
   options: RelayOptions & { readonly store: OutboxStore },
   reporter: Reporter = new Reporter({ quiet: true }),
   routing?: () => Promise<Routing>,
+  registry?: Registry,
 ): Relay {
   const settings = relaySettings(options)
   const relay = new FirstUse(
     async () => new (await import('./relay.ts')).RunningRelay(settings, reporter, await routing?.()),
   )
-  return {
+  const part: Relay = {
     start: (...given) => inBackground(async () => await (await relay.get()).start(...given)),
     drain: (...given) => inBackground(async () => await (await relay.get()).drain(...given)),
     stop: async (...given) => await (await relay.get()).stop(...given),
     health: async () => await (await relay.get()).health(),
   }
+  const { broker, stopTimeoutMs } = settings
+  const ownState = () => relay.value?.state().state
+  return registry?.follow(part, { kind: 'relay', name: broker.name, stopTimeoutMs, ownState }) ?? part
 }

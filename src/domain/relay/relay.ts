@@ -153,10 +153,11 @@ export class RunningRelay implements Relay {
 
   async health(): Promise<RelayHealth> {
     const pending = await this.#settings.store.pending().catch(() => undefined)
-    return { ...this.#state(), lanes: [...this.#lanes.keys()].sort((a, b) => a - b), pending }
+    return { ...this.state(), lanes: [...this.#lanes.keys()].sort((a, b) => a - b), pending }
   }
 
-  #state(): Pick<RelayHealth, 'state' | 'reason' | 'cause'> {
+  /** Unlike `health`, it does not ask the store. */
+  state(): Pick<RelayHealth, 'state' | 'reason' | 'cause'> {
     if (this.#active === undefined) return { state: 'stopped', reason: undefined }
     if (this.#active.signal.aborted) return { state: 'stopping', reason: undefined }
     if (this.#storeFailure !== undefined) return { state: 'storeUnavailable', ...this.#storeFailure }

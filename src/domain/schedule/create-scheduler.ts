@@ -29,11 +29,12 @@ export function createScheduler<Tx, Payload>(
   }
   const settings = settingsOf(name, options)
   const scheduler = new FirstUse(async () => new (await loops.get()).TickLoop(engine, workers, name, settings, options))
-  return {
+  const part: Scheduler = {
     name,
     start: (...given) => inBackground(async () => await (await scheduler.get()).start(...given)),
     stop: async (...given) => await (await scheduler.get()).stop(...given),
   }
+  return engine.registry.follow(part, { kind: 'schedule', name })
 }
 
 function settingsOf<Tx, Payload>(name: string, options: SchedulerOptions<Tx, Payload>): SchedulerSettings {

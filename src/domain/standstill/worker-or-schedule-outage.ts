@@ -21,6 +21,8 @@ export class Outage {
   /** The cause with which this outage began, for each reporter. */
   readonly #firstCauses: Map<Reporter, string> = new Map()
   #failures = 0
+  #failure: string | undefined
+  #isSilent = false
 
   /** @param unheard - Reports errors. It stays silent if the worker or schedule has `onEvent`, which gets them too. */
   constructor(subject: keyof typeof CODES, reporter: Reporter, unheard: Reporter) {
@@ -29,10 +31,22 @@ export class Outage {
     this.#unheard = unheard
   }
 
+  /** The code of the outage; undefined if there is none. */
+  get reason(): string | undefined {
+    return this.#failure ?? (this.#isSilent ? 'STORE_UNAVAILABLE' : undefined)
+  }
+
   /** Reports if the database leaves `asking` without an answer. */
   watched<T>(asking: Promise<T>): Promise<T> {
     return watched(asking, () => {
       if (this.#reporter.blamesHandlers()) return
+      this.#isSilent = true
+      asking.then(
+        () => {
+          this.#isSilent = false
+        },
+        () => {},
+      )
       const next =
         'Check the connection settings, the free connections of the pool, and locks (on PostgreSQL in pg_stat_activity)'
       this.#report(this.#reporter, 'silent', `The database has not answered for ${WARN_AFTER_MS} ms. ${next}`)
@@ -44,12 +58,15 @@ export class Outage {
     this.#failures += 1
     if (this.#failures === 1) return
     if (this.#unheard.blamesHandlers(error)) return
+    this.#failure = isOnceError(error) ? error.code : 'STORE_UNAVAILABLE'
     if (isOnceError(error)) this.#report(this.#unheard, nameOfError(error.cause ?? error), causeOf(error))
     else this.#report(this.#unheard, nameOfError(error), `${causeOf(error)}. Check the log of the database`)
   }
 
   answered(): void {
     this.#failures = 0
+    this.#failure = undefined
+    this.#isSilent = false
     for (const reporter of this.#firstCauses.keys()) {
       reporter.recovered(CODES[this.#subject], `${this.#subject} continue: the database is available again`)
     }

@@ -5,6 +5,7 @@
  */
 
 import { FirstUse } from '../../../shared/first-use.ts'
+import type { Registry } from '../../../shared/registry.ts'
 import type { Wake } from '../../../shared/wake.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { inBackground } from '../../transaction/running.ts'
@@ -15,7 +16,13 @@ import type { Worker, WorkerHealth } from './worker.ts'
 
 const IDLE: WorkerHealth = { state: 'idle', running: 0, lastAnswerAgeMs: null }
 
-export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: WorkerOptions<Tx>): Worker {
+/** @param registry - Absent for the worker of a listener, which is stopped with its listener. */
+export function createWorker<Tx>(
+  engine: Engine<Tx>,
+  wakes: Set<Wake>,
+  options: WorkerOptions<Tx>,
+  registry?: Registry,
+): Worker {
   const settings = WORKER_OPTIONS.read<typeof options>('once.worker', options)
   if (!Array.isArray(options.kinds) || options.kinds.length === 0) {
     throw new TypeError('once.worker needs kinds, a list of kinds from once.define()')
@@ -27,10 +34,13 @@ export function createWorker<Tx>(engine: Engine<Tx>, wakes: Set<Wake>, options: 
     kinds.set(kind.name, kind)
   }
   const worker = new FirstUse(async () => new (await import('./worker.ts')).JobWorker(engine, wakes, kinds, settings))
-  return {
+  const part: Worker = {
     start: (...given) => inBackground(async () => await (await worker.get()).start(...given)),
     drain: (...given) => inBackground(async () => await (await worker.get()).drain(...given)),
     stop: async (...given) => await (await worker.get()).stop(...given),
     health: () => worker.value?.health() ?? IDLE,
   }
+  const ownState = () => (part.health().reason === undefined ? undefined : 'storeUnavailable')
+  const name = [...kinds.keys()].join()
+  return registry?.follow(part, { kind: 'worker', name, stopTimeoutMs: settings.stopTimeoutMs, ownState }) ?? part
 }

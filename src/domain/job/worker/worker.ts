@@ -62,7 +62,10 @@ export interface Worker {
 }
 
 export interface WorkerHealth {
+  /** `idle`: before `start`, or with a `reason` while the worker waits for its database. It then continues by itself. */
   readonly state: 'idle' | 'running' | 'stopping' | 'stopped'
+  /** The code of the database's failure, such as STORE_UNAVAILABLE. */
+  readonly reason?: string | undefined
   /** Jobs that have started and whose end is not stored yet, up to `concurrency`. */
   readonly running: number
   /** Milliseconds since the last answer of the database; null: none yet. */
@@ -132,6 +135,8 @@ export class JobWorker<Tx> implements Worker {
 
   async start(...given: readonly never[]): Promise<void> {
     refuseBound('worker.start', given, 'call worker.stop() to stop it')
+    // A program may start every worker that is `idle`.
+    if (this.health().reason !== undefined) return
     await this.#loop.start(
       () => this.#outage.watched(this.#engine.store.check()),
       () => this.#work(),
@@ -181,7 +186,12 @@ export class JobWorker<Tx> implements Worker {
   health(): WorkerHealth {
     const lastAnswerAgeMs = this.#answeredMs === null ? null : performance.now() - this.#answeredMs
     const running = Math.min(this.#running.size, this.#settings.concurrency)
-    return { state: this.#loop.state, running, lastAnswerAgeMs }
+    const { state } = this.#loop
+    const reason = state === 'running' ? this.#outage.reason : undefined
+    // Programs switch over the four states, so an outage cannot have a new one.
+    return reason === undefined
+      ? { state, running, lastAnswerAgeMs }
+      : { state: 'idle', reason, running, lastAnswerAgeMs }
   }
 
   async #work(): Promise<void> {
