@@ -218,7 +218,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const store = ring === undefined ? whole : encryptedStore(whole, ring, secrets === undefined ? reporter : undefined)
   const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
   const capture = chosen.readBy === 'debezium' ? new CaptureWatch(store.outbox, chosen.slot, reporter) : undefined
-  const limits = { ...chosen, capture, requireOutbox: () => requirePart(parts, 'outbox.add', 'outbox') }
+  const limits = { ...chosen, capture, events, requireOutbox: () => requirePart(parts, 'outbox.add', 'outbox') }
   const afterCommit = () => {
     followUp.outbox.added()
     if (limits.readBy === 'relay') store.outbox.bell.ring()

@@ -60,6 +60,9 @@ import type { IncomingMessage } from 'node:http'
 import { requestFingerprint } from 'effectively-once'
 declare const req: IncomingMessage & { method: string; url: string }
 declare const rawBody: Uint8Array`,
+  'src/adapters/otel/index.ts': `${APPLICATION}
+import * as api from '@opentelemetry/api'
+import { openTelemetry } from 'effectively-once/otel'`,
   'src/adapters/frameworks/express/index.ts': `${APPLICATION}${EXPRESS_USER}
 import express from 'express'
 import { idempotency, onceOf } from 'effectively-once/express'

@@ -12,6 +12,9 @@ const SURROUNDINGS: Readonly<Record<string, string>> = {
 import { idempotency } from 'effectively-once/express'
 type Transfer = { from: string; to: string; cents: number; sentAt: string }
 declare const scope: () => string, intent: (transfer: Transfer) => Omit<Transfer, 'sentAt'>`,
+  'docs/operate/opentelemetry.md': `
+import { openTelemetry } from 'effectively-once/otel'
+import * as api from '@opentelemetry/api'`,
   'docs/guides/client.md': `
 import { createOperation } from 'effectively-once/client'
 declare const url: string, body: { cents: number }`,

@@ -28,8 +28,8 @@ export const joinedMutants: readonly Mutant[] = [
       'a start that is not awaited commits or rolls back with the work',
     ],
     'loop-keeps-the-request': [
-      'call() : detached(call)',
-      'call() : withoutWork(call)',
+      '(call) : detached(call)',
+      '(call) : withoutWork(call)',
       'test/domain/transaction/background.test.ts',
       'a worker that a failed request has started has no context of it',
     ],

@@ -22,8 +22,17 @@ class Scope extends AsyncResource {
 /** Node.js has no public way to an empty context. The nearest is the context in which the package was imported. */
 const atImport = /* @__PURE__ */ processWide('context at import', () => new Scope())
 
+/** The tracers of `openTelemetry`. The active trace is process-wide, so the first one serves every `once`. */
+export const loopWrappers: { untraced<T>(call: () => T): T }[] = /* @__PURE__ */ processWide('loop wrappers', () => [])
+
 export function detached<T>(call: () => T): T {
-  return within(atImport, call)
+  return within(atImport, () => untraced(call))
+}
+
+/** Keeps `call` and its timers out of every trace. Otherwise an instrumented driver would make a span for each poll. */
+export function untraced<T>(call: () => T): T {
+  const wrapper = loopWrappers[0]
+  return wrapper === undefined ? call() : wrapper.untraced(call)
 }
 
 /** Returns a function that makes calls in the context of this moment. */

@@ -66,6 +66,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
     resumeOperations retryAfterMs retryBudget`,
   './client/file': 'fileStorage',
   './webhooks': 'adyen custom github shopify slack standardWebhooks stripe svix twilio',
+  './otel': 'openTelemetry',
   './express': 'onceOf',
   './fastify': 'onceOf',
   './fastify/plugin': 'idempotencyPlugin',

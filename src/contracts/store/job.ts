@@ -63,6 +63,8 @@ export interface JobRecord extends OperationIdentity {
   readonly ageMs: number
   /** An earlier job with the same key, which this one replaces. */
   readonly behind?: string | null | undefined
+  /** As in `NewJob`. A replacement without one leaves it. */
+  readonly trace?: string | undefined
 }
 
 /** A job that `claimDue` took. */
@@ -339,7 +341,7 @@ export interface UnknownEffect {
 }
 
 /** An unfinished operation in a list. Without its payload and results. */
-export interface JobSummary extends Omit<JobRecord, 'payload' | 'fingerprint' | 'token'> {
+export interface JobSummary extends Omit<JobRecord, 'payload' | 'fingerprint' | 'token' | 'trace'> {
   /** Null if it is encrypted, or if an earlier release stored this request or operation of `once.run`. */
   readonly key: string | null
   /** Set by `once.admin.unfinished`, whose `version` is never negated. */

@@ -16,4 +16,6 @@ export interface NewJob extends OperationIdentity {
   readonly version: number
   /** JSON text that the kind's handler gets; null for a closure. */
   readonly payload: string | null
+  /** The trace context of its start, at most 600 ASCII characters. A store may ignore it. */
+  readonly trace?: string | undefined
 }

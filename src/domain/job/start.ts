@@ -8,6 +8,7 @@ import type { NewJob } from '../../contracts/store/job.ts'
 import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-replace.ts'
 import { OTHER_KIND } from '../../fingerprint/difference.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { storedTrace } from '../../shared/events/stored-trace.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
 import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
@@ -87,7 +88,9 @@ export async function startJoined<Tx>(start: Start<Tx>, work: WorkInTransaction)
   // A rollback to a savepoint may have undone a job that this work has written.
   if (answer === 'exists' && earlier?.isPostponed !== false) return answer
   remember(true)
-  joinedOf(work).postponed.push(() => catchUp(start, tx, answer))
+  // The caller's span is no longer active before the commit.
+  const later = { ...start, wanted: { ...wanted, trace: storedTrace(engine.reporter.events) } }
+  joinedOf(work).postponed.push(() => catchUp(later, tx, answer))
   return answer
 }
 

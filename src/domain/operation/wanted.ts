@@ -7,6 +7,7 @@
 import type { NewJob } from '../../contracts/store/job.ts'
 import type { Attempt } from '../../contracts/store/operation.ts'
 import { storedFingerprint } from '../../fingerprint/stored.ts'
+import { storedTrace } from '../../shared/events/stored-trace.ts'
 import type { Engine } from './engine.ts'
 
 export interface Wanted {
@@ -18,13 +19,17 @@ export interface Wanted {
   readonly payload: string | null
   /** Stored in place of the digests of the payload's members. */
   readonly digests?: Uint8Array | undefined
+  /** Default: the active trace context. */
+  readonly trace?: string | undefined
 }
 
 /** The stored form of an operation that is claimed or enqueued for the first time. */
-export function newJob<Tx>(engine: Engine<Tx>, { attempt, kind, payload, digests }: Wanted, version: number): NewJob {
+export function newJob<Tx>(engine: Engine<Tx>, wanted: Wanted, version: number): NewJob {
+  const { attempt, kind, payload, digests, trace = storedTrace(engine.reporter.events) } = wanted
   const { id, scope, token } = attempt
   const asked = digests ? { ...attempt.fingerprint, members: undefined } : attempt.fingerprint
   const stored = storedFingerprint(asked, engine.secrets)
   const fingerprint = digests ? { ...stored, memberDigests: digests } : stored
-  return { id, scope, token, fingerprint, kind, version, payload }
+  const job = { id, scope, token, fingerprint, kind, version, payload }
+  return trace === undefined ? job : { ...job, trace }
 }

@@ -12,6 +12,7 @@ import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { usedLate } from '../../shared/used-late.ts'
 import { type Message, toRow } from './message.ts'
 import type { OutboxLimits } from './options.ts'
+import { traced } from './traced.ts'
 
 /** Adds messages to a transaction. */
 export interface Outbox {
@@ -80,7 +81,8 @@ export class OutboxBuffer {
       }
       rows.push(row)
     }
-    for (const row of rows) this.#rows.push(row)
+    const trace = this.#limits.events?.tracer?.carrier()
+    for (const row of rows) this.#rows.push(trace === undefined ? row : traced(row, trace))
     this.#bytes = bytes
     if (rows.length > 0) this.#limits.capture?.added()
     return rows.map((row) => row.id)

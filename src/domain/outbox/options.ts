@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { EventStream } from '../../shared/events/stream.ts'
 import { choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 
 /** Lanes and limits of messages. */
@@ -59,6 +60,8 @@ function slotName(name: string, value: unknown): string {
 export interface OutboxLimits extends Settings<OutboxOptions, 'slot'> {
   /** Only if Debezium reads the outbox. Every way to add a message has these limits, and so reaches it. */
   readonly capture?: { added(): void; check(): Promise<void> } | undefined
+  /** Its tracer gives the trace context of new messages. */
+  readonly events?: EventStream | undefined
   /** Throws if the store has no outbox. */
   readonly requireOutbox?: (() => void) | undefined
 }

@@ -5,7 +5,7 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { detached } from '../../shared/detached.ts'
+import { detached, untraced } from '../../shared/detached.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox } from '../outbox/buffer.ts'
@@ -193,10 +193,10 @@ export function withoutWork<T>(call: () => T): T {
 
 /**
  * Starts a loop, which outlives its caller. Inside a work the whole async context is that of one request, so the loop gets none
- * of it. Elsewhere it keeps the context, which the application may have made for it.
+ * of it. Elsewhere it keeps the context, which the application may have made for it, except for the trace.
  */
 export function inBackground<T>(call: () => T): T {
-  return running.getStore() === undefined ? call() : detached(call)
+  return running.getStore() === undefined ? untraced(call) : detached(call)
 }
 
 /** Skips ended functions. Otherwise works that each start the next would form an endless chain. */

@@ -10,11 +10,13 @@ import type { EventFacts, OnceEvent, Part } from './event.ts'
 /** Headers with a trace context, such as `traceparent`. They come from outside, so they may hold anything. */
 export type Carrier = Readonly<Record<string, unknown>>
 
+export type TraceHeaders = { readonly traceparent: string; readonly tracestate?: string }
+
 export interface Tracer {
   /** @param from - The stored contexts of the job or of the messages. Without them the parent is the active span. */
   start(part: Part, name: string, facts: EventFacts | undefined, from: readonly Carrier[] | undefined): Span | undefined
   /** The active context, to be stored beside a payload. */
-  carrier(): Readonly<Record<string, string>> | undefined
+  carrier(): TraceHeaders | undefined
 }
 
 export interface Span {

@@ -259,7 +259,7 @@ function hasKey({ effect }: StepRow, providerKey: string): boolean {
 }
 
 function summaryOf(job: JobRow, isHeld: boolean, nowMs: number): JobSummary {
-  const { payload, fingerprint: _fingerprint, token: _token, ...visible } = recordOf(job, nowMs)
+  const { payload, fingerprint: _fingerprint, token: _token, trace: _trace, ...visible } = recordOf(job, nowMs)
   const unknownEffects = unknownEffectsOf([...job.steps.values()], isHeld, nowMs)
   return { ...visible, key: keyInPayload(payload), unknownEffects }
 }

@@ -135,9 +135,10 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
     return isUnclaimed(found) && found.kind === job.kind ? found : 'started'
   }
 
-  #replace(found: JobRow, { token, fingerprint, version, payload }: NewJob, delayMs: number | null): void {
+  #replace(found: JobRow, job: NewJob, delayMs: number | null): void {
+    const { token, fingerprint, version, payload, trace } = job
     const dueAtMs = delayMs === null ? found.dueAtMs : this.#table.now + delayMs
-    this.#table.put({ ...found, token, fingerprint, version, payload, dueAtMs }, 'replaced')
+    this.#table.put({ ...found, token, fingerprint, version, payload, dueAtMs, ...(trace && { trace }) }, 'replaced')
   }
 
   #atCommit(tx: MemoryTx, id: string, act: () => void): void {

@@ -154,7 +154,7 @@ export class MemoryRecords {
     const events = (job?.events ?? []).map((one) => (OWN_DETAIL.includes(one.event) ? one : { ...one, detail: null }))
     this.#rows.set(id, {
       finished: { ...finished, fingerprint, outcomeVersion, outcome: null, response: undefined },
-      job: job && { ...job, fingerprint, payload: null, reason: null, steps: new Map(steps), events },
+      job: job && { ...job, fingerprint, payload: null, reason: null, trace: undefined, steps: new Map(steps), events },
     })
   }
 

@@ -15,7 +15,7 @@ import type { Operation, Outcome } from '../../../domain/operation/operation.ts'
 import { isNotKept } from '../../../domain/operation/outcome.ts'
 import { wasAtWork } from '../../../domain/operation/transaction.ts'
 import type { WorkContext } from '../../../domain/transaction/context.ts'
-import { inBackground, isInWork } from '../../../domain/transaction/running.ts'
+import { currentWork, inBackground, isInWork } from '../../../domain/transaction/running.ts'
 import { Watch } from '../../../domain/transaction/watch.ts'
 import type { Once } from '../../../once.ts'
 import { hasReason } from '../../../shared/error-reason.ts'
@@ -77,7 +77,7 @@ const RUN_TIMEOUT = { min: 100, default: 3_600_000, max: 86_400_000 }
  * stays, because the caller may be that work itself, which is refused.
  */
 export function deliver<Tx, Job>(...given: Parameters<typeof deliverHere<Tx, Job>>): Promise<Delivered> {
-  return isInWork() ? deliverHere(...given) : inBackground(() => deliverHere(...given))
+  return currentWork() === undefined || isInWork() ? deliverHere(...given) : inBackground(() => deliverHere(...given))
 }
 
 async function deliverHere<Tx, Job>(

@@ -29,6 +29,7 @@ export interface JobFields {
   readonly failures: number
   readonly reason: string | null
   readonly behind: string | null
+  readonly trace?: string | undefined
   /** Random; distinguishes the operation from a later one that reuses its expired key. */
   readonly life: string
   /** Random; every write except a renewal sets a new one. Writes outside a transaction compare it. */

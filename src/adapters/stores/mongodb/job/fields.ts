@@ -50,6 +50,7 @@ export function newJobFields(
     ...literals({ format: OPERATION_FORMAT, token, scope, state: 'processing', fingerprint: fingerprintOf(job) }),
     job: {
       ...literals({ kind, version, payload, behind, life: randomUUID(), revision: token, ...counts, ...empty }),
+      ...(job.trace !== undefined && literals({ trace: job.trace })),
       createdAt: NOW,
       leaseUntil: leaseMs === undefined ? null : fromNow(leaseMs),
       dueAt: kind === null ? null : fromNow(dueInMs),
@@ -64,6 +65,7 @@ export function replacedBy(job: NewJob, delayMs: number | null): Document {
   return {
     ...literals({ token, fingerprint: fingerprintOf(job) }),
     ...jobFields({ version, payload }),
+    ...(job.trace !== undefined && jobFields({ trace: job.trace })),
     ...(delayMs !== null && dueIn(delayMs)),
     ...happened('replaced'),
   }

@@ -37,6 +37,7 @@ export function jobRecordOf(found: ReadJob): JobRecord {
   const stored = { id, scope, state, token, fingerprint, kind, version, payload, claims, failures, reason, behind }
   return {
     ...stored,
+    ...(job.trace !== undefined && { trace: job.trace }),
     fence: BigInt(job.fence),
     leaseLeftMs: isHeld(found) ? Number(job.leaseUntil) - now.getTime() : null,
     dueInMs: job.dueAt === null ? null : Math.max(0, job.dueAt.getTime() - now.getTime()),

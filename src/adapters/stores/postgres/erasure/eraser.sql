@@ -32,7 +32,7 @@ with page as materialized (
   update :schema.operation
   set outcome = null, outcome_version = case when not_applied then outcome_version else -1 end,
     response = null, response_expires_at = null, payload = null, reason = null,
-    fingerprint = '', fingerprint_key = null, member_digests = null
+    fingerprint = '', fingerprint_key = null, member_digests = null, trace = null
   where id = any(array(select id from taken))
   returning id
 ), steps as (

@@ -8,7 +8,7 @@
 -- columns: flags
 -- Returns a letter for each row: s = stored, b = busy. Fails as a whole if one of the rows exists.
 with given as materialized (
-  select place, id, token, key_id, fingerprint, member_digests, kind, payload,
+  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
     coalesce(scope, (:scope::text[])[1]) as scope,
     coalesce(version, (:version::integer[])[1]) as version,
@@ -19,19 +19,19 @@ with given as materialized (
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
     (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
-    (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[])
+    (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[])
   ) with ordinality
     as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms,
-      member_digests, place)
+      member_digests, trace, place)
 ), stored as (
   insert into :schema.operation (
     id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests)
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace)
   select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
     0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
     case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
     case when kind is not null then pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end,
-    member_digests
+    member_digests, trace
   from given
   where free and :schema.sees_operations()
   order by place
@@ -43,7 +43,7 @@ from given;
 -- columns: flags
 -- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, x = expired, e = exists.
 with given as materialized (
-  select place, id, token, key_id, fingerprint, member_digests, kind, payload,
+  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
     coalesce(scope, (:scope::text[])[1]) as scope,
     coalesce(version, (:version::integer[])[1]) as version,
@@ -54,19 +54,19 @@ with given as materialized (
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
     (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
-    (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[])
+    (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[])
   ) with ordinality
     as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms,
-      member_digests, place)
+      member_digests, trace, place)
 ), stored as (
   insert into :schema.operation (
     id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests)
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace)
   select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
     0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
     case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
     case when kind is not null then pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end,
-    member_digests
+    member_digests, trace
   from given
   where free and :schema.sees_operations()
   order by place
@@ -88,13 +88,13 @@ left join stored on stored.id = given.id;
 -- Returns no row if the operation exists or its key is busy.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-  outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests)
+  outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace)
 select :id::uuid, :token::uuid, 'processing', :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea,
   :scope::text, :kind::text, :version::integer, :payload::text,
   0, 'infinity', 0, (:leaseMs::bigint > 0)::integer, (:leaseMs::bigint > 0)::integer,
   case when :leaseMs::bigint > 0 then pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond' end,
   case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end,
-  :memberDigests::bytea
+  :memberDigests::bytea, :trace::text
 where :schema.sees_operations() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
 on conflict (id) do nothing
 returning 's' as flags;

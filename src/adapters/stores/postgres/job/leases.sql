@@ -15,7 +15,7 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   job.member_digests, job.kind, job.kind_version, job.payload,
   extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000 as lease_left_ms,
   extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000 as due_in_ms,
-  job.claims, job.failures, job.reason, job.behind,
+  job.claims, job.failures, job.reason, job.behind, job.trace,
   extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
   server.standby
 from (select pg_catalog.pg_is_in_recovery() as standby) server

@@ -55,6 +55,7 @@ export function toJob(row: Row): JobRecord {
     reason: textOrNull(row['reason']),
     ageMs: Number(row['age_ms']),
     behind: textOrNull(row['behind']),
+    ...(typeof row['trace'] === 'string' && { trace: row['trace'] }),
   }
 }
 

@@ -25,7 +25,7 @@ export function leaseValues({ id, token, fence }: Lease): LeaseValues {
 
 /** @param leaseMs - 0 stores the job without claiming it. */
 export function jobValues(job: NewJob, keyLock: string, leaseMs: number, dueInMs: number | null): JobValues {
-  const { id, token, scope, kind, version, payload } = job
+  const { id, token, scope, kind, version, payload, trace = null } = job
   const { mode, keyId, value: fingerprint, memberDigests = null } = job.fingerprint
   return {
     id,
@@ -39,6 +39,7 @@ export function jobValues(job: NewJob, keyLock: string, leaseMs: number, dueInMs
     kind,
     version,
     payload,
+    trace,
     leaseMs,
     dueInMs,
   }
@@ -85,6 +86,7 @@ const BINARY: Readonly<Record<string, PgArray['type']>> = {
   kind: 'text',
   keyId: 'text',
   payload: 'text',
+  trace: 'text',
   outcome: 'text',
   name: 'text',
   result: 'text',

@@ -145,7 +145,7 @@ async function erase(
     'fingerprint.keyId': null,
     job: { $cond: ['$job', { $mergeObjects: ['$job', EMPTIED_JOB, { revision: randomUUID() }] }, '$$REMOVE'] },
   }
-  const removed = ['response', 'responseExpiresAt', 'fingerprint.memberDigests']
+  const removed = ['response', 'responseExpiresAt', 'fingerprint.memberDigests', 'job.trace']
   await records.updateMany({ _id: { $in: ids } }, [{ $set: emptied }, { $unset: removed }], { session })
   await steps.updateMany(own, [{ $set: EMPTIED_STEP }], { session })
   await database.collection(UNDO).deleteMany(own, { session })

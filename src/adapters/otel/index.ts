@@ -1,0 +1,52 @@
+/**
+ * OpenTelemetry: spans and metrics through the application's own `@opentelemetry/api`.
+ *
+ * @module
+ */
+
+import { engineOf } from '../../domain/operation/engine.ts'
+import { loopWrappers } from '../../shared/detached.ts'
+import { describeError } from '../../shared/error-name.ts'
+import type { OpenTelemetryApi } from './api.ts'
+import { OtelMetrics } from './metrics.ts'
+import { OtelTracer } from './tracer.ts'
+
+export type { OpenTelemetryApi }
+
+/**
+ * Reports the work of `once` as spans and metrics, and stores the trace context with its jobs and messages. Call it before you start
+ * workers, relays, consumers and listeners; otherwise other instrumentations make spans for their polls.
+ *
+ * @param api - The whole module `@opentelemetry/api`.
+ * @returns A function that ends the reporting.
+ * @throws {TypeError} `api` is another object, or this `once` already reports to OpenTelemetry.
+ * @example
+ * openTelemetry(once, api) // after import * as api from '@opentelemetry/api'
+ */
+export function openTelemetry(once: object, api: OpenTelemetryApi): () => void {
+  const { reporter } = engineOf('openTelemetry', once)
+  const { events } = reporter
+  if (!isApi(api))
+    throw new TypeError("openTelemetry takes the whole module: import * as api from '@opentelemetry/api'")
+  if (events.tracer !== undefined) throw new TypeError('openTelemetry was already called for this once')
+  const onFailure = (error: unknown) => {
+    const message = `The OpenTelemetry SDK threw ${describeError(error)}. The work continues, but spans or metrics are missing`
+    reporter.report('telemetry-failed', message, 'otel')
+  }
+  const metrics = new OtelMetrics(api)
+  const tracer = new OtelTracer(api, onFailure, (event) => metrics.recordSend(event))
+  const unsubscribe = events.subscribe((event) => metrics.record(event), onFailure)
+  events.tracer = tracer
+  loopWrappers.push(tracer)
+  return () => {
+    if (events.tracer !== tracer) return
+    events.tracer = undefined
+    loopWrappers.splice(loopWrappers.indexOf(tracer), 1)
+    unsubscribe()
+    metrics.stop()
+  }
+}
+
+function isApi(given: Partial<OpenTelemetryApi> | undefined): boolean {
+  return [given?.trace, given?.context, given?.metrics, given?.ROOT_CONTEXT].every((member) => member !== undefined)
+}
