@@ -170,25 +170,37 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     const code = await reading()
     return code.withReadableErrors(await list(code), engine.ring)
   }
+  const acting = async <Result>(
+    name: string,
+    given: readonly unknown[],
+    act: (code: typeof Upkeep) => Promise<Result>,
+  ) => {
+    const code = await upkeep.get()
+    return await code.asAct(engine.reporter.events, name, given, () => act(code))
+  }
   return {
     standstills: (filter) => listing((code) => code.standstills(store, filter)),
     show: (...given) => listing((code) => code.show(engine, ...given)),
     unfinished: (filter) => listing((code) => code.unfinished(engine, filter)),
     history: (reference) => listing((code) => code.history(engine, reference)),
-    resolve: async (...given) => waking(workers, await (await upkeep.get()).resolve(engine, ...given)),
-    redrive: async (...given) => waking(workers, await (await upkeep.get()).redrive(engine, ...given)),
-    finish: async (...given) => waking(workers, await (await upkeep.get()).finish(engine, ...given)),
-    cancel: async (...given) => waking(workers, await (await upkeep.get()).cancel(engine, ...given)),
+    resolve: async (...given) =>
+      waking(workers, await acting('resolve', given, (code) => code.resolve(engine, ...given))),
+    redrive: async (...given) =>
+      waking(workers, await acting('redrive', given, (code) => code.redrive(engine, ...given))),
+    finish: async (...given) => waking(workers, await acting('finish', given, (code) => code.finish(engine, ...given))),
+    cancel: async (...given) => waking(workers, await acting('cancel', given, (code) => code.cancel(engine, ...given))),
     unaccounted: async (filter) => await (await reading()).unaccounted(engine, filter),
-    accountFor: async (effect, act) => await (await upkeep.get()).accountFor(engine, effect, act),
+    accountFor: (...given) => acting('accountFor', given, (code) => code.accountFor(engine, ...given)),
     quarantined: (filter) => listing((code) => code.quarantined(store, filter)),
-    redriveMessages: async (...given) => waking(relays, await (await upkeep.get()).redriveMessages(engine, ...given)),
-    discardMessages: async (...given) => waking(relays, await (await upkeep.get()).discardMessages(engine, ...given)),
-    undo: async (...given) => waking(workers, await (await upkeep.get()).undo(engine, ...given)),
+    redriveMessages: async (...given) =>
+      waking(relays, await acting('redriveMessages', given, (code) => code.redriveMessages(engine, ...given))),
+    discardMessages: async (...given) =>
+      waking(relays, await acting('discardMessages', given, (code) => code.discardMessages(engine, ...given))),
+    undo: async (...given) => waking(workers, await acting('undo', given, (code) => code.undo(engine, ...given))),
     purge: async (options) => await (await reading()).purge(store, options),
-    erase: async (...given) => await (await reading()).erase(engine, ...given),
-    adopt: async (options) => waking(relays, await (await upkeep.get()).adopt(store, options)),
-    resetCopy: async (options) => await (await upkeep.get()).resetCopy(store, options),
+    erase: (...given) => acting('erase', given, async () => await (await reading()).erase(engine, ...given)),
+    adopt: async (options) => waking(relays, await acting('adopt', [options], (code) => code.adopt(store, options))),
+    resetCopy: (options) => acting('resetCopy', [options], (code) => code.resetCopy(store, options)),
     horizons: async () => await (await upkeep.get()).listHorizons(engine),
     routeCounts: () => Array.from(engine.routeCounts.values(), (one) => ({ ...one, refused: { ...one.refused } })),
   }

@@ -16,6 +16,7 @@ import { rememberRing } from './domain/job/known-rings.ts'
 import { runLeased } from './domain/job/run.ts'
 import { stopRuns } from './domain/job/stop.ts'
 import { createWorker } from './domain/job/worker/create-worker.ts'
+import { called } from './domain/operation/call.ts'
 import { type Engine, lendEngine } from './domain/operation/engine.ts'
 import { InFlight } from './domain/operation/in-flight.ts'
 import { inTransaction } from './domain/operation/inner.ts'
@@ -121,6 +122,7 @@ const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
 export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: OptionsOn<Tx, Has>): OnceOn<Tx, Has> {
   const engine = createEngine(options as OnceOptions<Tx>)
   const { store, followUp, ring, registry } = engine
+  const { events } = engine.reporter
   if (ring !== undefined) rememberRing(engine, ring)
   const unstarted = new Unstarted(engine.reporter)
   const wakes = new Set<Wake>()
@@ -143,15 +145,28 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     nowMs: store.nowMs,
   }
   const once: Once<Tx> = {
-    transaction: (operation, work, transactionOptions) => runTransaction(engine, operation, work, transactionOptions),
-    statement: (operation, statement, statementOptions) => runStatement(engine, operation, statement, statementOptions),
+    transaction: (operation, work, given) =>
+      events.isHeard
+        ? called(events, 'transaction', 'transaction', given, (call) =>
+            runTransaction(engine, operation, work, given, false, call),
+          )
+        : runTransaction(engine, operation, work, given),
+    statement: (operation, statement, given) =>
+      events.isHeard
+        ? called(events, 'transaction', 'statement', given, (call) =>
+            runStatement(engine, operation, statement, given, call),
+          )
+        : runStatement(engine, operation, statement, given),
     in: (tx) => inTransaction(engine, tx),
-    run: (operation, handler, runOptions) => runLeased(engine, operation, handler, runOptions),
+    run: (operation, handler, given) =>
+      events.isHeard
+        ? called(events, 'run', 'run', given, (call) => runLeased(engine, operation, handler, given, call))
+        : runLeased(engine, operation, handler, given),
     define: (name, kindOptions) => defineKind(engine, workers, name, kindOptions),
     worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions, registry), followUp.jobs),
     schedule: (name, scheduleOptions) =>
       unstarted.follow(createScheduler(engine, workers, name, scheduleOptions), `schedule "${name}"`),
-    chunk: async (chunkOptions, work) => await (await chunks.get()).runChunk(engine, chunkOptions, work),
+    chunk: async (chunkOptions, work) => await (await chunks.get()).runUsersChunk(engine, chunkOptions, work),
     checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
     relay(relayOptions) {

@@ -4,6 +4,7 @@
  * @module
  */
 
+export { asAct } from './domain/admin/act-event.ts'
 export { erase } from './domain/admin/erasure/erase.ts'
 export { listHorizons } from './domain/admin/inspection/horizons.ts'
 export { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'

@@ -6,6 +6,7 @@
 
 import type { Kind } from '../domain/job/kind.ts'
 import type { Op } from '../domain/job/step/op.ts'
+import type { Call } from '../domain/operation/call.ts'
 import type { WorkContext } from '../domain/transaction/context.ts'
 import type { Watch } from '../domain/transaction/watch.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
@@ -84,6 +85,10 @@ export interface Exchange<Tx, Req> {
   readonly keyLines: readonly string[]
   /** Path pattern of the matched route, if the framework knows it. */
   readonly template: string | undefined
+  /** For events, if `template` has values of the request. */
+  readonly pattern?: string | undefined
+  /** Set by the guard if events are heard. */
+  call?: Call<'route'> | undefined
   /** Set by the guard while the request waits for the database or the handler. */
   watch?: Watch | undefined
   /** Set by the flow of `mode: 'run'`. */

@@ -7,10 +7,12 @@
  */
 
 import { EffectRefused } from '../domain/effect/failure.ts'
+import type { Call } from '../domain/operation/call.ts'
 import { type Engine, engineOf } from '../domain/operation/engine.ts'
 import type { RouteCounts } from '../domain/operation/route-counts.ts'
 import { treatWeakKey } from '../domain/operation/weak-key-rule.ts'
 import type { Once } from '../once.ts'
+import { during } from '../shared/events/activity.ts'
 import { type Exchange, type GuardAnswer, type Instead, instead, type ReadBody } from './exchange.ts'
 import { AtomicFlow } from './flows/atomic.ts'
 import { newRouteAttempt } from './flows/attempt.ts'
@@ -21,6 +23,7 @@ import { formPage, plainPage, wantsPage } from './form/refusal.ts'
 import { callScope, isPromise } from './hooks.ts'
 import type { RouteOptions } from './options.ts'
 import { type Policy, readPolicy } from './policy.ts'
+import { beginRequest, endRequest } from './reports/events.ts'
 import { Overdue } from './reports/overdue.ts'
 import { placeOfCaller } from './reports/place.ts'
 import type { RoutedRequest } from './reports/trouble.ts'
@@ -39,6 +42,8 @@ import { countRefusal, countRequest } from './routes/counts.ts'
 import { routesOf } from './routes/registry.ts'
 import { checkTablesSoon } from './routes/start-check.ts'
 import { refuseBeyondStore } from './routes/store-needs.ts'
+
+type Head<Req> = Pick<Exchange<unknown, Req>, 'request' | 'method' | 'template' | 'headers' | 'keyLines' | 'call'>
 
 export class Guard<Tx, Req> {
   readonly policy: Policy<Req>
@@ -76,9 +81,19 @@ export class Guard<Tx, Req> {
   /** Handles one request. Rejects with an error of the handler or of a hook, which the framework has to answer. */
   handle(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
     if (!this.guards(exchange.method)) return Promise.resolve(this.#skip(exchange))
-    const { keyField, strictKeys } = this.policy
-    if (keyField !== undefined) return this.#handleByField(exchange, keyField)
-    return this.#handleByKey(exchange, parseKey(exchange.keyLines, strictKeys))
+    const call = this.#beginCall(exchange)
+    if (call === undefined) return this.#handleGuarded(exchange)
+    exchange.call = call
+    return during(call, () => this.#handleGuarded(exchange)).then(
+      (answer) => {
+        endRequest(call, this.policy, exchange, answer)
+        return answer
+      },
+      (thrown: unknown) => {
+        call.failed(thrown)
+        throw thrown
+      },
+    )
   }
 
   /** Called by `exchange.run`. */
@@ -100,9 +115,23 @@ export class Guard<Tx, Req> {
   }
 
   /** Instead of `handle`, for an adapter that has found the body too large before the request was authenticated. */
-  refuseTooLarge(
-    exchange: Pick<Exchange<Tx, Req>, 'request' | 'method' | 'template' | 'headers' | 'keyLines'>,
-  ): Instead {
+  refuseTooLarge(head: Head<Req>): Instead {
+    return this.#tooLarge({ ...head, call: this.#beginCall(head) })
+  }
+
+  /** A route with `observe` guards nothing, so it has no events. */
+  #beginCall(head: Head<Req>): Call<'route'> | undefined {
+    const { events } = this.#engine.reporter
+    return events.isHeard && !this.policy.observe ? beginRequest(events, this.policy, head) : undefined
+  }
+
+  #handleGuarded(exchange: Exchange<Tx, Req>): Promise<GuardAnswer> {
+    const { keyField, strictKeys } = this.policy
+    if (keyField !== undefined) return this.#handleByField(exchange, keyField)
+    return this.#handleByKey(exchange, parseKey(exchange.keyLines, strictKeys))
+  }
+
+  #tooLarge(exchange: Head<Req>): Instead {
     const hasKey = this.policy.keyField !== undefined || exchange.keyLines.length > 0
     return this.#refuse(
       tooLargeProblem(this.policy),
@@ -133,7 +162,7 @@ export class Guard<Tx, Req> {
     }
     if (typeof body === 'string') {
       if (policy.observe) return await this.#handleByKey(exchange, { error: 'missing' })
-      return body === 'gone' ? { kind: 'gone' } : this.refuseTooLarge(exchange)
+      return body === 'gone' ? { kind: 'gone' } : this.#tooLarge(exchange)
     }
     const sent = fieldKey(field, exchange, body, policy.form !== undefined)
     const answer = await this.#handleByKey(exchange, sent)
@@ -159,6 +188,7 @@ export class Guard<Tx, Req> {
     this.#overdue.awaitsDatabase(exchange)
     const making = newRouteAttempt(this.#engine, policy, exchange, intent)
     const { attempt, references } = isPromise(making) ? await making : making
+    exchange.call?.about(attempt, key)
     const weakness = weaknessOfSent(key)
     if (weakness !== undefined) {
       const treated = treatWeakKey(this.#engine, attempt, { weakness, rule: policy.weakKeys ?? this.#engine.weakKeys })
@@ -211,15 +241,17 @@ export class Guard<Tx, Req> {
 
   #failed(thrown: unknown, exchange: Exchange<Tx, Req>, counts: RouteCounts, hasKey = false): Instead {
     exchange.watch?.end()
+    exchange.call?.failed(thrown)
     return this.#refuse(problemOrRethrow(this.#engine, this.policy, exchange, thrown, hasKey), exchange, counts)
   }
 
   #refuse(
     problem: ProblemResponse,
-    routed: RoutedRequest<Req> & Pick<Exchange<Tx, Req>, 'headers'>,
+    routed: RoutedRequest<Req> & Pick<Exchange<Tx, Req>, 'headers' | 'call'>,
     counts: RouteCounts,
   ): Instead {
     countRefusal(counts, problem.facts.code)
+    routed.call?.refused(problem.facts.code)
     if (wantsPage(this.policy, routed)) return plainPage(problem)
     return formattedRefusal(this.policy, routed, problem)
   }

@@ -6,8 +6,10 @@
 
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { during } from '../../shared/events/activity.ts'
 import { bounded } from '../../shared/waiting.ts'
 import { Watch } from '../transaction/watch.ts'
+import { beginCall, RESULT_OF_ANSWER } from './events.ts'
 import { refuseFailed } from './fetched.ts'
 import { type CallContext, isReconciled } from './options.ts'
 import { type Classified, classifyFailure, isAnswerKind } from './provider/index.ts'
@@ -16,6 +18,8 @@ import { type Caller, reportClassify, reportFailure, reportReconcile, reportSlow
 
 /** The usual hint of TOO_BUSY advises a retry, which only the delivery may decide. */
 const SLOW = 'Check the provider, or raise timeoutMs of the effect.'
+
+const RESULT_OF_RECONCILE = { found: 'succeeded', notApplied: 'failed', stillUnknown: 'inDoubt' } as const
 
 export type CallEnd =
   | { readonly kind: 'result'; readonly value: unknown }
@@ -34,12 +38,15 @@ export async function attemptCall<Request, Result>(
 ): Promise<CallEnd> {
   const call = async (inner: CallContext) => refuseFailed(await settings.call(frozen(settings.request), inner))
   const watch = new Watch(settings.warnAfterMs, () => reportSlow(caller, settings, 'call'))
+  const activity = beginCall(caller, settings.name, context.attempt)
   try {
-    const value = await inTime(settings, context, call, givenUp)
+    const value = await during(activity, () => inTime(settings, context, call, givenUp))
+    activity?.end('succeeded')
     reportSuccess(caller, settings)
     return { kind: 'result', value }
   } catch (error) {
     const failure = classified(caller, settings, error)
+    activity?.end(RESULT_OF_ANSWER[failure.kind], { reason: failure.kind })
     // A call that its owner aborted is no failure of the provider.
     if (!context.signal.aborted) reportFailure(caller, settings, failure, error)
     return { kind: 'failed', failure, error }
@@ -63,8 +70,12 @@ export async function askReconcile<Request, Result>(
   if (reconcile === undefined)
     return { kind: 'stillUnknown', reason: 'the provider cannot be queried (no `reconcile`)' }
   const watch = new Watch(settings.warnAfterMs, () => reportSlow(caller, settings, 'reconcile'))
+  const activity = beginCall(caller, settings.name, context.attempt)
   try {
-    const answer: unknown = await inTime(settings, context, (inner) => reconcile(frozen(settings.request), inner))
+    const ask = (inner: CallContext) => reconcile(frozen(settings.request), inner)
+    const answer: unknown = await during(activity, () => inTime(settings, context, ask))
+    const kind = isReconciled(answer) ? answer.kind : 'stillUnknown'
+    activity?.end(RESULT_OF_RECONCILE[kind], { reason: `reconcile-${kind}` })
     if (!isReconciled(answer)) {
       return { kind: 'stillUnknown', reason: 'reconcile must return found(), notApplied() or stillUnknown()' }
     }
@@ -73,6 +84,7 @@ export async function askReconcile<Request, Result>(
       ? { kind: 'notApplied' }
       : { kind: 'stillUnknown', reason: 'the provider does not know yet' }
   } catch (error) {
+    activity?.end('inDoubt', { reason: 'reconcile-failed' })
     if (!context.signal.aborted) reportReconcile(caller, settings, error)
     const name = error instanceof Error ? error.name : typeof error
     return { kind: 'stillUnknown', reason: `reconcile failed (${name.slice(0, 64)})` }

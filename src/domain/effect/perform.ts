@@ -14,6 +14,7 @@ import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { downstreamKey } from '../transaction/downstream-key.ts'
 import { askReconcile, attemptCall, type CallEnd } from './call.ts'
 import { judgeNotApplied, nextAct } from './decide.ts'
+import { emitUnknown } from './events.ts'
 import { EffectRefused, Suspended } from './failure.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
 import { keyAfterFailure } from './own-key.ts'
@@ -288,6 +289,8 @@ class Effect<Request, Result> {
   /** @param dueInMs - undefined: by the age of the doubt; null: never, because there is no `reconcile`. */
   async #unknown(known: Known, reason: string, dueInMs: number | null | undefined): Promise<Answered> {
     if ((await changeEffect(this.#port, this.#name, { to: 'unknown' })) === 'decided') return await this.#decided()
+    if (known.unknownSinceMs === null)
+      emitUnknown(this.#port, this.#name, dueInMs === null ? 'no-reconcile' : 'no-proof')
     const ageMs = known.unknownSinceMs === null ? 0 : performance.now() - known.unknownSinceMs
     throw new Suspended(this.#name, 'unknown', dueInMs === undefined ? askAgainInMs(ageMs) : dueInMs, reason)
   }

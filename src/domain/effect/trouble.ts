@@ -9,6 +9,7 @@
 import { causeOf } from '../../shared/cause.ts'
 import { commandOf, LIST } from '../../shared/command.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import type { Identity } from '../../shared/events/event.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 import { failureWords } from './provider/words.ts'
@@ -17,6 +18,8 @@ import { failureWords } from './provider/words.ts'
 export interface Caller {
   readonly reporter: Reporter
   readonly operationId: string
+  /** For events, with `identify`. */
+  readonly identity?: Identity | undefined
 }
 
 interface Effect {

@@ -16,6 +16,7 @@ import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
+import { type Call, called } from '../operation/call.ts'
 import type { Engine } from '../operation/engine.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
 import type { ScopeInput } from '../operation/identity.ts'
@@ -293,9 +294,12 @@ export function defineKind<Tx, Payload, Result>(
     cancel: (job) => cancelJob(engine, wake, name, settings.retentionMs, job),
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions) }
-      return encrypted(wantedOf(job)).then((wanted) =>
-        runWanted(engine, wanted, (op) => options.handler(op, job.payload), run, isOurKey),
-      )
+      const flow = (call?: Call) =>
+        encrypted(wantedOf(job)).then((wanted) =>
+          runWanted<Tx, never, never>(engine, wanted, (op) => options.handler(op, job.payload), run, isOurKey, call),
+        )
+      const { events } = engine.reporter
+      return events.isHeard && !isOurKey ? called(events, 'run', name, undefined, flow) : flow()
     },
   }
   kinds.set(kind, { name, settings, handlers, concurrency: checked.concurrency } as DefinedKind<unknown>)

@@ -10,6 +10,7 @@
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
+import { type Call, fromWork } from '../operation/call.ts'
 import type { StoredCaller } from '../operation/caller.ts'
 import type { Engine } from '../operation/engine.ts'
 import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
@@ -39,6 +40,7 @@ export async function runLeased<Tx, T, R>(
   operation: Operation,
   handler: (op: Required<Op<Tx>>) => unknown,
   options?: RunOptions,
+  call?: Call,
 ): Promise<Outcome<T, R>> {
   const making = firstAttempt(engine, operation)
   const attempt = making instanceof Promise ? await making : making
@@ -52,7 +54,7 @@ export async function runLeased<Tx, T, R>(
     ? (await owner.get()).encodeCaller(attempt.id, { key }, rules, ring)
     : JSON.stringify({ key, ...rules } satisfies StoredCaller)
   const encrypted = ring && { ...settings, encryption: { ring, outcome: true } }
-  return await runWanted(engine, { attempt, key, kind: null, payload }, handler, encrypted ?? settings)
+  return await runWanted(engine, { attempt, key, kind: null, payload }, handler, encrypted ?? settings, false, call)
 }
 
 /** The same for a closure and for a defined kind. */
@@ -62,11 +64,13 @@ export async function runWanted<Tx, T, R>(
   handler: (op: Required<Op<Tx>>) => unknown,
   settings: RunSettings,
   isOurKey = false,
+  call?: Call,
 ): Promise<Outcome<T, R>> {
+  call?.about(wanted.attempt, wanted.key)
   refuseNesting(`${wanted.kind ?? 'once'}.run`)
   const screening = isOurKey ? undefined : screenKey(engine, wanted.attempt, wanted.key)
   if (screening !== undefined) await screening
-  const { record, replayed } = await settleWanted(engine, wanted, handler, settings)
+  const { record, replayed } = await settleWanted(engine, wanted, handler, settings, call)
   if (!replayed) return ownOutcome(record)
   const { decryptedRecord } = await owner.get()
   return outcomeOf(decryptedRecord(record, settings.encryption), wanted.attempt.fingerprint, engine.secrets)
@@ -78,12 +82,13 @@ export async function settleWanted<Tx>(
   wanted: Wanted,
   handler: (op: Required<Op<Tx>>) => unknown,
   settings: RunSettings,
+  call?: Call,
 ): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
   refuseNesting()
   engine.runs.enter()
   try {
     const expired = expiredOf(engine, wanted.attempt, settings)
-    const run = () => settle(engine, wanted, handler, settings)
+    const run = () => settle(engine, wanted, handler, settings, call)
     return await (expired === undefined
       ? run()
       : (await expiredKeys.get()).runExpired(expired, wanted, settings.version, run))
@@ -97,10 +102,14 @@ async function settle<Tx>(
   wanted: Wanted,
   handler: (op: Required<Op<Tx>>) => unknown,
   settings: RunSettings,
+  call: Call | undefined,
 ): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
-  const { claim, keeperOf, runClaimed } = owner.value ?? (await owner.get())
+  const { claim, followsEndedLease, keeperOf, runClaimed } = owner.value ?? (await owner.get())
   const result = await claim(engine, wanted, settings)
   if (result.kind === 'found') return { record: result.record, replayed: true }
+  if (call !== undefined && result.claimed.job !== undefined) {
+    void followsEndedLease(engine.store.jobs, result.claimed).then((isTakenOver) => isTakenOver && call.tookOver())
+  }
   const begin = (op: Required<Op<Tx>>) => {
     if (engine.runs.isStopping) throw new Stopping()
     return handler(op)
@@ -119,7 +128,7 @@ async function settle<Tx>(
     }
   }
   if (ended.kind === 'completed') return { record: ended.record, replayed: false }
-  raise(ended.error)
+  raise(fromWork(ended.error))
 }
 
 /** Rethrows the handler's error unchanged. */

@@ -15,6 +15,7 @@ import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { refuseOwnClaim, workInTransaction } from '../transaction/running.ts'
+import { Call } from './call.ts'
 import type { Engine } from './engine.ts'
 import { expiredKeys, expiredOf } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
@@ -84,10 +85,11 @@ export function handleOf<Tx>({ store }: Pick<Engine<Tx>, 'store'>, given: Tx | L
 export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransaction): InTransaction {
   const tx = handleOf(engine, given)
   const { operations } = engine.store
-  return {
-    async claim(operation) {
+  const inner: InTransaction & { claim(operation: Operation, call?: Call): Promise<ClaimResult> } = {
+    async claim(operation: Operation, call?: Call) {
       const making = firstAttempt(engine, operation)
       const attempt = making instanceof Promise ? await making : making
+      call?.about(attempt, operation.key)
       refuseOwnClaim(attempt.id)
       await operations.assertTransaction(tx)
       await screenKey(engine, attempt, operation.key, tx)
@@ -139,6 +141,38 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
       refuseUnknownOptions('verifyCommit', options, ['boundMs'])
       return await operations.verifyCommit(claim.attempt, integerOption('boundMs', options.boundMs, VERIFY))
     },
+  }
+  const { events } = engine.reporter
+  return {
+    ...inner,
+    claim(operation) {
+      if (!events.isHeard) return inner.claim(operation)
+      const call = new Call(events, 'transaction', 'in')
+      return ending(call, inner.claim(operation, call), (answer) => {
+        if (answer.kind === 'claimed') calls.set(answer.claim.attempt, call)
+        else if (answer.kind === 'replay') call.end('replayed')
+        else call.refused(answer.kind === 'busy' ? 'OPERATION_IN_PROGRESS' : 'IDEMPOTENCY_KEY_REUSED')
+      })
+    },
+    succeed<T>(claim: Claim, value: StorableValue<T>, options?: SucceedOptions) {
+      const call = calls.get(claim?.attempt)
+      const storing = inner.succeed<T>(claim, value, options)
+      return call === undefined ? storing : ending(call, storing, () => call.end('succeeded'))
+    },
+  }
+}
+
+/** The calls that `succeed` ends. The caller's own work runs between the two functions, so their span is never the active one. */
+const calls = /* @__PURE__ */ new WeakMap<Attempt, Call>()
+
+async function ending<T>(call: Call, answering: Promise<T>, end: (answer: T) => void): Promise<T> {
+  try {
+    const answer = await answering
+    end(answer)
+    return answer
+  } catch (error) {
+    call.failed(error)
+    throw error
   }
 }
 

@@ -12,6 +12,7 @@ import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import { refuseNesting } from '../transaction/running.ts'
+import type { Call } from './call.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
@@ -27,10 +28,12 @@ export async function runStatement<Tx, Row>(
   operation: Operation,
   statement: UserStatement,
   options: StatementOptions = {},
+  call?: Call,
 ): Promise<Outcome<Row[]>> {
   const settings = STATEMENT_OPTIONS.read('once.statement', options)
   const making = firstAttempt(engine, operation)
   const first = making instanceof Promise ? await making : making
+  call?.about(first, operation.key)
   refuseNesting('once.statement')
   if (typeof statement?.text !== 'string') throw new TypeError('once.statement takes { text, values }')
   await screenKey(engine, first, operation.key)

@@ -21,6 +21,7 @@ import type { WorkContext } from '../transaction/context.ts'
 import { connectionLost } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
+import { type Call, fromWork } from './call.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
@@ -62,9 +63,11 @@ export async function runTransaction<Tx, T, R>(
   work: (context: Required<WorkContext<Tx>>) => unknown,
   options?: TransactionOptions,
   isOurKey = false,
+  call?: Call,
 ): Promise<Outcome<T, R>> {
   const making = firstAttempt(engine, operation)
   const first = making instanceof Promise ? await making : making
+  call?.about(first, operation.key)
   if (typeof work !== 'function') throw new TypeError('once.transaction takes a work function')
   defaults ??= readOptions({})
   const settings = options === undefined ? defaults : readOptions(options)
@@ -198,7 +201,7 @@ class Transaction<Tx, W> {
       case 'failed':
       case 'timedOut':
       case 'endedByWork':
-        return await this.#failed(end.error)
+        return await this.#failed(fromWork(end.error))
       case 'discarded':
       case 'fenced':
       case 'stopped':

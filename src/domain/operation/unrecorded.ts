@@ -13,6 +13,7 @@ import type { WorkContext } from '../transaction/context.ts'
 import { DISCARD, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import type { AttemptOptions } from './attempt.ts'
+import { fromWork } from './call.ts'
 import type { Engine } from './engine.ts'
 import { newAttempt } from './operation.ts'
 
@@ -42,7 +43,7 @@ export async function runUnrecorded<Tx>(
   const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'route' })
   if (end.kind === 'committed' || end.kind === 'discarded') return
   if (end.kind === 'unresolved') throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit')
-  if ('error' in end && (end.error !== undefined || end.kind === 'failed')) throw end.error
+  if ('error' in end && (end.error !== undefined || end.kind === 'failed')) throw fromWork(end.error)
   const error = new OnceError('STORE_UNAVAILABLE', `The transaction was rolled back (${end.kind})`)
   throw end.kind === 'conflict' ? withReason('conflict', error) : error
 }

@@ -8,9 +8,13 @@ import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/pro
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted } from '../../encryption/text.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { during } from '../../shared/events/activity.ts'
+import type { EventFacts } from '../../shared/events/event.ts'
+import { reasonOf } from '../../shared/events/reason.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
+import { resultOfError } from '../operation/call.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { ScopeInput } from '../operation/identity.ts'
+import { type ScopeInput, scopeParts } from '../operation/identity.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { encodeOutcome } from '../operation/outcome.ts'
 import type { WorkContext } from '../transaction/context.ts'
@@ -59,6 +63,34 @@ const POSITION = { name: 'The position of the chunk', limit: 'a fixed limit', hi
 const TURNS_MAX = 10
 /** As for operations. */
 const WAIT_MS = 10_000
+
+/** Implements `once.chunk`. The package's own streams have no event. A stream's name may hold a tenant, so it is not the event's. */
+export async function runUsersChunk<Tx, Position>(
+  ...given: Parameters<typeof runChunk<Tx, Position>>
+): Promise<Chunk<Position>> {
+  const [{ reporter }, options] = given
+  const { events } = reporter
+  const activity = events.isHeard ? events.begin('chunk', 'chunk', factsOf(options, events.identifies)) : undefined
+  try {
+    const chunk = await during(activity, () => runChunk(...given))
+    activity?.end(chunk.advanced ? 'succeeded' : 'empty')
+    return chunk
+  } catch (error) {
+    const result = resultOfError(error)
+    activity?.end(result === 'busy' || result === 'unresolved' ? result : 'failed', { reason: reasonOf(error) })
+    throw error
+  }
+}
+
+function factsOf(stream: StreamReference, identifies: boolean): EventFacts {
+  try {
+    const { id } = progressOf('chunk', stream.scope, stream.name)
+    return identifies ? { id, identity: { key: stream.name, scope: scopeParts(stream.scope) } } : { id }
+  } catch {
+    // `runChunk` refuses these options.
+    return {}
+  }
+}
 
 export async function runChunk<Tx, Position>(
   engine: Engine<Tx>,

@@ -71,6 +71,7 @@ export class AtomicFlow<Tx, Req> {
     } catch (error) {
       if (error === RELEASE) return UNRECORDED
       if (this.#policy.whenInProgress === 'accept' && isOnceError(error, 'OPERATION_IN_PROGRESS')) {
+        exchange.call?.failed(error)
         return instead(acceptedResponse(this.#policy, references.of(attempt.id), error))
       }
       if (isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) await this.#refuseUndecidedForm(attempt)

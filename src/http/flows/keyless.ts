@@ -76,6 +76,7 @@ export class KeylessFlow<Tx, Req> {
   async #runRecorded(flow: AtomicFlow<Tx, Req>, exchange: Exchange<Tx, Req>, intent: Intent): Promise<GuardAnswer> {
     this.#overdue.awaitsDatabase(exchange)
     const { attempt, references } = await newRouteAttempt(this.#engine, this.#policy, exchange, intent)
+    exchange.call?.about(attempt, undefined)
     const share = this.#shares.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
     try {
       return await flow.answer(exchange, attempt, undefined, references)

@@ -122,7 +122,8 @@ export class LeasedFlow<Tx, Req> {
     this.#abandoned.requestStarts()
     const wanted = this.#finish.wanted(exchange, attempt, key, body)
     try {
-      const found = await settleWanted(this.#engine, isPromise(wanted) ? await wanted : wanted, handler, this.#settings)
+      const ready = isPromise(wanted) ? await wanted : wanted
+      const found = await settleWanted(this.#engine, ready, handler, this.#settings, exchange.call)
       return found.replayed || decided
         ? instead(await replayOf(this.#engine, this.#policy, exchange, attempt, found.record, key))
         : own(recordedMarks(this.#settings.retentionMs))
@@ -136,6 +137,8 @@ export class LeasedFlow<Tx, Req> {
         throw providerPending('The request is rejected, and its compensation has failed', error)
       }
       const unfinished = suspended && !isOnceError(error) ? noAnswerYet(error) : error
+      // The handler's own response may be sent, which does not show this cause.
+      if (isOnceError(unfinished)) exchange.call?.failed(unfinished)
       return this.#notFinished(ref, unfinished, produced, repeated)
     }
   }

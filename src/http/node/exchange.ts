@@ -24,6 +24,7 @@ export interface NodeExchange<Req> {
   /** Path and query as received; frameworks rewrite `url`. */
   readonly target: string
   readonly template: string | undefined
+  readonly pattern?: string | undefined
   /** The object on which the framework keeps a parsed body. */
   readonly parsed: ParsedRequest
 }
@@ -66,6 +67,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
     headers: raw.headers,
     keyLines: keyLines(raw, guard.policy.keyHeader),
     template: exchange.template,
+    pattern: exchange.pattern,
     watch: undefined,
     body: (bodyBytesMax) => knownBody(raw) ?? readBody(raw, bodyBytesMax, exchange.parsed),
     peekBody: (bodyBytesMax) => peekBody(raw, response, bodyBytesMax, exchange.parsed),

@@ -8,6 +8,7 @@
  */
 
 import type { OperationRecord } from '../../contracts/store/operation.ts'
+import type { Call } from '../../domain/operation/call.ts'
 import { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { checkedPartition, KEY_BYTES_MAX, scopeParts } from '../../domain/operation/identity.ts'
@@ -44,6 +45,7 @@ export interface Scoped {
   readonly subtype: string | undefined
   readonly scope: readonly string[]
   readonly madeAt?: Date | undefined
+  readonly call?: Call<'webhook'> | undefined
 }
 
 export interface Applied {
@@ -96,11 +98,12 @@ export class Applier<Tx> {
   }
 
   /** Rejects with the handler's error, with `Declined`, or with an error of the transaction. */
-  async apply({ event, scope, madeAt }: Scoped, handler: WebhookHandler<Tx, unknown>): Promise<Applied> {
+  async apply({ event, scope, madeAt, call }: Scoped, handler: WebhookHandler<Tx, unknown>): Promise<Applied> {
     refuseGuardInWork()
     const key = keyOf(event.id)
     const partition = this.#setup.partition && checkedPartition(this.#setup.partition(event))
     const attempt = newAttempt({ scope, key, madeAt, partition, fingerprint: this.#fingerprint }, this.#engine.reporter)
+    call?.about(attempt, key)
     let own: WholeResponse | undefined
     const work = async (context: Required<WorkContext<Tx>>) => {
       const handed = new AtomicContext(context, undefined, key, attempt.id)
@@ -115,6 +118,7 @@ export class Applier<Tx> {
       return endingOfResponse({ kind: 'whole', response: own }, attempt.id, this.#setup.policy, { resource })
     }
     const { record, replayed } = await settle(this.#engine, attempt, work, this.#settings)
+    call?.ended({ state: record.state, replayed })
     return { response: (replayed ? undefined : own) ?? this.#responseOf(record, event), replayed }
   }
 

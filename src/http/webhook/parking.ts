@@ -9,6 +9,7 @@
  */
 
 import { type Job, type Kind, OUR_KEYS } from '../../domain/job/kind.ts'
+import { EVENT_NAME } from '../../domain/operation/call.ts'
 import { engineOf } from '../../domain/operation/engine.ts'
 import { identify, SCOPE_PARTS_MAX } from '../../domain/operation/identity.ts'
 import type { Once } from '../../once.ts'
@@ -120,7 +121,12 @@ export class Parking<Tx> {
     const { failuresMax, policy } = this.#setup
     if (failuresMax === undefined) return false
     const id = hash('sha256', keyOf(event.id), 'hex')
-    const options = { whenInProgress: 'wait', retentionMs: policy.transaction.retentionMs, horizonMs: 0 } as const
+    const options = {
+      whenInProgress: 'wait',
+      retentionMs: policy.transaction.retentionMs,
+      horizonMs: 0,
+      [EVENT_NAME]: null,
+    } as const
     for (let failure = 1; failure < failuresMax; failure++) {
       const count = { scope: [...scope, 'failures'], key: `${id}:${failure}`, payload: null }
       const { replayed } = await this.#once.transaction(count, () => null, options).catch(countedIfErased)

@@ -8,11 +8,14 @@
 
 import { promisify } from 'node:util'
 import { brotliDecompress, unzip } from 'node:zlib'
+import { Call } from '../../domain/operation/call.ts'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once.ts'
 import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { during } from '../../shared/events/activity.ts'
 import type { ReadBody } from '../exchange.ts'
+import { endByResponse } from '../reports/events.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { fullDiskError } from '../response/causes.ts'
 import { problemOrRethrow } from '../response/failure.ts'
@@ -46,6 +49,8 @@ export type WebhookEndpoint<Handler, Tx> = Handler & {
 const IGNORED = 'webhook-ignored'
 const COUNTED = { method: 'POST', template: undefined } as const
 
+type WebhookCall = Call<'webhook'> | undefined
+
 export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
   readonly #engine: Engine<Tx>
   readonly #setup: Setup<Tx>
@@ -72,18 +77,39 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
   async answer(exchange: WebhookExchange): Promise<WholeResponse> {
     const { policy } = this.#setup
     const counts = countRequest(this.#engine, policy, COUNTED, true)
-    const response = await this.#receive(exchange).catch((error: unknown) => this.#failure(error, undefined))
+    const call = this.#beginCall()
+    const response = await this.#receive(exchange, call).catch((error: unknown) =>
+      this.#failure(error, undefined, call),
+    )
+    if (call !== undefined) this.#endCall(call, response)
     if ('code' in response) countRefusal(counts, String(response.code))
     else if (headerOf(response.headers, policy.replayHeader) !== undefined) counts.replayed += 1
     return response
   }
 
-  async #receive(exchange: WebhookExchange): Promise<WholeResponse> {
+  /** The name of the route has its scope, which may name a tenant. */
+  #beginCall(): WebhookCall {
+    const { events } = this.#engine.reporter
+    return events.isHeard ? new Call(events, 'webhook', this.#setup.from.name) : undefined
+  }
+
+  #endCall(call: Call<'webhook'>, response: WholeResponse): void {
+    const ignored = headerOf(response.headers, IGNORED)
+    if (ignored !== undefined) call.end('ignored', ignored)
+    else if ('code' in response) call.end(response.status < 500 ? 'invalid' : 'failed', String(response.code))
+    else endByResponse(call, this.#setup.policy, response)
+  }
+
+  /** @param first - The call of the post's first event, or of the post if it has none. Each further event has its own. */
+  async #receive(exchange: WebhookExchange, first: WebhookCall): Promise<WholeResponse> {
     const { method, url, headers, parserFix } = exchange
     if (method !== 'POST') return this.#refusals.method(method)
     const bytesMax = this.#setup.policy.bodyBytesMax
     const read = await bodyOf(exchange, bytesMax)
-    if (read === 'gone') return { status: 400, headers: [], body: NO_BODY }
+    if (read === 'gone') {
+      first?.end('invalid', 'gone')
+      return { status: 400, headers: [], body: NO_BODY }
+    }
     if (read === 'too-large') return this.#refusals.tooLarge(Number(headers['content-length']))
     if (read.bytes === undefined) return this.#refusals.parsedBefore(parserFix)
 
@@ -96,9 +122,16 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     const post = { url, headers, body }
     const reading = await this.#setup.from.read(post, body === read.bytes ? undefined : read.bytes)
     if (reading.kind === 'refused') return this.#refusals.signature(reading)
+    if (reading.kind === 'handshake' || reading.events.length === 0) first?.end('ignored', 'no-event')
     if (reading.kind === 'handshake') return reading.response
     const responses: WholeResponse[] = []
-    for (const event of reading.events) responses.push(await this.#handle(post, reading.endpoint, event))
+    for (const event of reading.events) {
+      const call = responses.length === 0 ? first : this.#beginCall()
+      if (event.type !== undefined) call?.add({ type: event.type })
+      const response = await during(call, () => this.#handle(post, reading.endpoint, event, call))
+      if (call !== undefined) this.#endCall(call, response)
+      responses.push(response)
+    }
     return this.#responseToAll(post, responses)
   }
 
@@ -114,7 +147,12 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     )
   }
 
-  async #handle(post: WebhookPost, endpoint: string | undefined, read: ReadEvent<unknown>): Promise<WholeResponse> {
+  async #handle(
+    post: WebhookPost,
+    endpoint: string | undefined,
+    read: ReadEvent<unknown>,
+    call: WebhookCall,
+  ): Promise<WholeResponse> {
     const { from, label } = this.#setup
     const { id, type, subtype, payload, account, madeAt, skipped, failure } = read
     const handler = this.#setup.handlerOf(read)
@@ -124,14 +162,17 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     }
     if (handler === undefined && type !== undefined)
       return withHeader(from.acknowledge(200, post), IGNORED, 'no-handler')
-    if (failure !== undefined) return this.#failure(failure.error, undefined)
+    if (failure !== undefined) return this.#failure(failure.error, undefined, call)
     if (handler === undefined) return this.#refusals.missingType()
     if (id === undefined) return this.#refusals.missingId()
     const event = { id, type, payload, account, endpoint, ...post }
     try {
-      return await this.#applyOrPark({ event, subtype, madeAt, scope: await scopeOf(this.#setup, event) }, handler)
+      return await this.#applyOrPark(
+        { event, subtype, madeAt, call, scope: await scopeOf(this.#setup, event) },
+        handler,
+      )
     } catch (error) {
-      return this.#failure(error, event)
+      return this.#failure(error, event, call)
     }
   }
 
@@ -150,6 +191,8 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
       policy.trouble.outage.served(!replayed)
       return replayed ? withHeader(response, policy.replayHeader, 'true') : response
     } catch (error) {
+      // A parked event is acknowledged, so its response does not show the failure.
+      endByError(scoped.call, error)
       if (isOnceError(error, 'KEY_EXPIRED') && !hasStarted) {
         await this.#parking.expired(scoped)
         return from.acknowledge(202, scoped.event)
@@ -170,7 +213,8 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
   }
 
   /** Always a 5xx unless the handler has chosen the status, because some providers do not retry after a 4xx. */
-  #failure(error: unknown, event: WebhookEvent | undefined): WholeResponse {
+  #failure(error: unknown, event: WebhookEvent | undefined, call?: WebhookCall): WholeResponse {
+    endByError(call, error)
     if (error instanceof Declined) return error.response
     const { policy } = this.#setup
     const routed = { ...COUNTED, request: event }
@@ -184,6 +228,11 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     policy.trouble.failed(error, routed)
     return failureProblem(policy.problems, 'The event was not applied. Send it again.')
   }
+}
+
+function endByError(call: WebhookCall, error: unknown): void {
+  if (error instanceof Declined) call?.end('failed', String(error.response.status))
+  else call?.failed(error)
 }
 
 function withHeader(response: WholeResponse, name: string, value: string): WholeResponse {

@@ -25,7 +25,7 @@ export type OperationResult =
 export interface EventsOfPart {
   // Calls
   readonly route: OperationResult
-  readonly webhook: OperationResult
+  readonly webhook: OperationResult | 'ignored'
   readonly transaction: OperationResult
   readonly run: OperationResult | 'takenOver'
   readonly chunk: 'succeeded' | 'empty' | 'busy' | 'failed' | 'unresolved'
@@ -44,7 +44,7 @@ export interface EventsOfPart {
 
   // Upkeep
   readonly purge: 'removed'
-  readonly act: 'done'
+  readonly act: 'done' | 'refused' | 'failed'
 
   // Trouble
   readonly warning: 'raised' | 'recovered'

@@ -15,7 +15,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 import { watchOrder } from './order.ts'
 import { catchSuspendedLast } from './suspended.ts'
-import { templateOf } from './template.ts'
+import { patternWithoutMount, templateOf } from './template.ts'
 import { watchUncaught } from './uncaught.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -87,6 +87,7 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
       response,
       target: request.originalUrl ?? request.url ?? '/',
       template: guard.policy.operation === undefined ? templateOf(request) : undefined,
+      pattern: guard.policy.operation === undefined ? patternWithoutMount(request) : undefined,
       parsed: request as ParsedRequest,
     }
     guardNode(guard, exchange, {

@@ -43,7 +43,10 @@ interface Match {
 /** Routers within routers; a router may be mounted in itself. */
 const DEPTH_MAX = 16
 
-const lastMounts = new WeakMap<object, { readonly baseUrl: string; readonly mount: string }>()
+const lastMounts = new WeakMap<
+  object,
+  { readonly baseUrl: string; readonly mount: string; readonly isHidden: boolean }
+>()
 
 /** undefined: Express has matched no route yet. */
 export function templateOf({ app, baseUrl = '', route }: MatchedRequest): string | undefined {
@@ -55,10 +58,18 @@ export function templateOf({ app, baseUrl = '', route }: MatchedRequest): string
   if (last?.baseUrl !== baseUrl) {
     const [root, ...apps] = appsDownTo(app as Mounted | undefined)
     // A function around a router hides it. The values are safe to use then, because a retry has the same ones.
-    last = { baseUrl, mount: (mountOf(root, apps, baseUrl, route, 0) ?? baseUrl).toLowerCase() }
+    const mount = mountOf(root, apps, baseUrl, route, 0)
+    last = { baseUrl, mount: (mount ?? baseUrl).toLowerCase(), isHidden: mount === undefined }
     lastMounts.set(route, last)
   }
   return path === '/' ? last.mount : last.mount + String(path)
+}
+
+/** The pattern for events if the template has the values of a mount path, which may name a tenant. Call it after `templateOf`. */
+export function patternWithoutMount({ baseUrl = '', route }: MatchedRequest): string | undefined {
+  if (baseUrl === '' || route === undefined || lastMounts.get(route)?.isHidden !== true) return undefined
+  const path = String([route.path].flat()[0])
+  return path === '/' ? '/*' : `/*${path}`
 }
 
 function appsDownTo(app: Mounted | undefined): Mounted[] {

@@ -96,6 +96,7 @@ export function processor<Tx, Job extends BullJob>(
   const checked = guarded<Job>('processor', options, {
     own: ['lockDurationMs'],
     dataOf: ({ data }) => data,
+    queueOf: ({ queueName }) => queueName,
     nameOf: ({ queueName = '' }) => `A job of BullMQ queue "${queueName}"`,
     repeatedSince,
     leaseMaxMs,

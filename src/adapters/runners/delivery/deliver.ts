@@ -11,6 +11,7 @@
 import { Suspended } from '../../../domain/effect/failure.ts'
 import { PutBack, Stopping } from '../../../domain/job/owner/stopping.ts'
 import type { Op } from '../../../domain/job/step/op.ts'
+import { EVENT_NAME } from '../../../domain/operation/call.ts'
 import type { Operation, Outcome } from '../../../domain/operation/operation.ts'
 import { isNotKept } from '../../../domain/operation/outcome.ts'
 import { wasAtWork } from '../../../domain/operation/transaction.ts'
@@ -205,7 +206,7 @@ function perform<Tx, Job>(
       ? ({ whenInProgress: 'wait', waitMs: Math.ceil(limits.waitMs), signal: stop.signal } as const)
       : {}
   // The horizon was checked when the handler was made.
-  const limited = { timeoutMs, horizonMs: 0, ...wait }
+  const limited = { timeoutMs, horizonMs: 0, ...wait, [EVENT_NAME]: guarded.queueOf?.(job) }
   if (guarded.mode === 'run') {
     const work = (op: Op<Tx>) => stop.race(() => handler(stoppable(op, stop.signal) as AnyContext<Tx>, job))
     return once.run(operation, work, { ...guarded.leased, leaseMs, ...limited })

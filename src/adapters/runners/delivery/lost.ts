@@ -9,6 +9,7 @@
  * @module
  */
 
+import { EVENT_NAME } from '../../../domain/operation/call.ts'
 import { identify } from '../../../domain/operation/identity.ts'
 import type { Operation } from '../../../domain/operation/operation.ts'
 import type { Once } from '../../../once.ts'
@@ -21,6 +22,7 @@ export const LOSSES_MAX = 10
 const KEPT_MS = 86_400_000
 /** How long a delivery waits for the database to count its loss, milliseconds. */
 const BACK_MS = 60_000
+const COUNT_OPTIONS = { retentionMs: KEPT_MS, horizonMs: 0, [EVENT_NAME]: null }
 const PAUSE = { minMs: 50, maxMs: 1_000 }
 
 /**
@@ -42,7 +44,7 @@ export async function countLoss<Tx>(
     try {
       // Each loss is an outcome of its own, so that two deliveries never count as one, and the purge takes them away.
       const place = { scope: ['effectively-once', 'connection lost'], key: `${id}/${counted}`, payload: null }
-      const { replayed } = await once.transaction(place, () => null, { retentionMs: KEPT_MS, horizonMs: 0 })
+      const { replayed } = await once.transaction(place, () => null, COUNT_OPTIONS)
       if (counted >= LOSSES_MAX) return poison(lost)
       if (!replayed) return undefined
       counted += 1

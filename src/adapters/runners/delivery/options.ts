@@ -86,6 +86,8 @@ export interface Guarded<Job> {
   readonly mode: 'atomic' | 'run'
   /** Names a job in warnings. */
   readonly nameOf: (job: Job) => string
+  /** Names a job in events. */
+  readonly queueOf: ((job: Job) => string | undefined) | undefined
   readonly warnAfterMs: number
   readonly leaseMs: number
   /** undefined = not given. */
@@ -109,6 +111,7 @@ export function guarded<Job>(
     readonly own: readonly string[]
     readonly dataOf: (job: Job) => unknown
     readonly nameOf: (job: Job) => string
+    readonly queueOf?: (job: Job) => string | undefined
     /** When the runner first offered a job that it now delivers again. A first delivery repeats nothing, however late it is. */
     readonly repeatedSince?: (job: Job) => Date | undefined
     readonly leaseMaxMs: number
@@ -139,6 +142,7 @@ export function guarded<Job>(
     onPoison,
     mode,
     nameOf: facts.nameOf,
+    queueOf: facts.queueOf,
     warnAfterMs: LEASE_OPTIONS.read(where, { warnAfterMs: options.warnAfterMs }).warnAfterMs,
     leaseMs: integerOption('leaseMs', leased.leaseMs, { min: 1_000, max, default: Math.min(30_000, max) }),
     timeoutMs: options.timeoutMs,

@@ -114,6 +114,7 @@ export function task<Tx, Payload, Helpers extends TaskHelpers = TaskHelpers>(
   const checked = guarded<TaskJob<Payload, Helpers>>('task', options, {
     own: ['waitMs'],
     dataOf: ({ payload }) => payload,
+    queueOf: ({ helpers }) => helpers?.job?.task_identifier,
     nameOf: ({ helpers }) => `A job of Graphile Worker task "${helpers.job.task_identifier}"`,
     leaseMaxMs: LOCK_MS,
   })

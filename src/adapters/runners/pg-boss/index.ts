@@ -124,6 +124,7 @@ export function workHandler<Tx, Job extends BossJob>(
   const checked = guarded<Job>('workHandler', options, {
     own: ['waitMs', 'schema'],
     dataOf: ({ data }) => data,
+    queueOf: ({ name }) => name,
     nameOf: ({ name }) => `A job of pg-boss queue "${name}"`,
     repeatedSince: ({ retryCount = 0, createdOn }) => (retryCount > 0 ? createdOn : undefined),
     leaseMaxMs: Number.POSITIVE_INFINITY,

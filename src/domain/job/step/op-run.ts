@@ -8,6 +8,7 @@ import type { NewStep, StepRecord } from '../../../contracts/store/job.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { handled } from '../../../shared/forgotten.ts'
+import { asStep } from '../../effect/events.ts'
 import { EffectRefused } from '../../effect/failure.ts'
 import type { Delivery, EffectOptions } from '../../effect/options.ts'
 import { performEffect } from '../../effect/perform.ts'
@@ -69,6 +70,7 @@ export class OpRun<Tx> implements AttemptState {
     const { store, reporter, outcomeBytesMax } = engine
     this.#port = {
       operationId: id,
+      identity: reporter.events.identifies ? { key: facts.key, scope: facts.scope } : undefined,
       held,
       store: store.jobs,
       reporter,
@@ -211,7 +213,8 @@ export class OpRun<Tx> implements AttemptState {
     if (this.#mustAdmit(started)) await this.#admit(started)
     if (started.stored !== undefined) return decoded(started.stored) as T
     try {
-      return decoded(await runStepTransaction(this.#engine, this.#held, started, work, options)) as T
+      const step = () => runStepTransaction(this.#engine, this.#held, started, work, options)
+      return decoded(await asStep(this.#port, name, step)) as T
     } catch (error) {
       // The step may have committed, so the handler must not continue as if it had failed.
       if (isOnceError(error, 'COMMIT_UNRESOLVED')) this.#suspended ??= error
@@ -253,6 +256,11 @@ export class OpRun<Tx> implements AttemptState {
     const started = this.#start(name, 'memo')
     if (this.#mustAdmit(started)) await this.#admit(started)
     if (started.stored !== undefined) return decoded(started.stored) as T
+    return (await asStep(this.#port, name, () => this.#compute(started, compute))) as T
+  }
+
+  async #compute(started: StartedStep, compute: () => unknown): Promise<unknown> {
+    const { name } = started
     let result: string | null
     try {
       result = encodeOutcome(refuseRejected(await runStep(this, compute)), this.#engine.outcomeBytesMax)
@@ -269,7 +277,7 @@ export class OpRun<Tx> implements AttemptState {
       resultVersion: OUTCOME_VERSION,
     } as const
     try {
-      return decoded((await writeStep(this.#port, step)) === 'stored' ? step : await readAgain(this.#port, name)) as T
+      return decoded((await writeStep(this.#port, step)) === 'stored' ? step : await readAgain(this.#port, name))
     } catch (error) {
       // The value may be stored, so the handler must not continue as if the step had failed.
       this.#suspended ??= error as Error
