@@ -8,6 +8,7 @@ import type { Act } from './contracts/store/act.ts'
 import type { CancelAnswer } from './contracts/store/cancel.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 import type { Adoption, CopyReset } from './contracts/store/move.ts'
+import type { ProcessRow } from './contracts/store/process.ts'
 import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 import type { ActOptions } from './domain/admin/act.ts'
@@ -34,6 +35,7 @@ import type { UndoReference } from './domain/admin/repair/undo.ts'
 import type { Reconciled } from './domain/effect/options.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
+import type { ProcessFilter } from './domain/process/read.ts'
 import type { Horizon } from './domain/retention/horizon.ts'
 import type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
 import { FirstUse } from './shared/first-use.ts'
@@ -152,6 +154,11 @@ export interface OnceAdmin {
    * such as `once.transaction` is listed after its first use with a horizon.
    */
   horizons(): Promise<readonly Horizon[]>
+  /**
+   * The processes that run a loop or serve a route, newest first, with their parts, counts, hanging work and queues. Each writes
+   * a row once a minute, which stays for six hours. Empty if the store keeps no such rows.
+   */
+  processes(filter?: ProcessFilter): Promise<readonly ProcessRow[]>
   /** Requests to each guarded route in this process since it started: all, without a key, replayed and refused. */
   routeCounts(): RouteCounts[]
 }
@@ -202,6 +209,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     adopt: async (options) => waking(relays, await acting('adopt', [options], (code) => code.adopt(store, options))),
     resetCopy: (options) => acting('resetCopy', [options], (code) => code.resetCopy(store, options)),
     horizons: async () => await (await upkeep.get()).listHorizons(engine),
+    processes: async (filter) => await (await upkeep.get()).processes(store, filter),
     routeCounts: () => Array.from(engine.routeCounts.values(), (one) => ({ ...one, refused: { ...one.refused } })),
   }
 }

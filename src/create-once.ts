@@ -26,6 +26,7 @@ import { runStatement } from './domain/operation/statement.ts'
 import { completed, requirePart } from './domain/operation/store-parts.ts'
 import { runTransaction } from './domain/operation/transaction.ts'
 import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES, refuseWithDebezium } from './domain/outbox/options.ts'
+import { RowTimer } from './domain/process/timer.ts'
 import { createRelay } from './domain/relay/create-relay.ts'
 import { type HorizonOptions, Horizons } from './domain/retention/horizon.ts'
 import { createScheduler } from './domain/schedule/index.ts'
@@ -238,6 +239,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     followUp.outbox.added()
     if (limits.readBy === 'relay') store.outbox.bell.ring()
   }
+  const counted = { store, reporter, registry: new Registry(), routeCounts: new Map() }
   return {
     store,
     parts,
@@ -251,9 +253,10 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     flow: { store: store.operations, outbox: limits, afterCommit, origin, traits },
     inFlight: new InFlight(),
     runs: new Runs(),
-    registry: new Registry(),
+    registry: counted.registry,
     horizons: new Horizons(options.horizon, reporter),
-    routeCounts: new Map(),
+    routeCounts: counted.routeCounts,
+    rows: new RowTimer(counted),
     tables: { checked: false },
     reporter,
     followUp,

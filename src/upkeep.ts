@@ -17,4 +17,5 @@ export { discardMessages, quarantined, redriveMessages } from './domain/admin/re
 export { accountFor, redrive, resolve } from './domain/admin/repair/resolve.ts'
 export { undo } from './domain/admin/repair/undo.ts'
 export { withReadableErrors } from './domain/encrypted/error-text.ts'
+export { processes } from './domain/process/read.ts'
 export { standstills } from './domain/standstill/standstills.ts'

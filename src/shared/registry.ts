@@ -24,6 +24,8 @@ export interface PartFacts {
   readonly stopHandlers?: () => Promise<unknown>
   /** Of a consumer: asks its broker. */
   readonly depth?: (signal?: AbortSignal) => Promise<Depth>
+  /** Of a consumer: the name of its source. */
+  readonly queue?: string
 }
 
 /** The counts of the broker contract that are read here. That contract belongs to a higher layer. */

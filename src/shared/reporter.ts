@@ -115,6 +115,7 @@ export class Reporter {
   }
 
   #say(code: string, message: string, count?: number): void {
+    if (code !== 'recovered') this.events.tally.warnings.set(code, performance.now())
     this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', code, { count: count ?? 1 })
     this.#write(code, message, count)
   }

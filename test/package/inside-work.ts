@@ -223,6 +223,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.standstills': reads(() => admin.standstills()),
     'once.admin.show': reads(() => admin.show(missing)),
     'once.admin.horizons': reads(() => admin.horizons()),
+    'once.admin.processes': reads(() => admin.processes()),
     'once.admin.routeCounts': local(() => admin.routeCounts()),
     'once.admin.cancel': act(() => admin.cancel(missing, by)),
     'once.admin.finish': act(() => admin.finish(missing, { job: 'walk' }, by)),

@@ -4,13 +4,17 @@
  * @module
  */
 
+import type { ProcessRow } from '../../src/contracts/store/process.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
+import { processesText } from './list/processes.ts'
 import { command, flattened, jsonLine, type NextStep, paragraphs, tableText } from './table.ts'
 
-export interface Listed extends Entries, Partial<Standstills> {}
+export interface Listed extends Entries, Partial<Standstills> {
+  readonly processes?: readonly ProcessRow[] | undefined
+}
 
 interface View {
   /** No filter has left anything out. */
@@ -46,6 +50,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
     io.out('Nothing needs attention.')
     io.err(view.isOnMongo === true ? NOT_CHECKED_ON_MONGO : NOT_CHECKED)
   } else io.out(`Nothing matches. To see everything: ${command('list')}`)
+  if (listed.processes !== undefined) io.out(`\n${processesText(listed.processes, view.limit)}`)
 }
 
 function entriesText(listed: Listed, of: keyof Entries, { limit }: View): string {

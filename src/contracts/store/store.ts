@@ -12,6 +12,7 @@ import type { MigrateOptions, MigrationReport } from './migration.ts'
 import type { MoveStore } from './move.ts'
 import type { OperationStore } from './operation.ts'
 import type { OutboxStore } from './outbox.ts'
+import type { ProcessStore } from './process.ts'
 import type { ProgressStore } from './progress.ts'
 import type { ReferenceStore } from './reference.ts'
 import type { RepairStore } from './repair.ts'
@@ -36,6 +37,8 @@ export interface Store<Tx> {
   readonly routes?: RouteStore | undefined
   /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
   inspector?(): Promise<Inspector>
+  /** Loads the rows of processes. Without it, processes write none. */
+  processes?(): Promise<ProcessStore>
   /** The store's time, milliseconds since 1970, if it is known without a question to a server. Default: the process clock. */
   readonly nowMs?: (() => number) | undefined
   /** Loads the statements of `once.admin.erase`, which is refused without them. */

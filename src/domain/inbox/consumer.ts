@@ -14,6 +14,7 @@ import type {
 } from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
+import type { Tally } from '../../shared/events/tally.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
 import { checkAtStart, Loop, startsDespite } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
@@ -51,6 +52,7 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #takeovers: Takeovers<Tx> | undefined
   readonly #onEventFailed: (error: unknown) => void
   readonly #trouble: ConsumerTrouble
+  readonly #tally: Tally
   readonly #connections: ConnectionTrouble
   /** The state that `health` and events report. It is finer than the state of the loop. */
   #state: ConsumerHealth['state'] = 'idle'
@@ -67,6 +69,7 @@ export class ConsumerShell<Tx> implements Consumer {
     reporters: Reporters = reportersOf(host.reporter ?? new Reporter({ quiet: true }), settings.onEvent),
   ) {
     this.#onEventFailed = failureOf(`onEvent of ${part.subject}`, reporters.always)
+    this.#tally = reporters.always.events.tally
     this.#trouble = new ConsumerTrouble(reporters, part, settings)
     this.#connections = new ConnectionTrouble(reporters, part.connections, settings.source)
     this.#settings = { ...settings, secrets: host.secrets }
@@ -223,7 +226,16 @@ export class ConsumerShell<Tx> implements Consumer {
 
   #watch(signal: AbortSignal): void {
     const attempt = () => (this.#dispatcher.isSuspended ? undefined : this.#dispatcher.oldestAttempt)
-    watchOldest(signal, attempt, (slow) => this.#trouble.handlerIsSlow(slow), this.#settings.warnAfterMs)
+    const { consumer, warnAfterMs } = this.#settings
+    watchOldest(
+      signal,
+      attempt,
+      (slow, watch) => {
+        watch.onEnd = this.#tally.hangs('consumer', consumer, warnAfterMs)
+        this.#trouble.handlerIsSlow(slow)
+      },
+      warnAfterMs,
+    )
     this.#connections.watchDatabase(signal, () => this.#poller.question)
     keepLooking(signal, () => this.#look())
   }
@@ -328,6 +340,8 @@ export class ConsumerShell<Tx> implements Consumer {
   }
 
   #emit(event: ConsumerReport): void {
+    if (event.event !== 'state')
+      this.#tally.add('consumer', event.consumer, event.event, 'count' in event ? event.count : 1)
     this.#trouble.onEvent(event)
     tell(this.#settings.onEvent, event, this.#onEventFailed)
   }

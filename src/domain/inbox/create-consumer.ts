@@ -41,5 +41,6 @@ export function createConsumer<Tx>(
   }
   const { consumer: name, stopTimeoutMs } = settings
   const ownState = () => part.health().state
-  return registry?.follow(part, { kind: 'consumer', name, stopTimeoutMs, ownState, depth: part.depth }) ?? part
+  const queue = String(settings.source.name)
+  return registry?.follow(part, { kind: 'consumer', name, stopTimeoutMs, ownState, depth: part.depth, queue }) ?? part
 }

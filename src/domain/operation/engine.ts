@@ -12,6 +12,7 @@ import { processWide } from '../../shared/process-wide.ts'
 import type { Registry } from '../../shared/registry.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
+import type { RowTimer } from '../process/timer.ts'
 import type { Horizons } from '../retention/horizon.ts'
 import type { FollowUp } from '../standstill/follow-up.ts'
 import type { FlowHost } from '../transaction/flow.ts'
@@ -41,6 +42,7 @@ export interface Engine<Tx> {
   readonly followUp: { readonly jobs: FollowUp; readonly outbox: FollowUp }
   readonly horizons: Horizons
   readonly routeCounts: Map<string, RouteCounts>
+  readonly rows: RowTimer
   /** `checked`: a `migrate` or `check` has begun, so routes need not check the tables at their start. */
   readonly tables: { checked: boolean }
 }

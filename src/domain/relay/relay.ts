@@ -10,6 +10,7 @@ import type { BellState, PendingView } from '../../contracts/store/outbox.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError, type OnceError } from '../../shared/errors.ts'
+import type { Tally } from '../../shared/events/tally.ts'
 import { failureOf } from '../../shared/listener.ts'
 import { Loop, startsDespite } from '../../shared/loop.ts'
 import { refuseBound, waitOptions } from '../../shared/options.ts'
@@ -81,6 +82,7 @@ export class RunningRelay implements Relay {
   readonly #settings: RelaySettings
   readonly #routing: Routing
   readonly #onEventFailed: (error: unknown) => void
+  readonly #tally: Tally
   readonly #trouble: RelayTrouble
   readonly #owner: string = randomUUID()
   readonly #lanes: Map<number, { readonly lane: Lane; readonly ended: Promise<void> }> = new Map()
@@ -103,6 +105,7 @@ export class RunningRelay implements Relay {
   #connection: ConnectionState = { kind: 'closed', reason: 'not started' }
 
   constructor(settings: RelaySettings, reporter: Reporter, routing: Routing = DIRECT, part: RelayPart = RELAY) {
+    this.#tally = reporter.events.tally
     this.#onEventFailed = failureOf('onEvent of the relay', reporter)
     const { advice = ANY_STORE } = settings.store
     this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker, advice)
@@ -292,6 +295,8 @@ export class RunningRelay implements Relay {
       if (this.#hasReportedOutage === isAway) return
       this.#hasReportedOutage = isAway
     }
+    if (event.event === 'published') this.#tally.add('relay', '', event.event, event.count)
+    else if ('messageId' in event) this.#tally.add('relay', '', event.event)
     this.#trouble.onEvent(event)
     emit(event, this.#onEventFailed)
   }

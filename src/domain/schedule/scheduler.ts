@@ -334,6 +334,8 @@ export class TickLoop<Tx, Payload> implements Scheduler {
   }
 
   #emit(event: SchedulerReport): void {
+    const count = 'ticks' in event ? event.ticks.length : 'count' in event ? event.count : 1
+    this.#engine.reporter.events.tally.add('schedule', event.name, event.event, count)
     reportEvent(this.#unheard, event)
     tell(this.#options.onEvent, schedulerEvent(event), failureOf('onEvent of once.schedule', this.#engine.reporter))
   }

@@ -24,6 +24,8 @@ export class Watch {
   #waitedMs = 0
   #newer: Watch | undefined
   #older: Watch | undefined
+  /** Called once, by the next `end` or `restart`. `onSlow` sets it to learn when the slow work is over. */
+  onEnd: (() => void) | undefined
 
   /** Calls `onSlow` after `afterMs`, unless `end` is called first. */
   constructor(afterMs: number, onSlow: () => void) {
@@ -38,6 +40,8 @@ export class Watch {
   }
 
   end(): void {
+    this.onEnd?.()
+    this.onEnd = undefined
     if (newest === this) newest = this.#older
     if (this.#newer !== undefined) this.#newer.#older = this.#older
     if (this.#older !== undefined) this.#older.#newer = this.#newer
@@ -102,12 +106,12 @@ export function keepLooking(signal: AbortSignal, look: () => void): void {
 export function watchOldest<Work>(
   signal: AbortSignal,
   oldest: () => Work | undefined,
-  onSlow: (work: Work) => void,
+  onSlow: (work: Work, watch: Watch) => void,
   afterMs: number = WARN_AFTER_MS,
 ): void {
   let seen: Work | undefined
-  const watch = new Watch(afterMs, () => {
-    if (seen !== undefined && seen === oldest()) onSlow(seen)
+  const watch: Watch = new Watch(afterMs, () => {
+    if (seen !== undefined && seen === oldest()) onSlow(seen, watch)
   })
   signal.addEventListener('abort', () => watch.end(), { once: true })
   keepLooking(signal, () => {

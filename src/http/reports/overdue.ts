@@ -9,6 +9,7 @@ import { workInTransaction } from '../../domain/transaction/running.ts'
 import { WARN_AFTER_MS, Watch, watched } from '../../domain/transaction/watch.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
+import { routeOf } from '../request/intent.ts'
 
 /** Further time for a commit or a probe, after the request has become overdue. */
 const GRACE_MS = 1_000
@@ -38,10 +39,17 @@ export class Overdue<Tx, Req> {
     exchange.watch = new Watch(warnAfterMs, () => {
       // An effect reports its own provider.
       if (exchange.isInEffect?.() === true) exchange.watch?.restart()
-      else if (exchange.produced?.() === undefined) trouble.overdue(exchange, warnAfterMs)
+      else if (exchange.produced?.() === undefined) this.#hangs(exchange)
       else if (work?.isLeftOpen?.() === true) trouble.leftOpen(exchange)
       else this.awaitsDatabase(exchange, GRACE_MS)
     })
+  }
+
+  #hangs(exchange: Exchange<Tx, Req>): void {
+    const { warnAfterMs, trouble } = this.#policy
+    const { tally } = this.#engine.reporter.events
+    if (exchange.watch) exchange.watch.onEnd = tally.hangs('route', routeOf(this.#policy, exchange), warnAfterMs)
+    trouble.overdue(exchange, warnAfterMs)
   }
 
   /** The request may be waiting for another one with its key, so only a separate question shows a silent database. */

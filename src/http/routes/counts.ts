@@ -20,6 +20,7 @@ export function countRequest<Req>(
 ): RouteCounts {
   const counts = countsOf(engine, routeOf(policy, exchange), policy.observe)
   counts.requests += 1
+  engine.rows.start()
   if (hasKey) return counts
   counts.withoutKey += 1
   const place = policy.problems.keyPlace ?? 'Idempotency-Key'

@@ -7,6 +7,7 @@
 import { tell } from '../listener.ts'
 import { Activity } from './activity.ts'
 import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
+import { Tally } from './tally.ts'
 import type { Carrier, Span, Tracer } from './tracer.ts'
 
 interface Channel {
@@ -25,6 +26,7 @@ export class EventStream {
   readonly #channel: Channel = process.getBuiltinModule('node:diagnostics_channel').channel('effectively-once')
   /** `identify` of createOnce. Facts get an `identity` only if this is set. */
   readonly identifies: boolean
+  readonly tally: Tally = new Tally()
   tracer: Tracer | undefined
 
   constructor(identifies = false) {

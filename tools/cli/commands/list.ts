@@ -11,6 +11,7 @@ import type { JobRecord } from '../../../src/contracts/store/job.ts'
 import { NO_INSPECTOR, PLACES, type Standstills } from '../../../src/domain/standstill/standstills.ts'
 import type { Once } from '../../../src/once.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { runningProcesses } from '../list/processes.ts'
 import { withSameTarget } from '../list/same-target.ts'
 import { type Listed, printList } from '../listing.ts'
 import { wholeNumber } from '../whole-number.ts'
@@ -42,7 +43,12 @@ export function list(program: Command, io: CliIo): void {
       const limit = flags.limit ?? (isWhole && !json ? OVERVIEW_ROWS : ROWS)
       const print = async (once: Once<unknown>) => {
         const listed = await read(once.admin, { ...flags, limit })
-        printList(listed, json, withSameTarget(io, flags), { isWhole, limit, isOnMongo: isOnMongo(once) })
+        const processes = isWhole ? await runningProcesses(once.admin) : undefined
+        printList({ ...listed, processes }, json, withSameTarget(io, flags), {
+          isWhole,
+          limit,
+          isOnMongo: isOnMongo(once),
+        })
         if (failures(listed).length > 0) throw new ToldError()
       }
       await withOnce(flags, io, print, {

@@ -14,6 +14,7 @@ import { memoryInspector } from './inspector.ts'
 import { MemoryJobs } from './jobs.ts'
 import { MemoryOperations } from './operations.ts'
 import { MemoryOutbox } from './outbox.ts'
+import { memoryProcesses } from './processes.ts'
 import { MemoryProgress } from './progress.ts'
 import { MemoryRecords } from './records.ts'
 import { memoryRepairs } from './repairs.ts'
@@ -47,6 +48,7 @@ export function memory(): MemoryStore {
   const jobs = new MemoryJobs(operations, audit)
   const inbox = new MemoryInbox(operations, audit)
   const progress = new MemoryProgress(database, (tx) => operations.assertTransaction(tx))
+  const processes = memoryProcesses(database)
   const secret = randomBytes(32)
   const nothingToMigrate: MigrationReport = { schema: 'memory', dryRun: false, before: null, after: null, steps: [] }
   return {
@@ -60,6 +62,7 @@ export function memory(): MemoryStore {
     references: { secret: async () => secret, isOlder: async () => false },
     routes: new MemoryRoutes(),
     inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
+    processes: async () => processes,
     eraser: async () => memoryEraser({ jobs, outbox, inbox, progress }, audit),
     repairs: memoryRepairs(jobs, outbox, inbox, audit),
     nowMs: () => database.now(),

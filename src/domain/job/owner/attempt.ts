@@ -178,7 +178,9 @@ class JobAttempt<Tx> {
   #open(history: StepHistory): OpRun<Tx> {
     const { attempt, job, lease, key } = this.#claimed
     const { version, warnAfterMs, retentionMs, noticed } = this.#settings
-    const watch = new Watch(warnAfterMs, () => {
+    const watch: Watch = new Watch(warnAfterMs, () => {
+      if (this.#claimed.workerReporter !== undefined && typeof job?.kind === 'string')
+        watch.onEnd = this.#engine.reporter.events.tally.hangs('worker', job.kind, warnAfterMs)
       // An effect reports its own provider, and a route its own requests.
       const isReported = run.isInEffect || this.#settings.saveLater === true
       if (!isReported) reportSlow(this.#engine.reporter, this.#subject, history.lastStarted, this.#settings)

@@ -1,0 +1,49 @@
+/**
+ * The rows of processes on MongoDB. Loaded at their first use.
+ *
+ * `_id` begins with the time, so the collection needs no other index and no migration: the first write creates it.
+ *
+ * @module
+ */
+
+import type { ProcessStore } from '../../../../contracts/store/process.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+
+interface ProcessDocument {
+  /** The time in ISO form, a space, and the id of the process. */
+  readonly _id: string
+  readonly format: 1
+  readonly sample: string
+}
+
+export const PROCESSES: CollectionDeclaration<ProcessDocument> = { name: `${PREFIX}process`, indexes: [] }
+
+const timeText = (ms: number): string => new Date(ms).toISOString()
+
+export function mongoProcesses(database: MongoDatabase): ProcessStore {
+  return {
+    async write(id, sample, keepMs) {
+      const atMs = (await database.now()).getTime()
+      await database.run('writing the row of this process', async () => {
+        const rows = database.collection(PROCESSES)
+        await rows.deleteMany({ _id: { $lt: timeText(atMs - keepMs) } })
+        await rows.updateOne({ _id: `${timeText(atMs)} ${id}` }, { $set: { format: 1, sample } }, { upsert: true })
+      })
+      return atMs
+    },
+    async read(periodMs, limit) {
+      const nowMs = (await database.now()).getTime()
+      const found = await database.run('reading the rows of processes', () =>
+        database
+          .collection(PROCESSES)
+          .find({ _id: { $gt: timeText(nowMs - periodMs) } }, { sort: { _id: -1 }, limit })
+          .toArray(),
+      )
+      return found.map(({ _id, sample }) => {
+        const [at = '', id = ''] = _id.split(' ')
+        return { id, atMs: Date.parse(at), ageMs: Math.max(0, nowMs - Date.parse(at)), sample }
+      })
+    },
+  }
+}

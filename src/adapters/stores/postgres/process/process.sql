@@ -1,0 +1,26 @@
+-- The rows of processes. These statements are rare, so they are not prepared.
+
+-- name: process.write
+-- prepared: no
+-- Each write may remove more rows than it adds, so the table is bounded without a purge.
+with removed as (
+  delete from :schema.process
+  where ctid = any(array(
+    select ctid from :schema.process
+    where at < pg_catalog.now() - :keepMs::bigint * interval '1 millisecond'
+    order by at
+    limit 1000
+    for update skip locked))
+)
+insert into :schema.process (id, sample)
+values (:id::uuid, :sample::text)
+returning (extract(epoch from at) * 1000)::bigint::text as at_ms;
+
+-- name: process.read
+-- prepared: no
+select id::text as id, sample, (extract(epoch from at) * 1000)::bigint::text as at_ms,
+  (extract(epoch from pg_catalog.clock_timestamp() - at) * 1000)::bigint::text as age_ms
+from :schema.process
+where at > pg_catalog.now() - :periodMs::bigint * interval '1 millisecond'
+order by at desc
+limit :limit::int;

@@ -1,0 +1,65 @@
+/**
+ * Store contract, processes: the row that each process writes once a minute. No guarantee depends on these rows.
+ *
+ * @module
+ */
+
+import type { Depth } from '../broker/contract.ts'
+
+/** A route or a loop of a process. */
+export interface ProcessPart {
+  readonly part: 'route' | 'worker' | 'schedule' | 'relay' | 'consumer' | 'listener'
+  /** The route's pattern, the kind of job, or the name of the schedule, consumer or listener. Empty for a relay. */
+  readonly name: string
+  /** Of a loop that `once.health()` lists. */
+  readonly state?: string | undefined
+  /** In `periodMs`, without zeros. A route has `requests`, `replayed` and `refused`, and a loop the events of its `onEvent`. */
+  readonly counts: Readonly<Record<string, number>>
+  /** Handlers that have exceeded `warnAfterMs` and still run. A consumer counts only its oldest. */
+  readonly hanging?: number | undefined
+  /** Milliseconds for which the oldest of them has run; for a job, since its last step. */
+  readonly hangingMs?: number | undefined
+  /** Of a consumer whose source has `depth`. Each process reports the whole queue, so do not add these up. */
+  readonly queue?: (Depth & { readonly name: string }) | undefined
+}
+
+/** One minute of a process. It holds no key, tenant or payload. */
+export interface ProcessSample {
+  readonly host: string
+  readonly pid: number
+  /** Of this package. */
+  readonly version: string
+  readonly uptimeMs: number
+  /** The process clock minus that of the database. Absent in the first row. */
+  readonly clockAheadMs?: number | undefined
+  /** The time that the counts cover. */
+  readonly periodMs: number
+  /** At most 100; those in trouble come first. */
+  readonly parts: readonly ProcessPart[]
+  readonly partsLeftOut?: number | undefined
+  /** For each warning code of the last hour: milliseconds since it was last reported. */
+  readonly warnings: Readonly<Record<string, number>>
+}
+
+interface Written {
+  /** A random UUID for each `createOnce`. */
+  readonly id: string
+  /** By the store's clock, milliseconds since 1970. */
+  readonly atMs: number
+  readonly ageMs: number
+}
+
+export interface ProcessRow extends Written, ProcessSample {}
+
+export interface ProcessStore {
+  /**
+   * Adds a row outside any transaction of the application, and removes some of any process that are older than `keepMs`.
+   *
+   * @param sample - JSON text.
+   * @returns The row's `atMs`.
+   * @throws {OnceError} SCHEMA_MISSING if the table or a right is missing; STORE_UNAVAILABLE, REPLICA_REFUSED.
+   */
+  write(id: string, sample: string, keepMs: number): Promise<number>
+  /** The rows of the last `periodMs`, newest first. */
+  read(periodMs: number, limit: number): Promise<readonly (Written & { readonly sample: string })[]>
+}

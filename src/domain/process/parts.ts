@@ -1,0 +1,118 @@
+/**
+ * Parts: the routes and loops of this process for its row, with their counts since the previous row.
+ *
+ * @module
+ */
+
+import type { ProcessPart } from '../../contracts/store/process.ts'
+import type { Tallied } from '../../shared/events/tally.ts'
+import type { RunningPart } from '../../shared/registry.ts'
+import { bounded } from '../../shared/waiting.ts'
+import type { Engine } from '../operation/engine.ts'
+import type { RouteCounts } from '../operation/route-counts.ts'
+
+type Host = Pick<Engine<unknown>, 'reporter' | 'registry' | 'routeCounts'>
+type Named = Pick<ProcessPart, 'part' | 'name'>
+type Facts = Named & Partial<ProcessPart>
+
+const NAME_CHARS_MAX = 200
+/** RabbitMQ and Kafka open a connection for each question. */
+const QUEUES_MAX = 20
+const DEPTH_MS = 5_000
+const LISTENER = 'listener:'
+
+export class Parts {
+  readonly #host: Host
+  /** The totals of each route in the previous row. */
+  readonly #before: Map<string, Record<string, number>> = new Map()
+
+  constructor(host: Host) {
+    this.#host = host
+  }
+
+  /** True if no loop runs, and no request has come or hangs. */
+  areIdle(): boolean {
+    const { registry, routeCounts, reporter } = this.#host
+    const hangs = [...(reporter.events.tally.parts.get('route')?.values() ?? [])].some((one) => one.hanging.size > 0)
+    const isUsed = ({ route, requests }: RouteCounts) => requests !== this.#before.get(route)?.['requests']
+    return registry.parts.length === 0 && !hangs && ![...routeCounts.values()].some(isUsed)
+  }
+
+  /** Resets the counts. The parts that an operator looks for come first. */
+  async take(signal: AbortSignal): Promise<ProcessPart[]> {
+    const loops = this.#host.registry.parts
+    const facts = [...loops.flatMap(statesOf), ...this.#routes(), ...this.#tallied()]
+    const asked = loops.filter(({ depth }) => depth !== undefined).slice(0, QUEUES_MAX)
+    facts.push(...(await Promise.all(asked.map((loop) => queueOf(loop, signal)))).flat())
+    const parts = new Map<string, ProcessPart>()
+    for (const one of facts) {
+      const key = `${one.part} ${one.name}`
+      parts.set(key, { counts: {}, ...parts.get(key), ...one, name: shortened(one.name) })
+    }
+    return [...parts.values()].sort((one, other) => rankOf(one) - rankOf(other))
+  }
+
+  *#routes(): Iterable<Facts> {
+    for (const { route, requests, replayed, refused } of this.#host.routeCounts.values()) {
+      const totals = { requests, replayed, refused: Object.values(refused).reduce((sum, count) => sum + count, 0) }
+      const before = this.#before.get(route)
+      this.#before.set(route, totals)
+      const counts = Object.entries(totals).map(([event, total]) => [event, total - (before?.[event] ?? 0)] as const)
+      yield { part: 'route', name: route, counts: Object.fromEntries(counts.filter(([, count]) => count > 0)) }
+    }
+  }
+
+  *#tallied(): Iterable<Facts> {
+    for (const [part, names] of this.#host.reporter.events.tally.parts) {
+      for (const [name, tallied] of names) {
+        const isListener = part === 'consumer' && name.startsWith(LISTENER)
+        const named: Named = isListener ? { part: 'listener', name: name.slice(LISTENER.length) } : { part, name }
+        yield { ...named, ...(part !== 'route' && { counts: tallied.counts }), ...hangingOf(tallied) }
+        tallied.counts = {}
+        if (tallied.hanging.size === 0) names.delete(name)
+      }
+    }
+  }
+}
+
+function statesOf(loop: RunningPart): Facts[] {
+  const { kind, name } = loop
+  const state = loop.state()
+  const relay = { part: 'relay', name: '', state } as const
+  if (kind === 'relay') return [relay]
+  if (kind === 'schedule' || kind === 'consumer') return [{ part: kind, name, state }]
+  const each = (part: 'worker' | 'listener') => name.split(',').map((one) => ({ part, name: one, state }))
+  return kind === 'worker' ? each(kind) : [...each('listener'), relay]
+}
+
+function hangingOf({ hanging }: Tallied): Pick<ProcessPart, 'hanging' | 'hangingMs'> {
+  const [oldest] = hanging
+  return oldest ? { hanging: hanging.size, hangingMs: Math.round(performance.now() - oldest.sinceMs) } : {}
+}
+
+/** Empty if the broker does not answer. The consumer reports such a broker. */
+async function queueOf({ name, queue = name, depth }: RunningPart, stopped: AbortSignal): Promise<Facts[]> {
+  const late = new AbortController()
+  try {
+    const answer = await bounded(Promise.resolve(depth?.(AbortSignal.any([stopped, late.signal]))), DEPTH_MS)
+    if (answer.kind !== 'done') return []
+    const { ready, unacknowledged, consumers, lag, deadLetters } = answer.value ?? {}
+    const counts = { ready, unacknowledged, consumers, lag, deadLetters }
+    if (Object.values(counts).every((count) => count === undefined)) return []
+    return [{ part: 'consumer', name, queue: { name: shortened(queue), ...counts } }]
+  } catch {
+    return []
+  } finally {
+    late.abort()
+  }
+}
+
+function rankOf({ part, state = 'running', counts, hanging, queue }: ProcessPart): number {
+  if (hanging !== undefined) return 0
+  if (queue !== undefined) return 1
+  // A process may have thousands of schedules, or of routes.
+  if (part !== 'schedule' && part !== 'route') return 2
+  return state !== 'running' || Object.keys(counts).length > 0 ? 3 : 4
+}
+
+const shortened = (name: string): string => name.slice(0, NAME_CHARS_MAX)

@@ -1,0 +1,79 @@
+/**
+ * Write: puts the row of this process together, and stores it.
+ *
+ * @module
+ */
+
+import { hostname } from 'node:os'
+import type { ProcessSample } from '../../contracts/store/process.ts'
+import { causeOf } from '../../shared/cause.ts'
+import { randomUUID } from '../../shared/crypto.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import { PACKAGE_VERSION } from '../../shared/process-wide.ts'
+import type { Engine } from '../operation/engine.ts'
+import { Parts } from './parts.ts'
+import { KEEP_MS, SAMPLE_FORMAT } from './read.ts'
+
+export type RowHost = Pick<Engine<unknown>, 'store' | 'reporter' | 'registry' | 'routeCounts'>
+
+const PARTS_MAX = 100
+/** A failure that goes on is reported at least this often (../../shared/troubles.ts). */
+const WARNING_RECENT_MS = 3_660_000
+/** A process without loops stops after so many rows without a request, so that a database that scales to zero can do so. */
+const IDLE_ROWS_MAX = 10
+/** A slower write says too little about the clocks. */
+const ROUND_TRIP_MS_MAX = 1_000
+
+export class RowWriter {
+  readonly #id: string = randomUUID()
+  readonly #host: RowHost
+  readonly #parts: Parts
+  #idleRows = 0
+  #clockAheadMs: number | undefined
+
+  constructor(host: RowHost) {
+    this.#host = host
+    this.#parts = new Parts(host)
+  }
+
+  isIdle(): boolean {
+    this.#idleRows = this.#parts.areIdle() ? this.#idleRows + 1 : 0
+    return this.#idleRows > IDLE_ROWS_MAX
+  }
+
+  async write(periodMs: number, signal: AbortSignal): Promise<void> {
+    const { store, reporter } = this.#host
+    const rows = await store.processes?.()
+    const sample = JSON.stringify({ format: SAMPLE_FORMAT, ...(await this.#sample(periodMs, signal)) })
+    if (rows === undefined || signal.aborted) return
+    try {
+      const sentMs = Date.now()
+      const atMs = await rows.write(this.#id, sample, KEEP_MS)
+      const tookMs = Date.now() - sentMs
+      if (tookMs <= ROUND_TRIP_MS_MAX) this.#clockAheadMs = Math.round(sentMs + tookMs / 2 - atMs)
+    } catch (error) {
+      if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
+      const message = `This process cannot write its row, so list does not show it. Its work is not affected. ${causeOf(error)}`
+      reporter.report('process-row-refused', message, '')
+    }
+  }
+
+  async #sample(periodMs: number, signal: AbortSignal): Promise<ProcessSample> {
+    const parts = await this.#parts.take(signal)
+    const warnings = Array.from(
+      this.#host.reporter.events.tally.warnings,
+      ([code, atMs]) => [code, Math.round(performance.now() - atMs)] as const,
+    )
+    return {
+      host: hostname(),
+      pid: process.pid,
+      version: PACKAGE_VERSION,
+      uptimeMs: Math.round(process.uptime() * 1_000),
+      clockAheadMs: this.#clockAheadMs,
+      periodMs: Math.max(1, Math.round(periodMs)),
+      parts: parts.slice(0, PARTS_MAX),
+      partsLeftOut: parts.length > PARTS_MAX ? parts.length - PARTS_MAX : undefined,
+      warnings: Object.fromEntries(warnings.filter(([, ageMs]) => ageMs <= WARNING_RECENT_MS)),
+    }
+  }
+}

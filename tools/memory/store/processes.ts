@@ -1,0 +1,25 @@
+/**
+ * The rows of processes in memory.
+ *
+ * @module
+ */
+
+import type { ProcessStore } from '../../../src/contracts/store/process.ts'
+import type { MemoryDatabase } from './database.ts'
+
+export function memoryProcesses(database: MemoryDatabase): ProcessStore {
+  /** Newest first. */
+  let rows: { readonly id: string; readonly atMs: number; readonly sample: string }[] = []
+  const since = (periodMs: number) => rows.filter(({ atMs }) => atMs > database.now() - periodMs)
+  return {
+    async write(id, sample, keepMs) {
+      const atMs = database.now()
+      rows = [{ id, atMs, sample }, ...since(keepMs)]
+      return atMs
+    },
+    read: async (periodMs, limit) =>
+      since(periodMs)
+        .slice(0, limit)
+        .map((row) => ({ ...row, ageMs: database.now() - row.atMs })),
+  }
+}
