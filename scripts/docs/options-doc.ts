@@ -12,6 +12,7 @@ import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbit
 import { SERVICE_BUS_OPTIONS, SERVICE_BUS_QUEUE_OPTIONS } from '../../src/adapters/brokers/service-bus/options.ts'
 import { LAMBDA_OPTIONS } from '../../src/adapters/brokers/sqs/lambda.ts'
 import { SNS_OPTIONS, SQS_OPTIONS, SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
+import { PROMETHEUS_OPTIONS } from '../../src/adapters/prometheus/options.ts'
 import { COSMOS_OPTIONS } from '../../src/adapters/stores/cosmos/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
@@ -124,6 +125,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'sqs', options: ['src/adapters/brokers/sqs/options.ts', 'SqsOptions', SQS_OPTIONS] },
   { title: 'sns', options: ['src/adapters/brokers/sqs/options.ts', 'SnsOptions', SNS_OPTIONS] },
   { title: 'sqsQueue', options: ['src/adapters/brokers/sqs/options.ts', 'SqsQueueOptions', SQS_QUEUE_OPTIONS] },
+  { title: 'prometheus', options: ['src/adapters/prometheus/options.ts', 'PrometheusOptions', PROMETHEUS_OPTIONS] },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
   { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
   { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },

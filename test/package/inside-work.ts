@@ -67,6 +67,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './client/file': 'fileStorage',
   './webhooks': 'adyen custom github shopify slack standardWebhooks stripe svix twilio',
   './otel': 'openTelemetry',
+  './prometheus': 'prometheus',
   './express': 'onceOf',
   './fastify': 'onceOf',
   './fastify/plugin': 'idempotencyPlugin',

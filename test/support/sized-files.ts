@@ -11,6 +11,7 @@ export const MIXING: readonly string[] = [
 export const SIZED: readonly string[] = [
   'adapters/stores/postgres/guarded/random',
   'domain/admin/acts',
+  'domain/gauges/sampler',
   'domain/inbox/random',
   'domain/relay/relay-plan',
   'domain/schedule/schedule',

@@ -93,7 +93,22 @@ export interface AuditEntry extends Act {
   readonly role?: string | undefined
 }
 
+/** The places and states that an index can answer for. Later releases may add some. */
+export type BacklogName =
+  | `operations.${'due' | 'unknown' | 'parked'}`
+  | 'effects.unaccounted'
+  | `outbox.${'pending' | 'parked' | 'quarantined'}`
+  | `inbox.${'waiting' | 'quarantined'}`
+
+export interface Backlog {
+  /** Milliseconds since the first row became due, was quarantined, or else was created. 0 without rows. */
+  readonly oldestMs: number
+  readonly count: number
+}
+
 export interface Inspector {
+  /** For gauges. Unlike `standstills`, it reads at most `countMax` rows of each backlog, so counts end there. */
+  backlogs?(countMax: number): Promise<Readonly<Record<BacklogName, Backlog>>>
   /** The groups of one place at this moment, oldest first. They include backlogs that are moving. */
   standstills(of: StandstillPlace, question: StandstillQuestion): Promise<readonly Standstill[]>
   /** The acts on an operation and its effects, oldest first. */

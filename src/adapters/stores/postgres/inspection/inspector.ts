@@ -5,6 +5,8 @@
  */
 
 import {
+  type Backlog,
+  type BacklogName,
   CALL_FAILS_MS,
   type Inspector,
   type Standstill,
@@ -15,6 +17,7 @@ import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import * as backlogsSql from './backlogs.sql.ts'
 import { statements } from './inspector.sql.ts'
 
 const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
@@ -29,6 +32,15 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
       const values = { ...question, callFailsMs: CALL_FAILS_MS }
       const { rows } = await runner.ask(sql[of](values), `inspecting the ${of}`)
       return rows.map((row) => toStandstill(of, row)).sort((one, other) => other.oldestMs - one.oldestMs)
+    },
+    async backlogs(countMax) {
+      const statement = backlogsSql.statements(settings.schema).backlogs({ countMax })
+      const { rows } = await runner.ask(statement, 'reading the backlogs')
+      const entries = rows.map((row) => [
+        row['name'],
+        { oldestMs: number(row['oldest_ms']), count: number(row['count']) },
+      ])
+      return Object.fromEntries(entries) as Record<BacklogName, Backlog>
     },
     async audit(id) {
       const { rows } = await runner.ask(sql.audit({ id }), 'reading the audit log')

@@ -9,6 +9,7 @@ import type { PgStatement } from '../../../../../src/adapters/stores/postgres/co
 import * as nextSql from '../../../../../src/adapters/stores/postgres/inbox/next.sql.ts'
 import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import * as backlogsSql from '../../../../../src/adapters/stores/postgres/inspection/backlogs.sql.ts'
 import * as claimsSql from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as operatorSql from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
 import * as progressSql from '../../../../../src/adapters/stores/postgres/job/progress.sql.ts'
@@ -112,6 +113,7 @@ const POLLS: Readonly<Record<string, PgStatement>> = {
     text: `select ${SCHEMA}.inbox_behind('c', array[md5('900')::uuid, md5('2000')::uuid], array['stopped', '2000'], true)`,
   },
   'inbox.listWaiting': waiting.listWaiting(claim),
+  'inspection.backlogs': backlogsSql.statements(SCHEMA).backlogs({ countMax: 10 }),
   'job.overdue': operator.overdue(),
   'job.list': operator.list({ states: ['processing'], limit: 10, after: null }),
   'job.unaccounted': operator.unaccounted({ limit: 10 }),

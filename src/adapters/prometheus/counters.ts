@@ -1,0 +1,149 @@
+/**
+ * Counters: which event counts in which metric. Steps have no metric, because their names often hold an id.
+ *
+ * @module
+ */
+
+import type { OnceEvent } from '../../shared/events/event.ts'
+import { Durations, NAMES_MAX, type Sample, Tally } from './tally.ts'
+
+export const PREFIX = 'effectively_once_'
+
+export interface Family {
+  /** Without `PREFIX`. */
+  readonly name: string
+  readonly type: 'counter' | 'histogram' | 'gauge'
+  readonly help: string
+  samples(): Sample[] | Promise<Sample[]>
+}
+
+/** Each has its own limit of names, so that one part with many of them hides no other. */
+const OPERATION_PARTS = ['route', 'webhook', 'transaction', 'run', 'job', 'chunk']
+/** The shipped rules use these, so they exist before their first increase. */
+const ALERTED_WARNINGS = ['route-timed-out', 'listeners-only', 'not-captured']
+const REDELIVERED = ' redelivered'
+
+type Count = (event: OnceEvent) => void
+type Labels = (name: string, result: string) => Sample['labels']
+
+export class Counters {
+  readonly #operations: ReadonlyMap<string, Tally> = new Map(
+    OPERATION_PARTS.map((part) => [part, new Tally(['failed', 'mismatch'])]),
+  )
+  readonly #takeovers: Tally = new Tally()
+  readonly #calls: Tally = new Tally(['failed', 'unknown'])
+  readonly #ticks: Tally = new Tally()
+  readonly #published: Tally = new Tally(['waiting'])
+  readonly #confirms: Durations = new Durations()
+  readonly #consumed: Tally = new Tally(['duplicate', 'mismatch'])
+  readonly #purged: Tally = new Tally()
+  readonly #acts: Tally = new Tally()
+  /** The package has a fixed list of codes. */
+  readonly #warnings: Tally = new Tally([], 2 * NAMES_MAX)
+  readonly #byEvent: Map<string, Count> = new Map()
+
+  constructor() {
+    for (const code of ALERTED_WARNINGS) this.#warnings.add(code, 'raised', 0)
+  }
+
+  count(event: OnceEvent): void {
+    let count = this.#byEvent.get(event.event)
+    if (count === undefined) {
+      const [part = '', result = ''] = event.event.split('.')
+      count = this.#countOf(part, result)
+      this.#byEvent.set(event.event, count)
+    }
+    count(event)
+  }
+
+  families(): Family[] {
+    const operations = (samplesOf: (tally: Tally, part: string) => Sample[]) => () =>
+      [...this.#operations].flatMap(([part, tally]) => samplesOf(tally, part))
+    const counter = (name: string, help: string, tally: Tally, labels: Labels): Family => {
+      return { name, help, type: 'counter', samples: () => counts(tally, labels) }
+    }
+    const histogram = (name: string, help: string, samples: (metric: string) => Sample[]): Family => {
+      return { name, help, type: 'histogram', samples: () => samples(PREFIX + name) }
+    }
+    return [
+      {
+        name: 'operations_total',
+        type: 'counter',
+        help: 'Requests, calls and attempts of jobs, by their result.',
+        samples: operations((tally, part) => counts(tally, (name, result) => ({ part, name, result }))),
+      },
+      histogram('operation_duration_seconds', 'Duration of requests, calls and attempts of jobs.', (metric) =>
+        operations((tally, part) => durations(metric, tally, (name) => ({ part, name })))(),
+      ),
+      counter('takeovers_total', 'Attempts that followed an ended lease.', this.#takeovers, (name) => ({ name })),
+      counter('calls_total', 'Calls to providers.', this.#calls, (effect, result) => ({ effect, result })),
+      histogram('call_duration_seconds', 'Duration of calls to providers.', (metric) =>
+        durations(metric, this.#calls, (effect) => ({ effect })),
+      ),
+      counter('ticks_total', 'Ticks of schedules.', this.#ticks, (name, result) => ({ name, result })),
+      counter('published_total', 'Messages of the relay.', this.#published, (topic, result) => ({ topic, result })),
+      histogram('confirm_duration_seconds', 'Time until the broker confirms a message.', (metric) =>
+        this.#confirms.samples(metric, {}),
+      ),
+      counter('consumed_total', 'Messages of consumers and listeners.', this.#consumed, (consumer, result) => ({
+        consumer,
+        result: result.replace(REDELIVERED, ''),
+        redelivered: String(result.endsWith(REDELIVERED)),
+      })),
+      histogram('consume_duration_seconds', 'Duration of attempts to apply a message or a batch.', (metric) =>
+        durations(metric, this.#consumed, (consumer) => ({ consumer })),
+      ),
+      counter('purged_total', 'Rows that the purge has removed.', this.#purged, (table) => ({ table })),
+      counter('acts_total', 'Acts of operators in this process.', this.#acts, (act, result) => ({ act, result })),
+      counter('warnings_total', 'Warnings. Repeats are added with their summary.', this.#warnings, (code) => ({
+        code,
+      })),
+    ]
+  }
+
+  #countOf(part: string, result: string): Count {
+    const operations = this.#operations.get(part)
+    if (operations !== undefined) {
+      return result === 'takenOver'
+        ? ({ name }) => this.#takeovers.add(name, result, 1)
+        : ({ name, durationMs }) => operations.add(name, result, 1, durationMs)
+    }
+    const into =
+      (tally: Tally): Count =>
+      ({ name, count = 1 }) =>
+        tally.add(name, result, count)
+    switch (part) {
+      case 'effect':
+        return ({ name, durationMs }) => this.#calls.add(name, result, 1, durationMs)
+      case 'relay':
+        return ({ name, count = 1, durationMs }) => {
+          this.#published.add(name, result, count)
+          // The event has the mean time of its messages.
+          if (result === 'published' && durationMs !== undefined) this.#confirms.add(durationMs, count)
+        }
+      case 'consumer': {
+        const again = result + REDELIVERED
+        return ({ name, count = 1, durationMs, redelivered }) =>
+          this.#consumed.add(name, redelivered === true ? again : result, count, durationMs)
+      }
+      case 'schedule':
+        return into(this.#ticks)
+      case 'purge':
+        return into(this.#purged)
+      case 'act':
+        return into(this.#acts)
+      default:
+        return part === 'warning' && result === 'raised' ? into(this.#warnings) : () => {}
+    }
+  }
+}
+
+function counts({ rows }: Tally, labels: Labels): Sample[] {
+  return [...rows].flatMap(([name, row]) =>
+    [...row.counts].map(([result, value]) => ({ labels: labels(name, result), value })),
+  )
+}
+
+function durations(metric: string, { rows }: Tally, labels: (name: string) => Sample['labels']): Sample[] {
+  return [...rows].flatMap(([name, row]) => row.durations?.samples(metric, labels(name)) ?? [])
+}

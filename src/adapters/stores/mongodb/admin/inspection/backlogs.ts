@@ -1,0 +1,78 @@
+/**
+ * Backlogs: the first document of each state and a count with a limit, both from one index.
+ *
+ * @module
+ */
+
+import type { Backlog, BacklogName } from '../../../../../contracts/store/inspector.ts'
+import type { MongoDatabase } from '../../connection/database.ts'
+import type { Document } from '../../driver.ts'
+import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
+import { HAS_DUE_TIME, JOBS, UNACCOUNTED } from '../../job/documents.ts'
+import { OutboxCalls } from '../../outbox/calls.ts'
+import { BY, MESSAGES } from '../../outbox/documents.ts'
+import { MongoLanes } from '../../outbox/lanes.ts'
+import type { CollectionDeclaration } from '../../schema/declaration.ts'
+
+/** A range of the index `hint`, in which `order` is the next field. */
+interface Range {
+  readonly filter: Document
+  readonly hint: string
+  readonly order: string
+  /** The field with the instant. Default: `order`. */
+  readonly since?: string
+}
+
+export async function backlogs(database: MongoDatabase, countMax: number): Promise<Record<BacklogName, Backlog>> {
+  const now = await database.now()
+  const read = async (declaration: CollectionDeclaration, ...ranges: readonly Range[]): Promise<Backlog> => {
+    const backlog = { oldestMs: 0, count: 0 }
+    for (const { filter, hint, order, since = order } of ranges) {
+      await database.run('reading the backlogs', async () => {
+        const collection = database.collection(declaration)
+        const options = { hint, sort: { [order]: 1 }, projection: { since: `$${since}` } }
+        const first = await collection.findOne<{ since: Date }>(filter, options)
+        if (first === null) return
+        backlog.oldestMs = Math.max(backlog.oldestMs, now.getTime() - first.since.getTime())
+        const limit = countMax - backlog.count
+        if (limit > 0) backlog.count += await collection.countDocuments(filter, { hint, limit })
+      })
+    }
+    return backlog
+  }
+  const lanes = await new MongoLanes(new OutboxCalls(database)).list()
+  const inLanes = (state: string) =>
+    lanes.map(({ lane }) => ({ filter: { lane, state }, hint: BY.place, order: 'seq', since: 'createdAt' }))
+  const unfinished = (state: string) => ({ filter: { state }, hint: 'unfinished', order: 'job.createdAt' })
+  const quarantined = { filter: { state: 'quarantined' }, hint: BY.quarantined, order: 'quarantinedAt' }
+  return {
+    'operations.due': await read(JOBS, ...(await dueOfEachKind(database, now))),
+    'operations.unknown': await read(JOBS, unfinished('unknown')),
+    'operations.parked': await read(JOBS, unfinished('parked')),
+    'effects.unaccounted': await read(UNACCOUNTED, { filter: { accountedAt: null }, hint: 'open', order: 'foundAt' }),
+    'outbox.pending': await read(MESSAGES, ...inLanes('pending')),
+    'outbox.parked': await read(MESSAGES, ...inLanes('parked')),
+    'outbox.quarantined': await read(MESSAGES, quarantined),
+    'inbox.waiting': await read(WAITING, { filter: {}, hint: 'oldest', order: 'seq', since: 'receivedAt' }),
+    'inbox.quarantined': await read(QUARANTINE, { filter: {}, hint: '_id_', order: '_id', since: 'quarantinedAt' }),
+  }
+}
+
+/** Jumps through the index from one kind and version to the next. */
+async function dueOfEachKind(database: MongoDatabase, now: Date): Promise<Range[]> {
+  const projection = { kind: '$job.kind', version: '$job.version' }
+  const options = { hint: 'due', sort: { 'job.kind': 1, 'job.version': 1 }, projection }
+  const next = (filter: Document) =>
+    database.run('reading the backlogs', () =>
+      database.collection(JOBS).findOne<{ kind: string; version: number }>({ ...filter, ...HAS_DUE_TIME }, options),
+    )
+  const ranges: Range[] = []
+  for (let found = await next({}); found !== null; ) {
+    const { kind, version } = found
+    const filter = { 'job.kind': kind, 'job.version': version, $and: [HAS_DUE_TIME, { 'job.dueAt': { $lte: now } }] }
+    ranges.push({ filter, hint: 'due', order: 'job.dueAt' })
+    found =
+      (await next({ 'job.kind': kind, 'job.version': { $gt: version } })) ?? (await next({ 'job.kind': { $gt: kind } }))
+  }
+  return ranges
+}
