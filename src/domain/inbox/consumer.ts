@@ -14,7 +14,7 @@ import type {
 } from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import type { Tally } from '../../shared/events/tally.ts'
+import type { EventStream } from '../../shared/events/stream.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
 import { checkAtStart, Loop, startsDespite } from '../../shared/loop.ts'
 import { integerOption, refuseBound, signalOption, waitOptions } from '../../shared/options.ts'
@@ -51,8 +51,8 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #acks: Acks
   readonly #takeovers: Takeovers<Tx> | undefined
   readonly #onEventFailed: (error: unknown) => void
+  readonly #events: EventStream
   readonly #trouble: ConsumerTrouble
-  readonly #tally: Tally
   readonly #connections: ConnectionTrouble
   /** The state that `health` and events report. It is finer than the state of the loop. */
   #state: ConsumerHealth['state'] = 'idle'
@@ -60,6 +60,7 @@ export class ConsumerShell<Tx> implements Consumer {
   #cause: string | undefined
   #warning: string | undefined
   #subscription: Subscription | undefined
+  #isConnected = false
   #polling: Promise<void> | undefined
 
   constructor(
@@ -69,7 +70,7 @@ export class ConsumerShell<Tx> implements Consumer {
     reporters: Reporters = reportersOf(host.reporter ?? new Reporter({ quiet: true }), settings.onEvent),
   ) {
     this.#onEventFailed = failureOf(`onEvent of ${part.subject}`, reporters.always)
-    this.#tally = reporters.always.events.tally
+    this.#events = reporters.always.events
     this.#trouble = new ConsumerTrouble(reporters, part, settings)
     this.#connections = new ConnectionTrouble(reporters, part.connections, settings.source)
     this.#settings = { ...settings, secrets: host.secrets }
@@ -85,6 +86,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#dispatcher = new Dispatcher(this.#settings, host, {
       outlet: this.#acks,
       emit: (event) => this.#emit(event),
+      events: this.#events,
       storeFailed,
       pollSoon: () => this.wake(),
       notReleased: (error) => this.#connections.notReleased(error),
@@ -231,7 +233,7 @@ export class ConsumerShell<Tx> implements Consumer {
       signal,
       attempt,
       (slow, watch) => {
-        watch.onEnd = this.#tally.hangs('consumer', consumer, warnAfterMs)
+        watch.onEnd = this.#events.tally.hangs('consumer', consumer, warnAfterMs)
         this.#trouble.handlerIsSlow(slow)
       },
       warnAfterMs,
@@ -255,6 +257,8 @@ export class ConsumerShell<Tx> implements Consumer {
 
   #onBrokerState(state: ConnectionState): void {
     if (this.#loop.signal.aborted) return
+    if (this.#isConnected && state.kind === 'closed') this.#events.emit('connection.lost', this.#settings.consumer)
+    this.#isConnected = state.kind !== 'closed'
     if (state.kind === 'open') {
       this.#warning = state.warning
       this.#connections.brokerWarns(state.warning)
@@ -341,7 +345,7 @@ export class ConsumerShell<Tx> implements Consumer {
 
   #emit(event: ConsumerReport): void {
     if (event.event !== 'state')
-      this.#tally.add('consumer', event.consumer, event.event, 'count' in event ? event.count : 1)
+      this.#events.tally.add('consumer', event.consumer, event.event, 'count' in event ? event.count : 1)
     this.#trouble.onEvent(event)
     tell(this.#settings.onEvent, event, this.#onEventFailed)
   }

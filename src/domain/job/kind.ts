@@ -195,6 +195,11 @@ export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 /** A member of a job that a listener or `accept` starts: `digests` of `Wanted`. */
 export const DIGESTS: unique symbol = Symbol.for(`${RELEASE} digests`)
 
+/** The kind of a webhook's parked events ends with the route's scope, which may hold a tenant. */
+export function withoutScope(kind: string): string {
+  return kind.startsWith('webhook.') ? kind.split('.', 2).join('.') : kind
+}
+
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 
 const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
@@ -225,9 +230,10 @@ export function defineKind<Tx, Payload, Result>(
   const ring = ringWithin(engine.ring, options.encryption)
   if (ring !== undefined) rememberRing(engine, ring)
   const encryption = ring && { ring, outcome: true }
-  const settings: LeaseSettings = { ...checked, encryption, noticed: { compensates: false } }
-  const handlers = handlersOf(options, settings.version)
   const isOurKey = OUR_KEYS in options
+  const eventName = isOurKey ? withoutScope(name) : name
+  const settings: LeaseSettings = { ...checked, encryption, eventName, noticed: { compensates: false } }
+  const handlers = handlersOf(options, settings.version)
   engine.horizons.state(`Job "${name}"`, settings, ALL_SENDERS)
   const wantedOf = (job: Job<Payload>): Wanted | Promise<Wanted> => {
     // A delay passed here by mistake would otherwise be ignored.

@@ -88,6 +88,7 @@ export interface LeaseSettings extends Settings<LeaseOptions, 'horizonMs'> {
   readonly finishes?: boolean
   /** Only kinds have these options. */
   readonly backoff?: Backoff
+  readonly eventName?: string
   readonly whenReplaced?: 'end' | 'cancel' | undefined
   /** Shared by the attempts of a kind in this process: whether one has called `op.onRejected`. */
   readonly noticed?: { compensates: boolean }

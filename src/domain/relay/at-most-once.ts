@@ -126,13 +126,13 @@ export class AtMostOnceRows {
   #publish(row: PendingRow): void {
     const message = toOutgoingOnce(row)
     if (typeof message === 'string') return this.#dropped(row, 'refused', message)
-    const { id, topic } = row
+    const { id, topic, orderingKey } = row
     this.#flights += 1
     this.#publisher.publish(message, (result) => {
       this.#flights -= 1
       this.#answeredAt = performance.now()
       if (result.kind === 'confirmed') this.#confirmed += 1
-      else this.#dropped({ id, topic }, REASONS[result.kind], result.reason)
+      else this.#dropped({ id, topic, orderingKey }, REASONS[result.kind], result.reason)
       this.#answered()
     })
   }
@@ -147,8 +147,11 @@ export class AtMostOnceRows {
     if (this.#flights === 0 || this.#flights === windowMax - 1) this.#wake.ring()
   }
 
-  #dropped({ id: messageId, topic }: Pick<PendingRow, 'id' | 'topic'>, reason: ParkReason, cause: string): void {
+  #dropped(row: Pick<PendingRow, 'id' | 'topic' | 'orderingKey'>, reason: ParkReason, cause: string): void {
+    const { id: messageId, topic } = row
     const { lane } = this.#own.lease
-    this.#settings.emit({ event: 'dropped', lane, messageId, topic, reason, cause, attempt: 1, delayMs: Infinity })
+    const report = { event: 'dropped', lane, messageId, topic, reason, cause, attempt: 1, delayMs: Infinity } as const
+    this.#settings.stream?.unpublished(report, row.orderingKey)
+    this.#settings.emit(report)
   }
 }

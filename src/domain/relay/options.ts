@@ -11,6 +11,7 @@ import { AS_GIVEN, backoff, boolean, CALLBACK, integer, OptionTable, type Settin
 import { integerOption, shown } from '../../shared/options.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import { type RelayEvent, type RelayReport, relayEvent } from './events.ts'
+import type { RelayStream } from './relay-stream.ts'
 import type { RelayTrouble } from './trouble.ts'
 
 export interface RelayOptions {
@@ -82,6 +83,7 @@ export interface RelaySettings extends Settings<Omit<WithStore, 'stopKeyOnQuaran
   readonly onEvent: RelayOptions['onEvent']
   /** Added by the running relay, for its lanes. */
   readonly trouble?: RelayTrouble
+  readonly stream?: RelayStream
 }
 
 /** @throws {TypeError} An unknown option or a wrong value. */

@@ -23,6 +23,7 @@ import type { RelayReport } from './events.ts'
 import type { Flight } from './flight.ts'
 import { Lane } from './lane.ts'
 import type { RelaySettings } from './options.ts'
+import { RelayStream } from './relay-stream.ts'
 import { ANY_STORE, RELAY, type RelayPart, RelayTrouble } from './trouble.ts'
 
 /** The state of a relay. */
@@ -84,6 +85,7 @@ export class RunningRelay implements Relay {
   readonly #onEventFailed: (error: unknown) => void
   readonly #tally: Tally
   readonly #trouble: RelayTrouble
+  readonly #stream: RelayStream
   readonly #owner: string = randomUUID()
   readonly #lanes: Map<number, { readonly lane: Lane; readonly ended: Promise<void> }> = new Map()
   /** A relay can be started again after a stop, so every start makes a new loop. This is the newest. */
@@ -110,7 +112,9 @@ export class RunningRelay implements Relay {
     const { advice = ANY_STORE } = settings.store
     this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker, advice)
     this.#routing = routing
-    this.#settings = { ...settings, trouble: this.#trouble, emit: (event) => this.#emit(event, settings.emit) }
+    this.#stream = new RelayStream(reporter.events)
+    const emit = (event: RelayReport) => this.#emit(event, settings.emit)
+    this.#settings = { ...settings, trouble: this.#trouble, stream: this.#stream, emit }
   }
 
   async start(...given: readonly never[]): Promise<void> {
@@ -203,6 +207,7 @@ export class RunningRelay implements Relay {
       await Promise.all([...this.#lanes.values()].map(({ ended }) => ended))
       await bell.close()
       await publisher.close()
+      this.#stream.flush()
       this.#trouble.connections.forgiveBroker()
       this.#active = undefined
     })
@@ -255,7 +260,10 @@ export class RunningRelay implements Relay {
       const at = performance.now()
       const result = await store.acquire(lane, this.#owner, leaseMs)
       if (result.kind === 'acquired')
-        this.#own(new Lane(this.#settings, routed, result.lease, result.deaths, at), result.deaths)
+        this.#own(
+          new Lane(this.#settings, this.#stream.watching(routed), result.lease, result.deaths, at),
+          result.deaths,
+        )
       else if (result.kind === 'held') nextMs = Math.min(nextMs, result.retryAfterMs + TAKEOVER_LAG_MS)
       else {
         isForeign = true
@@ -297,6 +305,7 @@ export class RunningRelay implements Relay {
     }
     if (event.event === 'published') this.#tally.add('relay', '', event.event, event.count)
     else if ('messageId' in event) this.#tally.add('relay', '', event.event)
+    this.#stream.onEvent(event)
     this.#trouble.onEvent(event)
     emit(event, this.#onEventFailed)
   }
@@ -318,9 +327,10 @@ export class RunningRelay implements Relay {
 
   #onState(state: ConnectionState): void {
     const before = this.#reportedConnection
+    const isStopping = this.#active?.signal.aborted === true
+    if (!isStopping && state.kind === 'closed' && this.#connection.kind !== 'closed') this.#stream.connectionLost()
     this.#connection = state
     this.#reportedConnection = state.kind
-    const isStopping = this.#active?.signal.aborted === true
     if (!isStopping) this.#trouble.connectionIs(state)
     const advice = state.kind === 'open' ? undefined : this.#settings.broker.advise?.(state.reason)
     const isNewCause = advice !== undefined && advice !== this.#reportedAdvice

@@ -81,10 +81,14 @@ export class Sender {
     })
   }
 
-  #report({ id: messageId, topic }: Flight, landing: Landing): void {
+  #report({ id: messageId, topic, orderingKey }: Flight, landing: Landing): void {
     if (landing === 'confirmed') return this.#confirmed()
     if (landing === 'repeated') return
-    if (landing !== 'unsent') this.#settings.emit({ ...landing, lane: this.#parts.own.lease.lane, messageId, topic })
+    if (landing !== 'unsent') {
+      const report = { ...landing, lane: this.#parts.own.lease.lane, messageId, topic }
+      this.#settings.stream?.unpublished(report, orderingKey)
+      this.#settings.emit(report)
+    }
     this.#parts.wake.ring()
   }
 

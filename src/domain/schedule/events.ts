@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { EventStream } from '../../shared/events/stream.ts'
 import { type FormerName, formerName } from '../../shared/former-name.ts'
 import { loggable } from '../../shared/loggable.ts'
 import type { Tick } from './schedule.ts'
@@ -56,4 +57,13 @@ export type SchedulerEvent = WithDeprecated<SchedulerReport>
 /** Adds the deprecated members and `toJSON`. */
 export function schedulerEvent(report: SchedulerReport): SchedulerEvent {
   return loggable({ type: formerName(report.event, RENAMED), ...report }) as SchedulerEvent
+}
+
+/** An outage reaches the stream as a warning. */
+export function toStream(events: EventStream, report: SchedulerReport): void {
+  const { event, name } = report
+  if (event === 'ticked') events.emit('schedule.ticked', name, { count: report.ticks.length })
+  else if (event === 'skipped') events.emit('schedule.skipped', name, { count: report.count, reason: report.reason })
+  else if (event === 'replaced') events.emit('schedule.replaced', name, { reason: report.earlier })
+  else if (event !== 'storeUnavailable') events.emit(`schedule.${event}`, name)
 }

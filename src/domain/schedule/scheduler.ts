@@ -22,7 +22,7 @@ import { identify, type ScopeInput } from '../operation/identity.ts'
 import { type Advanced, advance } from '../progress/progress.ts'
 import { Outage } from '../standstill/worker-or-schedule-outage.ts'
 import { type CatchUp, dueTicks, LATE_MS, TICKS_MAX } from './catch-up.ts'
-import { type SchedulerReport, type SkippedReport, schedulerEvent } from './events.ts'
+import { type SchedulerReport, type SkippedReport, schedulerEvent, toStream } from './events.ts'
 import { type MissedTicks, mergedInto, missedByChange, ticksBetween } from './missed.ts'
 import type { SchedulerOptions } from './options.ts'
 import { earlierTick, endEarlier, type Overlap, waitsForPerson } from './overlap.ts'
@@ -336,6 +336,7 @@ export class TickLoop<Tx, Payload> implements Scheduler {
   #emit(event: SchedulerReport): void {
     const count = 'ticks' in event ? event.ticks.length : 'count' in event ? event.count : 1
     this.#engine.reporter.events.tally.add('schedule', event.name, event.event, count)
+    toStream(this.#engine.reporter.events, event)
     reportEvent(this.#unheard, event)
     tell(this.#options.onEvent, schedulerEvent(event), failureOf('onEvent of once.schedule', this.#engine.reporter))
   }

@@ -35,12 +35,33 @@ export interface EventsOfPart {
   readonly effect: 'succeeded' | 'refused' | 'failed' | 'inDoubt' | 'unknown'
 
   // Jobs
-  readonly job: 'succeeded' | 'rejected' | 'failed' | 'unresolved' | 'leaseLost' | 'parked' | 'takenOver' | 'unclaimed'
+  readonly job:
+    | 'succeeded'
+    | 'rejected'
+    | 'failed'
+    | 'unresolved'
+    | 'released'
+    | 'leaseLost'
+    | 'parked'
+    | 'takenOver'
+    | 'unclaimed'
   readonly schedule: 'ticked' | 'skipped' | 'replaced' | 'mismatch' | 'clockSetBack'
 
   // Messages
   readonly relay: 'published' | 'waiting' | 'quarantined' | 'dropped'
-  readonly consumer: 'applied' | 'duplicate' | 'mismatch' | 'waiting' | 'quarantined' | 'unresolved' | 'leaseLost'
+  readonly consumer:
+    | 'applied'
+    | 'duplicate'
+    | 'mismatch'
+    | 'waiting'
+    | 'quarantined'
+    | 'failed'
+    | 'busy'
+    | 'split'
+    | 'unresolved'
+    | 'leaseLost'
+  readonly connection: 'lost'
+  readonly lane: 'takenOver'
 
   // Upkeep
   readonly purge: 'removed'

@@ -80,6 +80,7 @@ describe.each(Object.entries(stores()))('on %s', (_name, harness) => {
     await once.transaction(named('a'), () => mail.start(named('mail', 'other'))).catch(ignore)
     await once.run(named('b'), () => mail.run(named('mail', 'other'))).catch(ignore)
     expect(seen.take()).toEqual([
+      'job.succeeded mail',
       'run.succeeded mail',
       'transaction.failed transaction IDEMPOTENCY_KEY_REUSED',
       'run.mismatch mail IDEMPOTENCY_KEY_REUSED',

@@ -17,6 +17,7 @@ import type { MemoryBroker } from '../../../tools/memory/broker/index.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import { remoteBroker, remoteSource } from './broker.ts'
 import type { Case, Planned, Step } from './case.ts'
+import { subscribe } from './counts.ts'
 import { AUDIT, type Body, eventOf, type History } from './history.ts'
 import { HANDLER_FAILS, Host } from './host.ts'
 import type { Life } from './network.ts'
@@ -64,6 +65,7 @@ export class Application {
       quiet: true,
       ...(encryption && { encryption: KEYS, secrets: KEYS }),
     })
+    subscribe(this.#once, life, world.history)
     this.#kind = this.#defineKind()
     this.#trip = this.#defineTrip()
     this.#stamps = new Stamps(this.#once, world.played, world.history, life, this.#behave.bind(this))

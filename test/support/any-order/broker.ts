@@ -121,6 +121,7 @@ class RemotePublisher extends Connection implements Publisher {
       if (!this.#unanswered.delete(settle) || this.life.isDead) return
       network.note(`${subject} is answered: ${result.kind}`)
       publication.answeredAt = this.#history.next()
+      publication.isConfirmed = result.kind === 'confirmed'
       settled(result)
       this.#gate.wake()
     }

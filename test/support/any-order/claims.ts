@@ -20,9 +20,11 @@ function recordJobs(store: MemoryStore, history: History): void {
   const unsettled = new Set<string>()
   Object.assign(jobs, {
     async claimDue(kinds, limit, options) {
+      const leased = table.records.jobs().flatMap(({ id, leaseUntilMs }) => (leaseUntilMs === null ? [] : id))
       const due = await claimDue(kinds, limit, options)
-      for (const { id } of due.claimed) {
+      for (const { id, fence } of due.claimed) {
         history.claimed(id)
+        if (leased.includes(id)) history.takeovers.set(id, [...(history.takeovers.get(id) ?? []), fence])
         if (unsettled.delete(id)) history.reach('a job that was claimed ahead is taken over')
       }
       for (const { id } of due.ahead ?? []) {

@@ -2,6 +2,7 @@
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { QUEUE } from './application.ts'
 import type { Case } from './case.ts'
+import { wrongCounts } from './counts.ts'
 import { AUDIT, type Body, type History, idOf, numberOf, type Publication } from './history.ts'
 
 /** Yields the evidence of each breach. */
@@ -164,6 +165,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
       if (acts > 1 || (acts === 0 && !isUnknown)) yield `${acts} times for ${job}`
     }
   },
+
+  'the events of the stream agree with the history': wrongCounts,
 }
 
 export function brokenGuarantee(played: Case, history: History): string | undefined {

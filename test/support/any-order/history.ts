@@ -1,6 +1,7 @@
 /** The history of a case: the facts that handlers have committed, and everything that the broker and the provider have seen. */
 import type { OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
 import type { Outbox } from '../../../src/domain/outbox/buffer.ts'
+import type { OnceEvent } from '../../../src/index.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import type { Planned, Stamp } from './case.ts'
 import type { Path } from './paths.ts'
@@ -31,6 +32,7 @@ export interface Publication {
   readonly message: OutgoingMessage
   readonly sentAt: number
   answeredAt: number
+  isConfirmed?: boolean
   /** Set if the broker got the message and did not take it. */
   refusal?: 'refused' | 'returned' | 'invalid' | 'swallowed'
 }
@@ -67,6 +69,11 @@ export class History {
   readonly settlements: { readonly id: string; readonly hasBegun: boolean; readonly starts: number }[] = []
   /** Moments at which a kind ran more jobs than its `concurrency`. */
   readonly crowded: string[] = []
+  /** What the subscribers of all processes have got. */
+  readonly events: OnceEvent[] = []
+  /** By job: the fences of the claims that followed an ended lease. */
+  readonly takeovers: Map<string, bigint[]> = new Map()
+  hasCrashed = false
   readonly reached: Set<Path> = new Set()
   /** Jobs that wait for a proof. */
   readonly unknown: Set<string> = new Set()
@@ -100,7 +107,11 @@ export class History {
   }
 
   started(subject: string, attempt: number, fence?: bigint): void {
-    this.starts.set(subject, [...this.startsOf(subject), { attempt, fence, claims: this.#claims.get(subject) ?? 0 }])
+    this.starts.set(subject, [...this.startsOf(subject), { attempt, fence, claims: this.claimsOf(subject) }])
+  }
+
+  claimsOf(subject: string): number {
+    return this.#claims.get(subject) ?? 0
   }
 
   startsOf(subject: string): readonly Start[] {

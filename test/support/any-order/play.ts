@@ -155,6 +155,7 @@ class Process {
   restart(how: 'stop' | 'kill', afterMs: number): void {
     if (this.#running === undefined) return
     if (how === 'kill') this.#running.life.kill()
+    this.#world.history.hasCrashed ||= how === 'kill'
     this.#follow(
       this.stop()
         .then(() => this.#network.clock.sleep(afterMs))
@@ -177,6 +178,7 @@ class Process {
     const parts = new Application(this.#world, life).parts(this.#name === 'p0')
     const crash = (cause: string) => {
       this.#network.note(`${this.#name} ${cause}`)
+      this.#world.history.hasCrashed = true
       life.kill()
       if (this.#running?.life === life) this.restart('kill', RESTART_MS)
     }

@@ -66,6 +66,12 @@ export interface Work<Tx> {
 }
 export type IfNewer = BatchContext<unknown>['ifNewer']
 
+/** Makes an activity of an attempt. */
+export interface Observer {
+  readonly isHeard: boolean
+  observe(envelopes: readonly Envelope[], attempt: () => Promise<AttemptResult>): Promise<AttemptResult>
+}
+
 const CONFLICTS_MAX = 5
 /** Duplicates come in bursts, so after one this many batches wait for their marks. */
 const CAREFUL_BATCHES = 32
@@ -75,6 +81,7 @@ export class Attempts<Tx> implements StopSource {
   readonly replies: Replies | undefined
   readonly #host: ConsumerHost<Tx>
   readonly #settings: AttemptSettings
+  readonly #observer: Observer | undefined
   /** A list and not a Set, for the reason given in ../../operation/in-flight.ts. */
   readonly #listeners: ((reason: Error) => void)[] = []
   /** The messages of each running attempt, oldest first. */
@@ -82,8 +89,9 @@ export class Attempts<Tx> implements StopSource {
   #reason: OnceError | undefined
   #carefulBatches = 0
 
-  constructor(host: ConsumerHost<Tx>, settings: AttemptSettings, replies?: Replies) {
+  constructor(host: ConsumerHost<Tx>, settings: AttemptSettings, replies?: Replies, observer?: Observer) {
     this.replies = replies
+    this.#observer = observer
     this.#host = host
     this.#settings = settings
   }
@@ -93,7 +101,12 @@ export class Attempts<Tx> implements StopSource {
   }
 
   /** One attempt, which may take several transactions. Never rejects. */
-  async run(envelopes: readonly Envelope[], work: Work<Tx>): Promise<AttemptResult> {
+  run(envelopes: readonly Envelope[], work: Work<Tx>): Promise<AttemptResult> {
+    if (this.#observer?.isHeard !== true) return this.#run(envelopes, work)
+    return this.#observer.observe(envelopes, this.#run.bind(this, envelopes, work))
+  }
+
+  async #run(envelopes: readonly Envelope[], work: Work<Tx>): Promise<AttemptResult> {
     if (this.#reason !== undefined) return { kind: 'stopped' }
     const timeoutMs = this.#settings.handlerTimeoutMs
     let eager = this.#needsMarksFirst(envelopes)

@@ -36,6 +36,7 @@ export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope
   const result = await host.attempts.run(batch, host.work)
   if (batch.length > 1 && result.kind === 'failed') return await split(host, batch, result.error, into)
   if (batch.length > 1 && isBlockedByOne(result, first.losses)) {
+    host.events.stream.split(batch, 'verdicts' in result ? 'busy' : result.kind)
     for (const envelope of batch) envelope.marksFirst = true
     const singles = batch.map((envelope) => [envelope])
     return await runInOrder(host, singles, into)
@@ -87,7 +88,7 @@ async function split<Tx>(
   error: unknown,
   into: Dispositions,
 ): Promise<void> {
-  host.events.split(batch.length, error)
+  host.events.split(batch, error)
   const readable: Envelope[] = []
   for (const envelope of batch) {
     const { undecodable } = envelope.message

@@ -9,6 +9,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import type { EventStream } from '../../../shared/events/stream.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { Attempts } from '../apply/attempt.ts'
 import { Replies } from '../apply/replies.ts'
@@ -17,6 +18,7 @@ import type { ConsumerReport } from '../events.ts'
 import { APPLIED, type Disposition } from '../fallback/disposition.ts'
 import { Fallback, type NotApplied } from '../fallback/fallback.ts'
 import { MessageEvents } from '../fallback/message-events.ts'
+import { MessageStream } from '../fallback/message-stream.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
@@ -33,6 +35,7 @@ import { Timers } from './timers.ts'
 export interface DispatcherHost {
   readonly outlet: Outlet
   readonly emit: (event: ConsumerReport) => void
+  readonly events: EventStream | undefined
   /** The store is unavailable. The host calls `suspend`, and `resume` when the store is back. */
   readonly storeFailed: (error: unknown) => void
   /** Asks for a look at the waiting rows before the next poll. */
@@ -70,8 +73,9 @@ export class Dispatcher<Tx> {
     this.#host = host
     this.#replies = settings.replies ? new Replies(consumer, settings.source, settings.batch !== undefined) : undefined
     this.#works = new Works(settings)
-    this.#attempts = new Attempts(consumer, settings, this.#replies)
-    this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined)
+    const stream = new MessageStream(host.events, settings.consumer, settings.expectsBacklog === true)
+    this.#attempts = new Attempts(consumer, settings, this.#replies, stream)
+    this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined, stream)
     this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
     const after = (ms: number, act: () => void) => this.#timers.after(ms, act)
     this.holder = new Holder(settings, consumer, this.#queue, {
@@ -224,6 +228,7 @@ export class Dispatcher<Tx> {
     const unfinished: Envelope[] = []
     for (const envelope of envelopes) {
       const disposition = dispositionOf(envelope)
+      this.#events.stream.returned(envelope, disposition)
       if (disposition?.kind === 'done' || disposition?.kind === 'returned') {
         if (envelope.delivery !== undefined) this.#host.outlet.decided(envelope.delivery, disposition)
         done.push(envelope)

@@ -1,5 +1,6 @@
 /**
- * Message events: builds the events about messages for `onEvent`. They contain names and numbers, never content. (T7)
+ * Message events: builds the events about messages for `onEvent` and the stream. They contain names and numbers, never
+ * content. (T7)
  *
  * @module
  */
@@ -7,18 +8,22 @@
 import type { InboxQuarantineReason } from '../../../contracts/store/inbox.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import { causeOf } from '../../../shared/cause.ts'
+import { reasonOf } from '../../../shared/events/reason.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
 import type { ConsumerReport } from '../events.ts'
 import { type Envelope, type Refusal } from '../message/envelope.ts'
 import type { WaitDecision } from './decide.ts'
+import type { MessageStream } from './message-stream.ts'
 
 export class MessageEvents {
+  readonly stream: MessageStream
   readonly #consumer: string
   readonly #emit: (event: ConsumerReport) => void
   readonly #hasListener: boolean
 
   /** @param hasListener - False without an `onEvent` callback. Then no event is built for an applied message. */
-  constructor(consumer: string, emit: (event: ConsumerReport) => void, hasListener: boolean) {
+  constructor(consumer: string, emit: (event: ConsumerReport) => void, hasListener: boolean, stream: MessageStream) {
+    this.stream = stream
     this.#hasListener = hasListener
     this.#consumer = consumer
     this.#emit = emit
@@ -26,6 +31,7 @@ export class MessageEvents {
 
   applied(envelope: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, durationMs: number): void {
     const { expired } = envelope
+    this.stream.report('applied', envelope, expired === undefined ? (result.stale ? 'stale' : undefined) : 'expired')
     if (!this.#hasListener && expired === undefined) return
     const { consumer, messageId: id, source } = envelope.mark
     const { type, attempt } = envelope.message
@@ -36,6 +42,7 @@ export class MessageEvents {
   }
 
   ignored(envelope: Envelope): void {
+    this.stream.report('applied', envelope, 'ignored')
     const { attempt } = envelope.message
     this.#emit({
       event: 'applied',
@@ -50,15 +57,18 @@ export class MessageEvents {
 
   /** For events that only name the message. */
   report(event: 'duplicate' | 'leaseLost' | 'unresolved', envelope: Envelope): void {
+    this.stream.report(event, envelope)
     this.#emit({ event, ...about(envelope) })
   }
 
   mismatch(envelope: Envelope, { paths }: Difference, deadLetter: boolean): void {
+    this.stream.report('mismatch', envelope)
     const more = { ...(paths && { differences: paths }), ...(deadLetter && { deadLetter }) }
     this.#emit({ event: 'mismatch', ...about(envelope), ...more })
   }
 
   waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
+    this.stream.report('waiting', envelope, reason)
     this.#emit({
       event: 'waiting',
       ...about(envelope),
@@ -76,6 +86,7 @@ export class MessageEvents {
     error: unknown,
     cause?: string | Difference,
   ): void {
+    this.stream.report('quarantined', envelope, reason)
     this.#emit({
       event: 'quarantined',
       ...about(envelope),
@@ -90,19 +101,23 @@ export class MessageEvents {
     this.#emit({ event: 'unanswered', ...about(envelope), errorName, cause, willRetry })
   }
 
-  refused({ mark, stored, reason, error: cause }: Refusal): void {
+  refused(refusal: Refusal): void {
+    const { mark, stored, reason, error: cause } = refusal
     const { consumer, source, messageId: id } = mark
     const type = stored.type ?? stored.topic
+    this.stream.refused(refusal, type)
     this.#emit({ event: 'quarantined', consumer, id, source, type, reason, attempts: 0, cause })
   }
 
   /** The store is available, but has rejected this message. */
   error(envelope: Envelope, error: unknown): void {
+    this.stream.report('failed', envelope, reasonOf(error))
     this.#emit({ event: 'error', ...about(envelope), errorName: kindOfError(error), cause: causeOf(error) })
   }
 
-  split(size: number, error: unknown): void {
-    this.#emit({ event: 'split', consumer: this.#consumer, size, errorName: kindOfError(error) })
+  split(batch: readonly Envelope[], error: unknown): void {
+    this.stream.split(batch, reasonOf(error))
+    this.#emit({ event: 'split', consumer: this.#consumer, size: batch.length, errorName: kindOfError(error) })
   }
 }
 

@@ -64,6 +64,7 @@ export class Call<Tx> {
       {
         outlet: this.#receipts,
         emit,
+        events: host.reporter?.events,
         storeFailed,
         readable,
         pollSoon() {},

@@ -14,6 +14,8 @@ import { type Attempt, isFinished, type NewRecord, type OperationRecord } from '
 import { nameOfError, stored } from '../../../shared/error-name.ts'
 import { isFailover, withReason } from '../../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { during } from '../../../shared/events/activity.ts'
+import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 import { EffectRefused, providerPending, type RefusedEffect, Suspended } from '../../effect/failure.ts'
@@ -36,9 +38,11 @@ import { OpRun } from '../step/op-run.ts'
 import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } from '../step/rejection-row.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
 import { replayCancelled } from './cancelled.ts'
+import { endUnfinished } from './job-events.ts'
 import { saveLate } from './late-save.ts'
 import { type Rejecting, reject, replayAndReject } from './reject.ts'
 import { PutBack, Stopping } from './stopping.ts'
+import { followsEndedLease } from './taken-over.ts'
 
 /** A claimed operation. */
 export interface Claimed {
@@ -90,13 +94,48 @@ export async function runClaimed<Tx>(
   const held = keeper.hold(claimed.lease, settings.leaseMs, claimed.startedMs)
   const drop = () => keeper.drop(held)
   try {
-    const owner = ownerEngine(engine, settings.encryption)
-    const ended = await new JobAttempt(owner, held, claimed, settings).run(handler)
+    const attempt = new JobAttempt(ownerEngine(engine, settings.encryption), held, claimed, settings)
+    const { eventName } = settings
+    const isHeard = eventName !== undefined && engine.reporter.events.isHeard
+    const ended = await (isHeard
+      ? runHeard(engine, claimed, eventName, attempt.run.bind(attempt, handler))
+      : attempt.run(handler))
     if (ended.kind === 'completed' && ended.saving !== undefined) void ended.saving.then(drop)
     else drop()
     return ended
   } catch (error) {
     drop()
+    throw error
+  }
+}
+
+/** Runs the attempt of a defined kind as an activity. */
+async function runHeard<Tx>(
+  { store, reporter }: Engine<Tx>,
+  claimed: Claimed,
+  kind: string,
+  run: () => Promise<Attempted>,
+): Promise<Attempted> {
+  const { attempt, job, lease, key } = claimed
+  const facts = {
+    id: lease.id,
+    attempt: attemptNumber(job, lease),
+    ...(reporter.events.identifies && {
+      identity: { key: key || undefined, scope: JSON.parse(attempt.scope) as string[] },
+    }),
+  }
+  if (lease.fence > 1n && (await followsEndedLease(store.jobs, claimed))) {
+    reporter.events.emit('job.takenOver', kind, facts)
+  }
+  const activity = reporter.events.begin('job', kind, facts, carriersOfTrace(job?.trace))
+  try {
+    const ended = await during(activity, run)
+    if (ended.kind === 'completed') activity?.end(ended.record.state === 'rejected' ? 'rejected' : 'succeeded')
+    else if (ended.kind === 'lost') activity?.end('leaseLost')
+    else if (activity !== undefined) endUnfinished(activity, ended.state, ended.error)
+    return ended
+  } catch (error) {
+    activity?.end('failed', { reason: 'unreported' })
     throw error
   }
 }

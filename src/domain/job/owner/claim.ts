@@ -181,7 +181,7 @@ async function takeOver<Tx>(
   settings: RunSettings,
   job: JobRecord,
 ): Promise<ClaimedOrFound | Busy> {
-  const { leaseMs, claimsMax } = settings
+  const { leaseMs, claimsMax, eventName } = settings
   const token = randomUUID()
   const startedMs = performance.now()
   const answer = await engine.store.jobs.takeOver({ id: job.id, former: job.token, token, leaseMs, claimsMax })
@@ -189,6 +189,8 @@ async function takeOver<Tx>(
     case 'claimed':
       return claimed(wanted, { id: job.id, token, fence: answer.fence }, startedMs, job)
     case 'parked':
+      if (eventName !== undefined)
+        engine.reporter.events.emit('job.parked', eventName, { id: job.id, reason: 'claims' })
       throw unfinished({ state: 'parked', leaseLeftMs: null })
     case 'busy':
       return AGAIN

@@ -4,20 +4,22 @@
  * @module
  */
 
-import type { JobEvent, JobStore } from '../../../contracts/store/job.ts'
-import type { Claimed } from './attempt.ts'
+import type { JobEvent, JobRecord, JobStore, Lease } from '../../../contracts/store/job.ts'
 
-const GIVEN_BACK: ReadonlySet<JobEvent['event']> = new Set(['released', 'failed', 'unknown', 'parked'])
+const GIVEN_BACK: ReadonlySet<JobEvent['event']> = new Set(['released', 'failed', 'unknown', 'parked', 'cancelled'])
 
-/** Never rejects. It reads the history only if earlier attempts have ended in both ways, because counts have no order. */
+/**
+ * Never rejects. It reads the history unless all earlier attempts have failed or all have crashed: counts have no order, and
+ * leave out the crash of a worker that had claimed the job ahead.
+ */
 export async function followsEndedLease(
   jobs: Pick<JobStore<unknown>, 'history'>,
-  { job, lease }: Pick<Claimed, 'job' | 'lease'>,
+  { job, lease }: { readonly job: JobRecord | undefined; readonly lease: Lease },
 ): Promise<boolean> {
-  // A job that was read after the claim counts that claim too.
-  const crashes = job === undefined ? 0 : job.claims - (job.fence === lease.fence ? 1 : 0)
   const earlier = lease.fence - 1n
-  if (crashes <= 0) return false
+  if (job === undefined || job.failures >= earlier) return false
+  // A job that was read after the claim counts that claim too.
+  const crashes = job.claims - (job.fence === lease.fence ? 1 : 0)
   if (crashes >= earlier) return true
   try {
     const history = await jobs.history(lease.id)

@@ -26,7 +26,7 @@ import { wasCancelled } from '../cancel/cancel.ts'
 import { decryptedPayload } from '../encrypted.ts'
 import { reportOtherSteps } from '../finish/trouble.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
-import { type DefinedKind, jobOf, type KindHandler } from '../kind.ts'
+import { type DefinedKind, jobOf, type KindHandler, withoutScope } from '../kind.ts'
 import { endOutdated } from '../outdated.ts'
 import { type Attempted, type Claimed, runClaimed } from '../owner/attempt.ts'
 import { Stopping } from '../owner/stopping.ts'
@@ -298,11 +298,20 @@ export class JobWorker<Tx> implements Worker {
     )
   }
 
+  #eventName(kind: string | null): string {
+    const name = definedName(kind)
+    return this.#kinds.get(name)?.settings.eventName ?? withoutScope(name)
+  }
+
   #emit(event: WorkerReport): void {
     if ('id' in event) this.#engine.reporter.events.tally.add('worker', definedName(event.kind), event.event)
     const { onEvent } = this.#settings
     if (onEvent !== undefined) tell(onEvent, workerEvent(event), this.#onEventFailed)
-    if (event.event === 'released') reportOtherSteps(this.#engine.reporter, event)
+    const { reporter } = this.#engine
+    if (event.event === 'released') reportOtherSteps(reporter, event)
+    if (event.event === 'unclaimed') reporter.events.emit('job.unclaimed', this.#eventName(event.kind))
+    if (event.event === 'parked')
+      reporter.events.emit('job.parked', this.#eventName(event.kind), { id: event.id, reason: 'claims' })
   }
 }
 
