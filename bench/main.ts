@@ -33,6 +33,8 @@ const SUITES: Readonly<Record<string, Suite>> = {
   compare: compareSuite,
   scale: scaleSuite,
   import: importSuite,
+  // Loaded on request, so that the other suites run without the SDKs in their process.
+  telemetry: async (options) => (await import('./telemetry.ts')).telemetrySuite(options),
 }
 
 /** Loaded on request, so that the other suites run without MongoDB's driver in their process. */

@@ -10,6 +10,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import type * as Kafkas from '../src/adapters/brokers/kafka/index.ts'
 import type * as Brokers from '../src/adapters/brokers/rabbitmq/index.ts'
+import type * as Otel from '../src/adapters/otel/index.ts'
+import type * as Prometheus from '../src/adapters/prometheus/index.ts'
 import type * as Stores from '../src/adapters/stores/postgres/index.ts'
 import type * as OnPostgresJs from '../src/adapters/stores/postgres-js/index.ts'
 import type * as Core from '../src/index.ts'
@@ -31,6 +33,10 @@ export const onPostgresJs: typeof OnPostgresJs = (await load('stores/postgres-js
 export const brokers: typeof Brokers = (await load('brokers/rabbitmq/index.js')) as typeof Brokers
 /** `effectively-once/kafka` */
 export const kafkas: typeof Kafkas = (await load('brokers/kafka/index.js')) as typeof Kafkas
+/** `effectively-once/otel` */
+export const otel: typeof Otel = (await load('otel/index.js')) as typeof Otel
+/** `effectively-once/prometheus` */
+export const prom: typeof Prometheus = (await load('prometheus/index.js')) as typeof Prometheus
 
 /** The version of a development package. Not every package exports its own package.json. */
 export function versionOf(name: string): string {

@@ -1,0 +1,88 @@
+/**
+ * Telemetry: the cost of events, metrics and spans for a guarded transaction. Nothing is sent anywhere.
+ *
+ * @module
+ */
+
+import * as api from '@opentelemetry/api'
+import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
+import { BatchSpanProcessor, NodeTracerProvider, type SpanExporter } from '@opentelemetry/sdk-trace-node'
+import { Registry } from 'prom-client'
+import { startDatabase } from './database.ts'
+import { aboutDatabase, guardedInsert } from './guard.ts'
+import { paired, type Run } from './paired.ts'
+import { type RatioGoal, type Result, ratioResult } from './report.ts'
+import { core, otel, prom, stores } from './subject.ts'
+import type { SuiteOptions, SuiteResult } from './suite.ts'
+
+const GOAL: RatioGoal = { cpuLimit: 1.03 }
+const SLICES = { callers: 64, sliceMs: 320, warmUp: 8_000 }
+
+/** The goal is near the noise of one pair, so there are three times as many as in other suites. */
+export async function telemetrySuite({ say, pairs = 45, only }: SuiteOptions): Promise<SuiteResult> {
+  const database = await startDatabase()
+  try {
+    const store = stores.postgres(database.pool({ pipeline: true }))
+    const plain = core.createOnce({ store })
+    await plain.migrate()
+    const unheard = () => guardedInsert(plain)
+    const results: Result[] = []
+    const measure = async (name: string, goal: RatioGoal, prepare: (once: typeof plain) => Run) => {
+      if (only !== undefined && only !== name) return
+      await database.settle()
+      const once = core.createOnce({ store })
+      const baseline = prepare(once)
+      const candidate = () => guardedInsert(once)
+      const figures = await paired({ ...SLICES, candidate, baseline, pairs, cpu: database.cpu })
+      results.push(ratioResult(name, figures, goal, say))
+    }
+    await measure('telemetry-subscriber', {}, (once) => {
+      once.subscribe(() => {})
+      return unheard
+    })
+    await measure('telemetry-prometheus', GOAL, (once) => {
+      prom.prometheus(once, new Registry())
+      return unheard
+    })
+    // Last, because the SDK's AsyncLocalStorage slows down every promise of the process.
+    const stopSdk = startSdk()
+    await measure('telemetry-otel', GOAL, (once) => {
+      otel.openTelemetry(once, api)
+      return byHand(unheard)
+    }).finally(stopSdk)
+    return { ...aboutDatabase(database), results }
+  } finally {
+    await database.stop()
+  }
+}
+
+class UnreadMetrics extends MetricReader {
+  protected async onShutdown(): Promise<void> {}
+  protected async onForceFlush(): Promise<void> {}
+}
+
+/** Every span is recorded and batched, and then dropped. */
+function startSdk(): () => Promise<unknown> {
+  const dropping: SpanExporter = { export: (_spans, done) => done({ code: 0 }), shutdown: async () => {} }
+  const traces = new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(dropping)] })
+  const metrics = new MeterProvider({ readers: [new UnreadMetrics()] })
+  traces.register()
+  api.metrics.setGlobalMeterProvider(metrics)
+  return () => Promise.all([traces.shutdown(), metrics.shutdown()])
+}
+
+/** The span and the measurement that `openTelemetry` makes of a transaction. */
+function byHand(run: Run): Run {
+  const tracer = api.trace.getTracer('by hand')
+  const duration = api.metrics.getMeter('by hand').createHistogram('duration', { unit: 's' })
+  const attributes = { 'effectively_once.part': 'transaction', 'effectively_once.name': 'transaction' }
+  const labels = { ...attributes, 'effectively_once.result': 'succeeded' }
+  const ended = { 'effectively_once.result': 'succeeded', 'effectively_once.id': crypto.randomUUID() }
+  return () =>
+    tracer.startActiveSpan('transaction transaction', { attributes }, async (span) => {
+      const beganMs = performance.now()
+      await run()
+      duration.record((performance.now() - beganMs) / 1_000, labels)
+      span.setAttributes(ended).end()
+    })
+}
