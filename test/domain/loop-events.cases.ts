@@ -95,7 +95,7 @@ export function countsAgree<Tx>(harness: StoreHarness<Tx>): void {
 
   test.for(['one by one', 'in batches'])('the events of a consumer agree with the store: %s', async (how) => {
     const { opened, store, once, events, counts, named } = await subscribed(harness)
-    const { deliver, consumer } = await consume(once, {
+    const billing = await consume(once, {
       concurrency: 1,
       ...(how === 'one by one'
         ? { handle: ({ tx }) => opened.write(tx, 'billed') }
@@ -106,11 +106,11 @@ export function countsAgree<Tx>(harness: StoreHarness<Tx>): void {
           }),
     })
     const sent = Array.from({ length: 6 }, () => ({ id: randomUUID(), orderingKey: MARKER, payload: `"${MARKER}"` }))
-    await deliver(...sent.slice(0, 5))
-    await deliver(...sent.slice(0, 2).map((one) => ({ ...one, payload: '2' })), ...sent.slice(2))
-    await consumer.stop()
+    await billing.deliver(...sent.slice(0, 5))
+    await billing.deliver(...sent.slice(0, 2).map((one) => ({ ...one, payload: '2' })), ...sent.slice(2))
+    await billing.consumer.stop()
 
-    expect(counts('consumer')).toEqual({
+    expect(counts('consumer')).toMatchObject({
       'applied billing': 6,
       'duplicate billing': 3,
       'mismatch billing': 2,

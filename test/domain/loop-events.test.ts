@@ -158,8 +158,9 @@ describe('consumers', () => {
   test('a duplicate after a lost connection is redelivered', async () => {
     const { once, counts, named } = await subscribed(memoryHarness)
     const broker = memoryBroker()
-    const { deliver } = await consume(once, { handle: () => broker.disconnect() }, broker)
-    await deliver({})
+    const billing = await consume(once, { handle: () => broker.disconnect() }, broker)
+    await billing.deliver({})
+    await billing.until('duplicate')
     expect(named('consumer.applied')).toMatchObject([{ redelivered: false }])
     expect(named('consumer.duplicate')).toMatchObject([{ redelivered: true }])
     expect(counts('connection')).toEqual({ 'lost billing': 1 })
