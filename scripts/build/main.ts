@@ -20,6 +20,7 @@ import { rolldown } from 'rolldown'
 import { writeDeclarations } from './declarations.ts'
 import { doors, manifest, sourceOf } from './doors.ts'
 import { migrations } from './migrations.ts'
+import { ownErrors } from './own-errors.ts'
 import { writeSqlModules } from './sql-modules.ts'
 
 const CLIENT = 'src/client/'
@@ -48,7 +49,7 @@ async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks:
     // Packages and Node's own modules are the user's.
     external: (id) => !/^[./]/.test(id),
     platform: 'node',
-    plugins: [migrations],
+    plugins: [migrations, ownErrors],
     experimental: { attachDebugInfo: 'none' },
     transform: { define: { VERSION: JSON.stringify(manifest().version) } },
   })
