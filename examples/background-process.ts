@@ -20,15 +20,12 @@ const schedule = once.schedule('purge', { everyMs: 300_000, kind: purge, payload
 const worker = once.worker({ kinds: [payment, purge] })
 await Promise.all([worker.start(), schedule.start()])
 // Listeners start by themselves.
-const listeners = await once.listen({ mail: { topics: ['order.paid.v1'], job: mail } })
+await once.listen({ mail: { topics: ['order.paid.v1'], job: mail } })
 // #endregion
 
 // #region ready
 const server = createServer((_request, response) => {
-  once.check().then(
-    () => response.writeHead(200).end(),
-    () => response.writeHead(503).end(),
-  )
+  void once.health().then(({ ready }) => response.writeHead(ready ? 200 : 503).end())
 })
 // #endregion
 server.listen(Number(process.env.PORT ?? 0), '127.0.0.1')
@@ -43,8 +40,8 @@ async function needsAttention() {
 // #region stop
 async function stop() {
   await new Promise((resolve) => server.close(resolve))
-  await Promise.all([schedule.stop(), worker.stop(), listeners.stop(), once.stop()])
-  await pool.end() // last: the others need it to release their leases
+  await once.close()
+  await pool.end() // last: the parts need it to release their leases
   console.log('stopped')
 }
 process.once('SIGTERM', () => void stop())

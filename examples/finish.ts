@@ -64,8 +64,7 @@ console.log('orders:', (await pool.query('select from orders')).rowCount, 'charg
 const late = await send()
 console.log('late retry:', late.status, await late.text())
 server.close()
-await worker.stop()
-await once.stop()
+await once.close()
 await pool.end()
 
 // Output:

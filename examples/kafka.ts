@@ -45,7 +45,7 @@ while ((await pool.query('select from invoices')).rowCount === 0) {
   await new Promise((resolve) => setTimeout(resolve, 50))
 }
 console.log((await pool.query('select * from invoices')).rows)
-await Promise.all([consumer.stop(), relay.stop()]) // do this on SIGTERM
+await once.close() // do this on SIGTERM
 await pool.end()
 
 // Output:

@@ -54,7 +54,7 @@ while ((counts?.ticks ?? 0) < 2) {
   counts = await countsOf()
 }
 console.log('no tick was done twice:', counts?.ticks === counts?.instants)
-await Promise.all([nightly.stop(), everySecond.stop(), worker.stop(), counter.stop()])
+await once.close()
 await pool.end()
 
 // Output:

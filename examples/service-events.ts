@@ -51,7 +51,7 @@ const points = async () => (await pool.query('select * from points')).rows
 while ((await points()).length === 0) await new Promise((resolve) => setTimeout(resolve, 50))
 console.log(await points())
 
-await Promise.all([relay.stop(), consumer.stop()])
+await once.close()
 await pool.end()
 
 // Output:

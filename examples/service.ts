@@ -77,7 +77,7 @@ console.log('charged:', provider.count('order-1'))
 
 // #region stop
 server.close()
-await worker.stop()
+await once.close()
 await pool.end()
 await provider.stop()
 // #endregion

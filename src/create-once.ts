@@ -16,6 +16,7 @@ import { rememberRing } from './domain/job/known-rings.ts'
 import { runLeased } from './domain/job/run.ts'
 import { stopRuns } from './domain/job/stop.ts'
 import { createWorker } from './domain/job/worker/create-worker.ts'
+import { createLifecycle } from './domain/lifecycle/create-lifecycle.ts'
 import { called } from './domain/operation/call.ts'
 import { type Engine, lendEngine } from './domain/operation/engine.ts'
 import { InFlight } from './domain/operation/in-flight.ts'
@@ -42,6 +43,7 @@ import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
 import { EventStream } from './shared/events/stream.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { failureOf } from './shared/listener.ts'
+import { type LogEntry, type Logger, log } from './shared/logger.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable } from './shared/option-table.ts'
 import { describe } from './shared/options.ts'
 import { Registry } from './shared/registry.ts'
@@ -79,6 +81,8 @@ export interface OnceOptions<Tx> {
    * on the console (stderr).
    */
   readonly onEvent?: ((event: Warning) => unknown) | undefined
+  /** pino or `console`. It gets every warning with a level and fields, in place of stderr. Default: none. */
+  readonly logger?: Logger | undefined
   /** Turns off warnings on the console. Default false. */
   readonly quiet?: boolean | undefined
   /** Adds keys, scopes and correlation ids to events, logs and spans. Default false. */
@@ -93,7 +97,7 @@ interface OptionsOn<Tx, Has extends PropertyKey> extends Omit<OnceOptions<Tx>, '
 
 export const ONCE_OPTIONS: OptionTable<
   OnceOptions<unknown>,
-  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'onEvent'
+  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'onEvent' | 'logger'
 > = /* @__PURE__ */ new OptionTable(() => ({
   store: AS_GIVEN,
   secrets: AS_GIVEN,
@@ -106,9 +110,18 @@ export const ONCE_OPTIONS: OptionTable<
     integer(1_024, PAYLOAD_BYTES.max, Math.max(PAYLOAD_BYTES.default, outcomeBytesMax)),
   weakKeys: choice(['report', 'refuse', 'allow'], 'report'),
   onEvent: AS_GIVEN,
+  logger: { default: undefined, check: loggerOption },
   quiet: boolean(false),
   identify: boolean(false),
 }))
+
+function loggerOption(name: string, logger: Logger | null): Logger {
+  if (logger !== null && [logger.info, logger.warn, logger.error].every((method) => typeof method === 'function'))
+    return logger
+  throw new TypeError(
+    `${name} takes an object with info, warn and error, such as pino() or console, got ${describe(logger)}`,
+  )
+}
 
 const chunks = new FirstUse(() => import('./domain/progress/chunk.ts'))
 const listening = new FirstUse(() => import('./domain/listener/listen.ts'))
@@ -170,6 +183,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     chunk: async (chunkOptions, work) => await (await chunks.get()).runUsersChunk(engine, chunkOptions, work),
     checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
+    ...createLifecycle(engine, [unstarted, followUp.jobs, followUp.outbox]),
     relay(relayOptions) {
       refuseWithDebezium(engine.outboxLimits, 'once.relay')
       const routing = async () => (await import('./domain/listener/routing.ts')).relayRouting(engine)
@@ -227,7 +241,9 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
   const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
   const events = new EventStream(settings.identify)
-  const reporter = new Reporter({ onEvent: listener, quiet, events }, () => given.shortage?.())
+  const { logger, identify } = settings
+  const toLogger = logger && ((entry: LogEntry) => withoutWork(() => log(logger, identify, entry)))
+  const reporter = new Reporter({ onEvent: listener, log: toLogger, quiet, events }, () => given.shortage?.())
   const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }

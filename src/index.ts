@@ -110,6 +110,8 @@ export type { Op } from './domain/job/step/op.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'
 export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'
+export type { CloseOptions } from './domain/lifecycle/create-lifecycle.ts'
+export type { OnceHealth } from './domain/lifecycle/health.ts'
 export type {
   JobMessage,
   Listener,
@@ -156,6 +158,7 @@ export {
 export { type Once } from './once.ts'
 export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from './shared/errors.ts'
 export type { HorizonSource } from './shared/horizon-source.ts'
+export type { Logger } from './shared/logger.ts'
 export type { Warning } from './shared/reporter.ts'
 
 /** A defined kind of job, as `once.define` returns it. `Result` is the handler's result, or a promise of it. */

@@ -17,6 +17,8 @@ import type { RunOptions, StopOptions } from './domain/job/settings.ts'
 import type { Op } from './domain/job/step/op.ts'
 import type { WorkerOptions } from './domain/job/worker/options.ts'
 import type { Worker } from './domain/job/worker/worker.ts'
+import type { CloseOptions } from './domain/lifecycle/create-lifecycle.ts'
+import type { OnceHealth } from './domain/lifecycle/health.ts'
 import type { Listener, Listeners, ListenOptions } from './domain/listener/options.ts'
 import type { InTransaction } from './domain/operation/inner.ts'
 import type { Operation, Outcome, RejectionOf } from './domain/operation/operation.ts'
@@ -36,7 +38,7 @@ import type { OnceEvent } from './shared/events/event.ts'
  * - Writes to your database: `transaction`, `statement`, `in`, `chunk`, `checkpoint`.
  * - Calls to other services, and jobs: `run`, `define`, `worker`, `schedule`, `stop`.
  * - Messages: `listen`, `relay`, `consumer`, `wake`.
- * - Setup and operations: `migrate`, `check`, `subscribe`, `admin`.
+ * - Setup and operations: `migrate`, `check`, `health`, `close`, `subscribe`, `admin`.
  */
 export interface Once<Tx> extends DeprecatedMembers {
   /** Functions for operators: list and repair stuck work, and delete expired data. */
@@ -142,9 +144,22 @@ export interface Once<Tx> extends DeprecatedMembers {
   /**
    * Stops `run` in this process. No new handler starts. Running handlers get up to `stopTimeoutMs` (default 10_000) to
    * finish, then they are aborted and their operations released. Their callers, and all later callers of `run`, get
-   * LEASE_LOST.
+   * LEASE_LOST. It stops no other part; `close` does.
    */
   stop(options?: StopOptions): Promise<void>
+  /**
+   * Stops everything that this object has started: schedules, consumers, listeners and workers, then `run`, and last the relays,
+   * which get 5 seconds to publish the last messages. Close your server before, and end your pool afterwards. Further calls wait
+   * for the first, and no part starts any more. If a part does not stop in time, it warns and resolves.
+   *
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  close(options?: CloseOptions): Promise<void>
+  /**
+   * For a readiness check. It answers within 2 seconds, asks the database at most once a second, and never rejects. The
+   * answer holds only codes and the names of parts.
+   */
+  health(): Promise<OnceHealth>
   /** Guards work inside a transaction that you opened yourself: claims, outcomes and messages. */
   in(tx: Tx | LibraryTransaction): InTransaction
   /**

@@ -37,7 +37,7 @@ while ((await pool.query('select from invoices')).rowCount === 0) {
   await new Promise((resolve) => setTimeout(resolve, 50))
 }
 console.log((await pool.query('select * from invoices')).rows)
-await Promise.all([consumer.stop(), relay.stop()])
+await once.close()
 await Promise.all([client.close(), pool.end()])
 // The client cannot cancel its wait for a session, whose timer would keep the process for a minute.
 process.exit()

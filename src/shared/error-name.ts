@@ -1,6 +1,6 @@
 /**
  * The stored description of an error: its name, its code, the database object that it concerns, and its source line.
- * Never its message: PostgreSQL, JSON.parse and many others quote the value that they refuse there.
+ * Its message only if this package wrote it: PostgreSQL, JSON.parse and many others quote the value that they refuse there.
  *
  * @module
  */
@@ -9,15 +9,27 @@ import { isOnceError } from './errors.ts'
 
 const CHARS_MAX = 500
 const FRAMES_MAX = 50
+/** A linked package is not below node_modules, so its chunks are named too. */
+const NOT_APPLICATION = /node:|[/\\](node_modules|dist[/\\]shared[/\\]chunks)[/\\]/
 
 /** Names of things in a database, which PostgreSQL's errors carry apart from the message. */
 const ABOUT = ['constraint', 'table', 'column'] as const
 
 const OWN_WORDS = Symbol.for('effectively-once.own-words')
+const OWN_ERROR = Symbol.for('effectively-once.own-error')
 
 /** Marks an error whose message is this package's alone and quotes nothing: it is stored too. */
 export function inOwnWords<E extends Error>(error: E): E {
   return Object.defineProperty(error, OWN_WORDS, { value: true })
+}
+
+/** As `inOwnWords`, but the description keeps the place of the call. The build adds it everywhere (scripts/build/own-errors.ts). */
+export function ownError<E extends Error>(error: E): E {
+  return Object.defineProperty(error, OWN_ERROR, { value: true })
+}
+
+export function isOwnError(error: Error): boolean {
+  return OWN_WORDS in error || OWN_ERROR in error
 }
 
 /** Name and code, such as `error 23505`. Throws only if an accessor of the error throws. */
@@ -32,6 +44,7 @@ export function nameOfError(error: unknown): string {
 export function describeError(error: unknown): string {
   if (isOnceError(error) || !(error instanceof Error)) return nameOfError(error)
   if (OWN_WORDS in error) return stored(`${error.name}: ${error.message}`)
+  if (OWN_ERROR in error) return stored(`${nameOfError(error)}${placeOf(error)}: ${error.message}`)
   const about = ABOUT.map((part) => [part, memberText(error, part)]).filter(([, name]) => name !== '')
   return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + placeOf(error))
 }
@@ -46,14 +59,19 @@ function memberText(error: Error, member: string): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** Where the user's code was, as `src/orders.ts:12:5`: the first frame that is not of Node.js or a package. */
-function placeOf({ stack, message }: Error): string {
-  // The stack repeats the message, whose lines may look like frames.
+/** The lines of the stack without the message, whose own lines may look like frames. */
+export function framesOf({ stack, message }: Error): readonly string[] {
   const head = typeof stack === 'string' ? stack.indexOf(message) : -1
-  if (stack === undefined || head === -1) return ''
-  for (const line of stack.slice(head + message.length).split('\n', FRAMES_MAX)) {
+  if (stack === undefined || head === -1) return []
+  const lines = stack.slice(head + message.length).split('\n', FRAMES_MAX)
+  return lines.filter((line) => line.startsWith('    at '))
+}
+
+/** Where the user's code was, as `src/orders.ts:12:5`: the first frame that is not of Node.js or a package. */
+function placeOf(error: Error): string {
+  for (const line of framesOf(error)) {
     const frame = line.slice(line.lastIndexOf('(') + 1)
-    if (!line.startsWith('    at ') || frame.includes('node:') || /[/\\]node_modules[/\\]/.test(frame)) continue
+    if (NOT_APPLICATION.test(frame)) continue
     const place = frame.split(/[/\\]/).slice(-2).join('/').replace(/\)$/, '')
     if (/:\d+:\d+$/.test(place)) return ` at ${place}`
   }

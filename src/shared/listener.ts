@@ -27,9 +27,10 @@ export function tell<E>(
  */
 export function failureOf(
   name: string,
-  reporter: { report(code: string, message: string, about: string): void },
+  reporter: { report(code: string, message: string, about: string, facts: { error: unknown }): void },
 ): (error: unknown) => void {
-  return (error) => reporter.report('callback-failed', `The callback ${name} threw ${explained(error)}`, name)
+  return (error) =>
+    reporter.report('callback-failed', `The callback ${name} threw ${explained(error)}`, name, { error })
 }
 
 function explained(error: unknown): string {

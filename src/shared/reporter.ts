@@ -1,7 +1,7 @@
 /**
  * Reporter: warns about mistakes in the application, once for each cause, and about failures, which it sums up.
  *
- * Warnings go to `onEvent` if that is set, otherwise to the console unless `quiet` is set. A line names the cause and
+ * Warnings go to `logger` and `onEvent` if one is set, otherwise to the console unless `quiet` is set. A line names the cause and
  * the option, line or command that fixes it, never a payload, a key or a secret.
  *
  * @module
@@ -10,6 +10,7 @@
 import { isOnceError } from './errors.ts'
 import { EventStream } from './events/stream.ts'
 import { failureOf, tell } from './listener.ts'
+import { type LogEntry, lineOf, type WarningFacts } from './logger.ts'
 import { Troubles } from './troubles.ts'
 
 /** A mistake or failure that no caller gets as an error, or the end of such a failure (code `recovered`). */
@@ -28,6 +29,8 @@ export interface Warning {
 export interface ReporterOptions {
   /** Gets each warning instead of the console. */
   readonly onEvent?: ((event: Warning) => unknown) | undefined
+  /** The same, with the facts. */
+  readonly log?: ((entry: LogEntry) => unknown) | undefined
   /** true: nothing is written to the console. Default false. */
   readonly quiet?: boolean | undefined
   /** Gets every warning, also with `onEvent` or `quiet`. Default: a stream of its own. */
@@ -36,27 +39,25 @@ export interface ReporterOptions {
 
 /** Mistakes of one code that are reported, so that an endless variety of them fills neither the memory nor the log. */
 const CAUSES_MAX = 50
-/** Characters of a line; an error of a driver may quote a whole statement. */
-const LINE_MAX = 1_000
-/** Line breaks and control characters could forge lines of a log. */
-const CONTROL = /[\p{Cc}\u2028\u2029]+/gu
 
 export class Reporter {
   /** Every part has a reporter, so it also leads to the stream. */
   readonly events: EventStream
   readonly #onEvent: ReporterOptions['onEvent']
+  readonly #log: ReporterOptions['log']
   readonly #quiet: boolean
   readonly #shortage: (() => string | undefined) | undefined
   readonly #reported: Map<string, Set<string>> = new Map()
-  readonly #troubles: Troubles = new Troubles((code, message, count) => this.#say(code, message, count))
-  /** Takes the warnings for which `onEvent` throws. */
+  readonly #troubles: Troubles = new Troubles((...said) => this.#say(...said))
+  /** Takes the warnings for which `onEvent` or the logger throws. */
   #console: Reporter | undefined
   #silent: Reporter | undefined
 
-  constructor({ onEvent, quiet = false, events }: ReporterOptions = {}, shortage?: () => string | undefined) {
+  constructor({ onEvent, log, quiet = false, events }: ReporterOptions = {}, shortage?: () => string | undefined) {
     this.events = events ?? new EventStream()
     this.#shortage = shortage
     this.#onEvent = onEvent
+    this.#log = log
     this.#quiet = quiet
   }
 
@@ -65,11 +66,12 @@ export class Reporter {
    *
    * @param about - Distinguishes causes with the same code: a route, a consumer's name. Default: the message.
    */
-  report(code: string, message: string, about: string = message): void {
+  report(code: string, message: string, about: string = message, facts?: WarningFacts): void {
     const causes = this.#reported.get(code) ?? new Set()
     if (causes.has(about) || causes.size >= CAUSES_MAX) return
     this.#reported.set(code, causes.add(about))
-    this.#say(code, causes.size < CAUSES_MAX ? message : `${message} (further warnings "${code}" are left out)`)
+    const text = causes.size < CAUSES_MAX ? message : `${message} (further warnings "${code}" are left out)`
+    this.#say(code, text, undefined, facts)
   }
 
   /**
@@ -78,8 +80,8 @@ export class Reporter {
    * @param about - Distinguishes failures with the same code: a topic, a consumer's name. Never an id.
    * @param afterMs - Stays silent if `recovered` is called within this time.
    */
-  trouble(code: string, message: string, about = '', afterMs = 0): void {
-    this.#troubles.occurred(code, about, message, afterMs)
+  trouble(code: string, message: string, about = '', facts?: WarningFacts, afterMs = 0): void {
+    this.#troubles.occurred(code, about, message, afterMs, this.isLogged ? facts : undefined)
   }
 
   /**
@@ -104,37 +106,45 @@ export class Reporter {
 
   /** Whether warnings go anywhere. */
   get isHeard(): boolean {
-    return this.#onEvent !== undefined || !this.#quiet
+    return this.#onEvent !== undefined || this.isLogged || !this.#quiet
+  }
+
+  /** A logger gets every warning, whatever callbacks the parts have. */
+  get isLogged(): boolean {
+    return this.#log !== undefined
   }
 
   /** The reporter for failures that a part also passes to its own `listener`, which then takes the place of the console. */
   unlessHeardBy(listener: unknown): Reporter {
-    return listener === undefined || this.#onEvent !== undefined
+    return listener === undefined || this.#onEvent !== undefined || this.isLogged
       ? this
       : (this.#silent ??= new Reporter({ quiet: true, events: this.events }))
   }
 
-  #say(code: string, message: string, count?: number): void {
+  /** Drops the planned reports and summaries. */
+  endTimers(): void {
+    this.#troubles.end()
+    this.#silent?.endTimers()
+  }
+
+  #say(code: string, message: string, count?: number, facts?: WarningFacts): void {
     if (code !== 'recovered') this.events.tally.warnings.set(code, performance.now())
     this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', code, { count: count ?? 1 })
-    this.#write(code, message, count)
+    this.#write(code, message, count, facts)
   }
 
-  #write(code: string, message: string, count?: number): void {
-    const warning = { event: 'warning', kind: 'warning', code, message } as const
-    if (this.#onEvent === undefined) {
-      if (!this.#quiet) print(message)
+  #write(code: string, message: string, count?: number, facts?: WarningFacts): void {
+    if (this.#onEvent === undefined && this.#log === undefined) {
+      if (!this.#quiet) console.error(lineOf(code, message))
       return
     }
-    tell(this.#onEvent, count === undefined ? warning : { ...warning, count }, (error) => {
+    const toConsole = (name: string) => (error: unknown) => {
       this.#console ??= new Reporter({ quiet: this.#quiet, events: this.events })
-      failureOf('onEvent of createOnce', this.#console)(error)
+      failureOf(name, this.#console)(error)
       this.#console.#write(code, message)
-    })
+    }
+    const warning = { event: 'warning', kind: 'warning', code, message } as const
+    tell(this.#log, { code, message, count, facts }, toConsole('logger of createOnce'))
+    tell(this.#onEvent, count === undefined ? warning : { ...warning, count }, toConsole('onEvent of createOnce'))
   }
-}
-
-function print(message: string): void {
-  const line = `effectively-once: ${message}`.replaceAll(CONTROL, ' ')
-  console.error(line.length > LINE_MAX ? `${line.slice(0, LINE_MAX)}...` : line)
 }

@@ -6,6 +6,7 @@
  */
 
 import { detached } from './detached.ts'
+import type { WarningFacts } from './logger.ts'
 
 const SUMMARY_MINUTES = [1, 10, 60] as const
 /** Troubles of one code that are followed separately. Further ones share one count. */
@@ -14,7 +15,7 @@ const TROUBLES_MAX = 10
 const RECOVERIES_MAX = 2
 const OTHERS = '\0'
 
-export type Say = (code: string, message: string, count?: number) => void
+export type Say = (code: string, message: string, count?: number, facts?: WarningFacts) => void
 
 export class Troubles {
   readonly #say: Say
@@ -24,7 +25,7 @@ export class Troubles {
     this.#say = say
   }
 
-  occurred(code: string, about: string, message: string, afterMs: number): void {
+  occurred(code: string, about: string, message: string, afterMs: number, facts?: WarningFacts): void {
     const troubles = this.#byCode.get(code) ?? new Map<string, Trouble>()
     this.#byCode.set(code, troubles)
     const name = troubles.has(about) || makeRoom(troubles) ? about : OTHERS
@@ -33,11 +34,18 @@ export class Troubles {
     trouble.occurred(
       name === OTHERS ? `${message} (further warnings "${code}" are counted together)` : message,
       afterMs,
+      facts,
     )
   }
 
   recovered(code: string, about: string, message: string | undefined): boolean {
     return this.#byCode.get(code)?.get(about)?.recovered(message) ?? false
+  }
+
+  /** Drops the planned reports and summaries. */
+  end(): void {
+    for (const troubles of this.#byCode.values()) for (const trouble of troubles.values()) trouble.end()
+    this.#byCode.clear()
   }
 }
 
@@ -52,6 +60,8 @@ class Trouble {
   readonly #code: string
   readonly #say: Say
   #message = ''
+  /** Of the last occurrence, until it is reported: an error may hold a whole request. */
+  #facts: WarningFacts | undefined
   /** Whether the last line said that it fails. */
   #isReported = false
   #unreported = 0
@@ -71,8 +81,9 @@ class Trouble {
     return this.#delay === undefined && this.#summary === undefined
   }
 
-  occurred(message: string, afterMs: number): void {
+  occurred(message: string, afterMs: number, facts: WarningFacts | undefined): void {
     this.#message = message
+    this.#facts = facts
     this.#recovery = undefined
     if (this.#isReported && this.#summary !== undefined) this.#unreported++
     else if (afterMs === 0) this.#report()
@@ -81,10 +92,16 @@ class Trouble {
 
   recovered(message: string | undefined): boolean {
     this.#endDelay()
+    this.#facts = undefined
     if (!this.#isReported) return false
     this.#recovery = message
     if (this.#recoveries < RECOVERIES_MAX) this.#reportRecovery()
     return true
+  }
+
+  end(): void {
+    this.#endDelay()
+    clearTimeout(this.#summary)
   }
 
   #endDelay(): void {
@@ -96,7 +113,13 @@ class Trouble {
     this.#endDelay()
     this.#isReported = true
     this.#summary ??= this.#planSummary()
-    this.#say(this.#code, this.#message)
+    this.#sayFailure(this.#message)
+  }
+
+  #sayFailure(message: string, count?: number): void {
+    const facts = this.#facts
+    this.#facts = undefined
+    this.#say(this.#code, message, count, facts)
   }
 
   #reportRecovery(): void {
@@ -124,7 +147,7 @@ class Trouble {
     this.#recoveries = 0
     const count = this.#unreported
     this.#unreported = 0
-    if (count > 0) this.#say(this.#code, `${moreTimes(count)} in ${minutes} min: ${this.#message}`, count)
+    if (count > 0) this.#sayFailure(`${moreTimes(count)} in ${minutes} min: ${this.#message}`, count)
   }
 }
 

@@ -194,6 +194,8 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.listen': using('listeners', 'start'),
     'once.wake': loop(() => once.wake()),
     'once.stop': loop(() => createOnce({ store }).stop()),
+    'once.close': loop(() => createOnce({ store }).close()),
+    'once.health': reads(() => once.health()),
     'once.migrate': tables(() => once.migrate()),
     'once.subscribe': local(() => once.subscribe(() => {})()),
     'once.check': tables(() => once.check()),

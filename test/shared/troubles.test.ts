@@ -41,8 +41,8 @@ test('a recovery is reported once, and the next failure at once', () => {
 })
 
 test('a delayed failure is reported only if it lasts', () => {
-  reporter.trouble('code', 'short', 'a', 2_000)
-  reporter.trouble('code', 'long', 'b', 2_000)
+  reporter.trouble('code', 'short', 'a', {}, 2_000)
+  reporter.trouble('code', 'long', 'b', {}, 2_000)
   reporter.recovered('code', 'up', 'a')
   vi.advanceTimersByTime(2_000)
   expect(lines).toEqual(['long'])

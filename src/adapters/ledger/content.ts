@@ -74,7 +74,8 @@ export function checkedMovements(entry: NewEntry): readonly CheckedMovement[] {
   const sums = new Map<string, bigint>()
   for (const { amount, currency } of checked) sums.set(currency, (sums.get(currency) ?? 0n) + amount)
   for (const [currency, sum] of sums) {
-    if (sum !== 0n) throw new TypeError(`post: the movements in ${currency} add up to ${sum} instead of 0`)
+    if (sum !== 0n)
+      throw /* quotes data */ new TypeError(`post: the movements in ${currency} add up to ${sum} instead of 0`)
   }
   return checked
 }

@@ -54,7 +54,8 @@ export interface Store<Tx> {
   /**
    * Checks whether this release can work with the database.
    *
+   * @param options.signal - The caller has given up, so the store may close a connection that does not answer.
    * @throws {OnceError} SCHEMA_MISSING, SCHEMA_NEWER, REPLICA_REFUSED, WRONG_ENVIRONMENT, STORE_UNAVAILABLE.
    */
-  check(): Promise<void>
+  check(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
 }

@@ -10,6 +10,7 @@ import { causeOf } from '../../shared/cause.ts'
 import { commandOf, LIST } from '../../shared/command.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Identity } from '../../shared/events/event.ts'
+import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 import { failureWords } from './provider/words.ts'
@@ -50,7 +51,7 @@ export function reportFailure(caller: Caller, effect: Effect, failure: Classifie
   const cause = `The call of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
   const cure = isOnceError(error) ? '' : `. ${cureOf(failure)}`
   const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
-  reporter.trouble('provider-failed', cause + cure + doubt, about)
+  reporter.trouble('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
 }
 
 function cureOf({ kind, status, codes }: Classified): string {
@@ -64,7 +65,7 @@ function cureOf({ kind, status, codes }: Classified): string {
 export function reportRefusalInDoubt({ reporter, operationId }: Caller, name: string): void {
   const cause = `The provider refuses effect "${name}" of operation ${operationId}, but an earlier attempt may have taken effect, so the call is retried`
   const next = "If this refusal holds for every attempt with the key, give the profile a rule with decides: 'effect'"
-  reporter.trouble('refusal-in-doubt', `${cause}. ${next}`, name)
+  reporter.trouble('refusal-in-doubt', `${cause}. ${next}`, name, { operationId, effect: name })
 }
 
 export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
@@ -76,13 +77,13 @@ export function reportSlow(caller: Caller, effect: Effect, callback: 'call' | 'r
   const cause = `The provider has not answered the ${callback} of ${named(caller, effect)} for ${effect.warnAfterMs} ms`
   const next = 'Check the provider, or raise warnAfterMs of the effect if this is normal'
   const limit = `it is given up after ${effect.timeoutMs} ms (timeoutMs)`
-  caller.reporter.trouble('provider-slow', `${cause}; ${limit}. ${next}`, effect.name)
+  caller.reporter.trouble('provider-slow', `${cause}; ${limit}. ${next}`, effect.name, factsOf(caller, effect))
 }
 
 export function reportReconcile(caller: Caller, effect: Effect, error: unknown): void {
   const cause = `The reconcile of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
   const next = 'Check its code and the provider; the effect stays unknown until reconcile works'
-  caller.reporter.trouble('reconcile-failed', `${cause}. ${next}`, effect.name)
+  caller.reporter.trouble('reconcile-failed', `${cause}. ${next}`, effect.name, factsOf(caller, effect, error))
 }
 
 /** @param fault - Completes "The classify of this effect". */
@@ -94,14 +95,19 @@ export function reportClassify({ reporter }: Caller, { name, profile }: Effect, 
 export function reportUnaccounted({ reporter, operationId }: Caller): void {
   const cause = `A call of operation ${operationId} may have taken effect in addition to its recorded result, such as a second charge`
   const next = `${LIST} shows its key. Undo or accept it at the provider, then run ${commandOf('account KEY')}`
-  reporter.trouble('call-unaccounted', `${cause}. ${next}`)
+  reporter.trouble('call-unaccounted', `${cause}. ${next}`, '', { operationId })
 }
 
 /** @param error - undefined if the operation's row stayed locked. */
 export function reportAnswerLost({ reporter, operationId }: Caller, error: unknown): void {
   const why = error === undefined ? 'its row stayed locked' : causeOf(error)
   const cause = `The provider answered a call of operation ${operationId}, but the answer could not be stored: ${why}`
-  reporter.trouble('answer-not-stored', `${cause}. Look the call up at the provider; ${LIST} shows it if it stays open`)
+  const next = `Look the call up at the provider; ${LIST} shows it if it stays open`
+  reporter.trouble('answer-not-stored', `${cause}. ${next}`, '', { operationId, error })
+}
+
+function factsOf({ operationId, identity }: Caller, { name }: Effect, error?: unknown): WarningFacts {
+  return { operationId, effect: name, error, identity }
 }
 
 function named({ operationId }: Caller, { name }: Effect): string {
@@ -111,5 +117,5 @@ function named({ operationId }: Caller, { name }: Effect): string {
 export function reportKeyChanged({ reporter, operationId }: Caller, name: string): void {
   const cause = `Effect "${name}" of operation ${operationId} was started with another key, and continues with that one`
   const step = 'Unless you have just changed the option key, make it only of the payload and of results of steps'
-  reporter.report('effect-key-changed', `${cause}. ${step}`, name)
+  reporter.report('effect-key-changed', `${cause}. ${step}`, name, { operationId, effect: name })
 }

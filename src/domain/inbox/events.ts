@@ -6,6 +6,7 @@
 
 import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
 import { type FormerName, formerName } from '../../shared/former-name.ts'
+import type { WarningFacts } from '../../shared/logger.ts'
 
 export type ConsumerState = 'idle' | 'starting' | 'running' | 'paused' | 'disconnected' | 'stopping' | 'stopped'
 
@@ -120,6 +121,9 @@ type DeprecatedError<Report> = Report extends { readonly errorName: string }
 
 /** An event of a consumer. `event` is its name. */
 export type ConsumerEvent = WithDeprecated<ConsumerReport>
+
+/** The error and the keys of a failure, for a logger. The event itself must not hold them. */
+export const FAILURES: WeakMap<ConsumerReport, WarningFacts> = /* @__PURE__ */ new WeakMap()
 
 /** Adds the deprecated members. */
 export function consumerEvent(report: ConsumerReport): ConsumerEvent {

@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings of a consumer about its messages. They name types, never payloads, ids or keys.
+ * Trouble: the warnings of a consumer about its messages. Their sentences name types, never payloads, ids or keys.
  *
  * @module
  */
@@ -7,8 +7,9 @@
 import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { LIST } from '../../shared/command.ts'
+import type { WarningFacts } from '../../shared/logger.ts'
 import { type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
-import type { ConsumerReport } from './events.ts'
+import { type ConsumerReport, FAILURES } from './events.ts'
 import { type Envelope, NAMELESS } from './message/envelope.ts'
 import type { ConsumerSettings } from './settings.ts'
 
@@ -70,6 +71,10 @@ export function quarantineWarning(
   return `${subject} put a message of type ${quoted(type)} in quarantine: ${because}. ${step}. ${LIST} shows it`
 }
 
+function factsOf(event: ConsumerReport & { readonly id: string | undefined }): WarningFacts {
+  return { consumer: event.consumer, messageId: event.id, ...FAILURES.get(event) }
+}
+
 /** Shortest time between two reads of the waiting rows, which may be many. */
 const REVIEW_EVERY_MS = 60_000
 
@@ -103,13 +108,19 @@ export class ConsumerTrouble {
         quarantineCode,
         quarantineWarning(this.#part, type, reason, cause),
         subject + quoted(type) + reason,
+        factsOf(event),
       )
     } else if (event.event === 'mismatch' && event.deadLetter === true) {
       const moved = `${subject} moved a message of type ${quoted(event.type)} to the broker's dead letters`
-      reporter.trouble('consumer-dead-letter', `${moved}: ${QUARANTINE.mismatch[0]}. ${this.#part.mismatchStep}`, moved)
+      reporter.trouble(
+        'consumer-dead-letter',
+        `${moved}: ${QUARANTINE.mismatch[0]}. ${this.#part.mismatchStep}`,
+        moved,
+        factsOf(event),
+      )
     } else if (event.event === 'error') {
       const cause = `${subject} cannot store a message and keeps trying: ${event.cause}`
-      reporter.trouble(failedCode, `${cause}. Check the log of the database`, subject + event.errorName)
+      reporter.trouble(failedCode, `${cause}. Check the log of the database`, subject + event.errorName, factsOf(event))
     } else if (event.event === 'applied' && event.expired === true) {
       this.#expired(event.type, event.cause)
     } else if (event.event === 'unanswered') {
@@ -117,7 +128,7 @@ export class ConsumerTrouble {
       const step = event.willRetry
         ? 'It keeps trying. If the broker is the cause, check the queue of replyTo and the right to write to the default exchange'
         : 'It does not try again, but the result stays stored for a repeat of the request'
-      reporter.trouble('reply-unsent', `${cause}. ${step}`, subject + step)
+      reporter.trouble('reply-unsent', `${cause}. ${step}`, subject + step, factsOf(event))
     } else if (event.event === 'applied' && event.ignored === true) {
       const cause = `${subject} has no handler for the type ${quoted(event.type)} and ignores its messages (otherTypes)`
       reporter.report('type-ignored', `${cause}. If you need them, add a handler; otherwise unbind the topic`)
@@ -150,7 +161,7 @@ export class ConsumerTrouble {
     const { subject } = this.#part
     const cause = `${subject} cannot record that it took over a partition, so its first messages run one by one`
     const step = 'If this lasts, check its rights on the tables progress and operation'
-    this.#reporters.always.trouble('takeover-unrecorded', `${cause}: ${causeOf(error)}. ${step}`, subject)
+    this.#reporters.always.trouble('takeover-unrecorded', `${cause}: ${causeOf(error)}. ${step}`, subject, { error })
   }
 
   lacksKey(error: Error): void {
@@ -185,21 +196,28 @@ export class ConsumerTrouble {
     }
   }
 
-  #failed({ type, attempt, errorName, cause }: Extract<ConsumerReport, { event: 'waiting' }>): void {
+  #failed(event: Extract<ConsumerReport, { event: 'waiting' }>): void {
+    const { type, attempt, errorName, cause } = event
     const { subject, failedCode, errorStep } = this.#part
     // The handler does not throw its own time-out, so no callback gets it.
     const step = errorName === 'TOO_BUSY' ? 'Look for a call or a lock that the handler waits for' : errorStep
     if (step === undefined) return
     const failed = `${subject} failed on a message of type ${quoted(type)}`
     const message = `${failed} (attempt ${attempt} of ${this.#settings.attemptsMax}) and tries again: ${cause}. ${step}`
-    this.#reporters.unlessHeard.trouble(failedCode, message, failed + errorName)
+    this.#reporters.unlessHeard.trouble(failedCode, message, failed + errorName, factsOf(event))
   }
 
   /** Also reported beside `onEvent`: the message waits without a limit of attempts. */
-  #notDecoded({ type, errorName, cause }: Extract<ConsumerReport, { event: 'waiting' }>): void {
+  #notDecoded(event: Extract<ConsumerReport, { event: 'waiting' }>): void {
+    const { type, errorName, cause } = event
     const failed = `${this.#part.subject} cannot decode a message of type ${quoted(type)} and keeps trying`
     const step = 'Check the schema registry'
-    this.#reporters.always.trouble(this.#part.failedCode, `${failed}: ${cause}. ${step}`, failed + errorName)
+    this.#reporters.always.trouble(
+      this.#part.failedCode,
+      `${failed}: ${cause}. ${step}`,
+      failed + errorName,
+      factsOf(event),
+    )
   }
 
   /** Also reported beside `onEvent`, which would count it as applied. One count for all types, because a backlog has many. */

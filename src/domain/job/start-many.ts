@@ -8,6 +8,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { inOwnWords, isOwnError } from '../../shared/error-name.ts'
 import { type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
 import { OptionTable, SIGNAL } from '../../shared/option-table.ts'
 import { describe } from '../../shared/options.ts'
@@ -193,7 +194,11 @@ class ManyStarts<Tx, Job> {
 /** A new error, because other callers of a shared statement may have the same one. */
 function withIndex(cause: unknown, name: string, index: number): unknown {
   const where = `${name}.startMany has started every job before index ${index}, and that job failed:`
-  if (cause instanceof TypeError) return Object.assign(new TypeError(`${where} ${cause.message}`, { cause }), { index })
+  if (cause instanceof TypeError) {
+    // A getter or `toJSON` of the payload may have thrown it.
+    const error = /* quotes data */ new TypeError(`${where} ${cause.message}`, { cause })
+    return Object.assign(isOwnError(cause) ? inOwnWords(error) : error, { index })
+  }
   if (!isOnceError(cause) || !OF_ONE_JOB.includes(cause.code)) return cause
   const { code, message, hint, differences, retryAfterMs } = cause
   const what = message.slice(0, message.lastIndexOf(` ${hint}`))

@@ -10,7 +10,7 @@ import type { Reporter } from '../../shared/reporter.ts'
 import { type RefusedEffect, Suspended } from '../effect/failure.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/words.ts'
 import { finisherOf, LeftToCaller } from '../operation/caller.ts'
-import { named, type Subject } from '../operation/subject.ts'
+import { factsOf, named, type Subject } from '../operation/subject.ts'
 
 export const PAYMENT_DECLINED = 402
 const NOT_APPLIED =
@@ -23,13 +23,18 @@ export function reportWaiting(reporter: Reporter, subject: Subject, release: Rel
   const hasGivenUp = failed && dueInMs === null && !(cause instanceof LeftToCaller)
   if (state !== 'parked' && !hasGivenUp) return
   const why = `it failed too often (failuresMax), last with: ${cause instanceof Suspended ? cause.message : thrownWords(cause)}`
-  if (state === 'parked') reportParked(reporter, subject, why)
-  else reportGivenUp(reporter, subject, why)
+  if (state === 'parked') reportParked(reporter, subject, why, cause)
+  else reportGivenUp(reporter, subject, why, cause)
 }
 
-function reportGivenUp(reporter: Reporter, job: Subject, why: string): void {
+function reportGivenUp(reporter: Reporter, job: Subject, why: string, error: unknown): void {
   const next = `A retry of the request can still finish it. Fix the cause, then run ${commandOf(`redrive ${job.id}`)}`
-  reporter.trouble('finish-given-up', `${named(job)} has given up, because ${why}. ${next}`, job.kind ?? '')
+  reporter.trouble(
+    'finish-given-up',
+    `${named(job)} has given up, because ${why}. ${next}`,
+    job.kind ?? '',
+    factsOf(job, error),
+  )
 }
 
 export function reportFailed(reporter: Reporter, subject: Subject, { dueInMs, failed }: Release, cause: unknown): void {
@@ -37,20 +42,31 @@ export function reportFailed(reporter: Reporter, subject: Subject, { dueInMs, fa
   if (dueInMs === null || !failed || cause instanceof Suspended) return
   const why = thrownWords(cause)
   const next = 'Fix the cause; the job is tried again. The onEvent option of once.worker gets the error itself'
-  reporter.trouble('job-failed', `${named(subject)} failed: ${why}. ${next}`, `${subject.kind} ${why}`)
+  reporter.trouble(
+    'job-failed',
+    `${named(subject)} failed: ${why}. ${next}`,
+    `${subject.kind} ${why}`,
+    factsOf(subject, cause),
+  )
 }
 
 export function reportCrashes(reporter: Reporter, job: Subject & { readonly claims: number }): void {
   reportParked(reporter, job, `its process crashed or lost its lease in ${job.claims} attempts (claimsMax)`)
 }
 
-function reportParked(reporter: Reporter, subject: Subject, why: string): void {
+function reportParked(reporter: Reporter, subject: Subject, why: string, error?: unknown): void {
   const next = `Fix the cause, then run ${commandOf(`redrive ${subject.id}`)}. ${LIST} shows all that are parked`
-  reporter.trouble('job-parked', `${named(subject)} is parked, because ${why}. ${next}`, subject.kind ?? '')
+  reporter.trouble(
+    'job-parked',
+    `${named(subject)} is parked, because ${why}. ${next}`,
+    subject.kind ?? '',
+    factsOf(subject, error),
+  )
 }
 
 function reportUnknown(reporter: Reporter, subject: Subject, cause: Suspended): void {
   const { effect, message, dueInMs, isApplied } = cause
+  const facts = { ...factsOf(subject, cause.cause), effect }
   const resolve = commandOf(`resolve ${subject.id} --effect ${effect} --found JSON`)
   const next = `look the call up at the provider (${LIST} shows its key) and run ${resolve}`
   if (dueInMs === null) {
@@ -59,12 +75,13 @@ function reportUnknown(reporter: Reporter, subject: Subject, cause: Suspended): 
       'effect-unknown',
       `${named(subject)} needs a person: ${message}. To continue, ${next}${other}`,
       effect,
+      facts,
     )
     return
   }
   const when = subject.kind === null ? 'with the next retry' : `in ${Math.ceil(dueInMs / 1_000)} s`
   const waits = `${named(subject)} waits: ${message}. The provider is asked again ${when}`
-  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner if it has happened, ${next}`, effect)
+  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner if it has happened, ${next}`, effect, facts)
 }
 
 /** Reports a job that ends as rejected while no caller reads its outcome. A declined payment is ordinary business. */
@@ -73,14 +90,14 @@ export function reportRefused(reporter: Reporter, job: string, { effect, status,
   const cause = `the provider refused effect "${effect}" (${statusAndCodes(status, codes) || 'by classify'})`
   const next =
     'Earlier steps stay unless op.onRejected undoes them, and a job with a new key would repeat them. Correct the request, or catch EffectRefused if this is expected'
-  reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`)
+  reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`, { effect })
 }
 
 export function reportLost(reporter: Reporter, subject: Subject, leaseMs: number): void {
   const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the pool had no free connection, the database did not answer, or a newer job replaced it`
   const next =
     'Unless it was replaced, it continues after its last stored step. If this repeats, raise leaseMs of once.define'
-  reporter.trouble('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '')
+  reporter.trouble('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
 }
 
 /** @param step - The step that the handler started last. */
@@ -93,7 +110,7 @@ export function reportSlow(
   const where = step === undefined ? 'before its first step' : `in or after step "${step}"`
   const cause = `has made no progress for ${warnAfterMs} ms, ${where}, and is aborted after ${timeoutMs} ms (timeoutMs)`
   const next = 'Check what its handler waits for, or raise its option warnAfterMs if this is normal'
-  reporter.trouble('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '')
+  reporter.trouble('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
 }
 
 export function reportUnclaimed(
@@ -111,12 +128,13 @@ export function reportUnclaimed(
       ? 'Add the kind to kinds of once.worker, or start the worker that has it'
       : `This worker knows version ${known.join(' and ')}. ${cure}`
   const cause = `Jobs "${finisherOf(kind) ?? kind}" of version ${version} are due, and no worker takes them`
-  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`)
+  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: finisherOf(kind) ?? kind })
 }
 
 export function reportOutcomeLost(reporter: Reporter, id: string): void {
   const cause = `The caller of operation ${id} got its response, but the database did not store it`
-  reporter.trouble('outcome-not-stored', `${cause}. A retry continues after the last stored step; ${LIST} shows it`)
+  const next = `A retry continues after the last stored step; ${LIST} shows it`
+  reporter.trouble('outcome-not-stored', `${cause}. ${next}`, '', { operationId: id })
 }
 
 export function reportCancelledInstead(reporter: Reporter, kind: string | null): void {

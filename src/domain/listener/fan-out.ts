@@ -182,9 +182,12 @@ export class FanOut<Tx> implements Publisher {
     await store.inbox.quarantine(
       reused.map((row) => ({ ...row, reason: 'mismatch', error: FIRST_WAITS.text, redelivered: true })),
     )
-    for (const { delivery } of reused) {
+    for (const { delivery, mark } of reused) {
       const message = quarantineWarning(LISTENERS, delivery.topic, 'mismatch')
-      reporter.trouble(LISTENERS.quarantineCode, message, delivery.topic)
+      reporter.trouble(LISTENERS.quarantineCode, message, delivery.topic, {
+        consumer: mark.consumer,
+        messageId: mark.messageId,
+      })
     }
     for (const consumer of new Set(rows.map(({ mark }) => mark.consumer))) this.#host.wake(consumer)
   }

@@ -9,6 +9,7 @@ import { causeOf } from '../../shared/cause.ts'
 import { inOwnWords, nameOfError } from '../../shared/error-name.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
+import type { WarningFacts } from '../../shared/logger.ts'
 import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import type { Wake } from '../../shared/wake.ts'
 import { ConsumerShell } from '../inbox/consumer.ts'
@@ -129,7 +130,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
   const madeAt = () => (options.whenExpired === 'keep' ? new Date(store.nowMs?.() ?? Date.now()) : undefined)
   const work = job === undefined ? handle : startingJob(host.engine, name, job, madeAt)
   const onOtherFailure = (error: unknown) => {
-    if (host.onError !== undefined) reportError(host, name, error)
+    callOnError(host, name, error)
   }
   const call = async <Context>(own: HandlerOf<Context> | undefined, context: Required<Context>) => {
     try {
@@ -179,7 +180,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     origin: flow.origin,
     traits: flow.traits,
   }
-  const part = listenerPart(name, host.onError !== undefined)
+  const part = listenerPart(name, host.onError !== undefined && !reporter.isLogged)
   const reporters = reportersOf(reporter, options.onEvent)
   const own = { types: settings.types ?? types, expectsBacklog: true, onOtherFailure }
   return new ConsumerShell({ ...settings, ...own }, consumerHost, part, reporters)
@@ -224,18 +225,23 @@ function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<
     stopTimeoutMs: host.stopTimeoutMs,
     onEvent(event) {
       if (event.event === 'completed' || event.event === 'released') host.worked()
-      if (event.event === 'released' && event.error !== undefined) reportError(host, name, event.error)
+      if (event.event !== 'released' || event.error === undefined) return
+      jobFailed(host, name, { operationId: event.id, kind: event.kind, error: event.error })
     },
   })
 }
 
-function reportError<Tx>({ onError, engine }: ListenerHost<Tx>, listener: string, error: unknown): void {
-  if (onError !== undefined) {
-    const onFailure = failureOf('onError of once.listen', engine.reporter)
-    // Its queries through a guarded pool must not be rolled back with the handler.
-    withoutWork(() => tell(() => onError(error, { listener }), undefined, onFailure))
-    return
-  }
-  const message = `Listener "${listener}" failed: ${causeOf(error)}. ${ERROR_STEP}`
-  engine.reporter.trouble('listener-failed', message, listener + nameOfError(error))
+function callOnError<Tx>({ onError, engine }: ListenerHost<Tx>, listener: string, error: unknown): void {
+  if (onError === undefined) return
+  const onFailure = failureOf('onError of once.listen', engine.reporter)
+  // Its queries through a guarded pool must not be rolled back with the handler.
+  withoutWork(() => tell(() => onError(error, { listener }), undefined, onFailure))
+}
+
+function jobFailed<Tx>(host: ListenerHost<Tx>, listener: string, facts: WarningFacts): void {
+  const { reporter } = host.engine
+  callOnError(host, listener, facts.error)
+  if (host.onError !== undefined && !reporter.isLogged) return
+  const message = `Listener "${listener}" failed: ${causeOf(facts.error)}. ${ERROR_STEP}`
+  reporter.trouble('listener-failed', message, listener + nameOfError(facts.error), facts)
 }

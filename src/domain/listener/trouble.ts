@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { WarningFacts } from '../../shared/logger.ts'
 import { Reporter } from '../../shared/reporter.ts'
 import type { ConsumerPart } from '../inbox/trouble.ts'
 import type { Engine } from '../operation/engine.ts'
@@ -74,16 +75,17 @@ export class JobReporter extends Reporter {
     this.#kind = kind
   }
 
-  override trouble(code: string, message: string, about = '', afterMs = 0): void {
+  override trouble(code: string, message: string, about = '', facts?: WarningFacts, afterMs = 0): void {
     // The listener reports errors itself, because it has `onError`. Other kinds belong to other workers.
     if (code === 'job-failed' || (code === 'job-unclaimed' && !about.startsWith(`${this.#kind} `))) return
     const own = JOB_CODES[code]
-    if (own === undefined) this.#to.trouble(code, message, about, afterMs)
-    else this.#to.trouble(own, `Listener "${this.#listener}": ${message}`, this.#listener + code + about, afterMs)
+    if (own === undefined) this.#to.trouble(code, message, about, facts, afterMs)
+    else
+      this.#to.trouble(own, `Listener "${this.#listener}": ${message}`, this.#listener + code + about, facts, afterMs)
   }
 
-  override report(code: string, message: string, about?: string): void {
-    this.#to.report(code, message, about)
+  override report(code: string, message: string, about?: string, facts?: WarningFacts): void {
+    this.#to.report(code, message, about, facts)
   }
 
   override recovered(code: string, message: string | undefined, about?: string): boolean {

@@ -104,6 +104,8 @@ export function newAttempt(operation: Operation, reporter?: Reporter): Attempt {
       'scope-of-nobody',
       `The scope ${scope} contains a missing value, so different callers may get each other's results. ` +
         'Correct the code that makes the scope.',
+      scope,
+      { operationId: id, quotes: scope },
     )
   }
   return { id, scope, partition, token: randomUUID(), fingerprint: fingerprintOf(operation), made: madeOf(operation) }

@@ -3,12 +3,19 @@
  *
  * @module
  */
+import type { WarningFacts } from '../../shared/logger.ts'
 import { finisherOf } from './caller.ts'
 
 /** A job, or an operation of a caller, which has no kind. */
 export interface Subject {
   readonly id: string
   readonly kind: string | null
+  /** Absent if the process has not read the operation's payload. */
+  readonly key?: string | null | undefined
+}
+
+export function factsOf({ id, kind, key }: Subject, error?: unknown): WarningFacts {
+  return { operationId: id, kind: finisherOf(kind) ?? kind ?? undefined, error, identity: { key: key || undefined } }
 }
 
 export function named({ id, kind }: Subject): string {

@@ -26,7 +26,7 @@ export async function treatWeakKey<Tx>(
     const message =
       `A key in the scope ${scope} is ${weakness}, so two intents may share it, and the second would not run. ` +
       "Use a random UUID for each new intent. Set weakKeys: 'refuse' to enforce that, or 'allow' if such keys are unique."
-    engine.reporter.report('weak-key', message, scope)
+    engine.reporter.report('weak-key', message, scope, { operationId: attempt.id, quotes: scope })
   }
   if (rule !== 'refuse' || (await isInUse(engine, attempt, tx))) return
   throw new OnceError('IDEMPOTENCY_KEY_INVALID', `The key is ${weakness}, and weakKeys is 'refuse'`, {

@@ -134,23 +134,27 @@ export function reportUnpublished(
     const message = `A message of topic ${quoted(event.topic)} is sent at most once and may be lost: ${event.cause}`
     const untaken = `If this repeats, check that a ${part.notTaken.taker} takes the topic`
     const step = broker.advise?.(event.cause) ?? (event.reason === 'returned' ? untaken : part.unconfirmedStep)
-    reporter.trouble('message-dropped', `${message}. ${step}`, event.topic)
+    reporter.trouble('message-dropped', `${message}. ${step}`, event.topic, {
+      messageId: event.messageId,
+      topic: event.topic,
+    })
   }
   if (event.event !== 'waiting' && event.event !== 'quarantined') return
   const { reason, cause = reason } = event
   const topic = quoted(event.topic)
+  const facts = { messageId: event.messageId, topic: event.topic }
   if (event.event === 'quarantined') {
     const message = `A message of topic ${topic} cannot be published and is in quarantine: ${cause}`
     const list = advice.lacksCommand ? 'once.admin.quarantined()' : LIST
     const step = `${broker.advise?.(cause) ?? 'Fix the cause'}. Find it with ${list}, then redrive or discard it`
-    reporter.trouble(part.quarantineCode, `${message}. ${step}`, topic + reason)
+    reporter.trouble(part.quarantineCode, `${message}. ${step}`, topic + reason, facts)
   } else if (reason === 'returned') {
     const { code, taker, step } = part.notTaken
     const list = advice.lacksCommand ? '' : `. ${LIST} shows them`
-    reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}${list}`, topic)
+    reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}${list}`, topic, facts)
   } else if (cause !== AFTER_UNTAKEN && !cause.startsWith(CANNOT_STORE)) {
     const step = broker.advise?.(cause) ?? part.unconfirmedStep
     const message = `The broker does not accept the topic ${topic}: ${cause}. ${WAIT} and are tried again. ${step}`
-    reporter.trouble('publish-refused', message, topic + step)
+    reporter.trouble('publish-refused', message, topic + step, facts)
   }
 }

@@ -63,7 +63,7 @@ export class ConnectionTrouble {
     if (this.#reporters[to].blamesHandlers(error)) return
     const cause = isOnceError(error) ? error.message : `${causeOf(error)}. Check the log of the database`
     const message = `${this.#subject} cannot use the database and keeps trying: ${cause}`
-    this.#database.failed(this.#reporters[to], isOnceError(error) ? error.hint : '', message)
+    this.#database.failed(this.#reporters[to], isOnceError(error) ? error.hint : '', message, error)
   }
 
   databaseAnswered(): void {
@@ -114,14 +114,16 @@ export class ConnectionTrouble {
 
   notReleased(error: unknown): void {
     const effect = 'could not hand back its messages, so other processes take them only after leaseMs'
-    this.#reporters.always.trouble('messages-not-released', `${this.#subject} ${effect}: ${causeOf(error)}`)
+    this.#reporters.always.trouble('messages-not-released', `${this.#subject} ${effect}: ${causeOf(error)}`, '', {
+      error,
+    })
   }
 
   /** An adapter reports only changes of its state, so an outage that stays the same is counted here for the summaries. */
   #brokerFails(reporter: Reporter, step: string, message: string, afterMs = 0): void {
     this.#reminder?.end()
     this.#reminder = new Watch(REMIND_MS, () => this.#brokerFails(reporter, step, message))
-    this.#broker.failed(reporter, step, message, afterMs)
+    this.#broker.failed(reporter, step, message, undefined, afterMs)
   }
 }
 
@@ -137,11 +139,11 @@ class ReportedOutage {
     this.#recovery = recovery
   }
 
-  failed(reporter: Reporter, step: string, message: string, afterMs = 0): void {
+  failed(reporter: Reporter, step: string, message: string, error?: unknown, afterMs = 0): void {
     const about = this.#recovery + step
     this.#failedAt = performance.now()
     this.#causes.set(about, (this.#causes.get(about) ?? new Set<Reporter>()).add(reporter))
-    reporter.trouble(this.#code, message, about, afterMs)
+    reporter.trouble(this.#code, message, about, { error }, afterMs)
   }
 
   works(): void {

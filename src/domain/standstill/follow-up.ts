@@ -28,6 +28,7 @@ export class FollowUp {
   readonly #reporter: Reporter
   #isPlanned = false
   #hasAdded = false
+  #isEnded = false
 
   constructor(store: Store<unknown>, queue: 'jobs' | 'outbox', reporter: Reporter) {
     this.#store = store
@@ -46,7 +47,12 @@ export class FollowUp {
     if (!this.#isPlanned) void this.#check()
   }
 
+  end(): void {
+    this.#isEnded = true
+  }
+
   #isNeeded(): boolean {
+    if (this.#isEnded) return false
     return this.#reporter.isHeard && mayCheckUnasked() && !served.has(this.#store[this.#queue])
   }
 

@@ -53,6 +53,10 @@ export class Unstarted {
     }
   }
 
+  end(): void {
+    this.#parts.clear()
+  }
+
   #report(): void {
     if (this.#openSteps > 0) return
     const unused = [...this.#parts.values()]

@@ -59,8 +59,8 @@ export class Outage {
     if (this.#failures === 1) return
     if (this.#unheard.blamesHandlers(error)) return
     this.#failure = isOnceError(error) ? error.code : 'STORE_UNAVAILABLE'
-    if (isOnceError(error)) this.#report(this.#unheard, nameOfError(error.cause ?? error), causeOf(error))
-    else this.#report(this.#unheard, nameOfError(error), `${causeOf(error)}. Check the log of the database`)
+    if (isOnceError(error)) this.#report(this.#unheard, nameOfError(error.cause ?? error), causeOf(error), error)
+    else this.#report(this.#unheard, nameOfError(error), `${causeOf(error)}. Check the log of the database`, error)
   }
 
   answered(): void {
@@ -74,13 +74,14 @@ export class Outage {
   }
 
   /** The first cause stands for the outage, so that one line ends it. Each later cause gets its own line. */
-  #report(reporter: Reporter, cause: string, words: string): void {
+  #report(reporter: Reporter, cause: string, words: string, error?: unknown): void {
     const first = this.#firstCauses.get(reporter) ?? cause
     this.#firstCauses.set(reporter, first)
     reporter.trouble(
       CODES[this.#subject],
       `${this.#subject} wait for the database. ${words}`,
       cause === first ? '' : cause,
+      { error },
     )
   }
 }

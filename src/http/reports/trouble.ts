@@ -9,6 +9,7 @@ import type { Difference } from '../../fingerprint/difference.ts'
 import { causeOf, wordsOf } from '../../shared/cause.ts'
 import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
+import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { RouteOptions } from '../options.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
@@ -26,6 +27,7 @@ interface Matched {
 /** A request and its route. Every `Exchange` is one. */
 export interface RoutedRequest<Req> extends Matched {
   readonly request: Req
+  readonly keyLines?: readonly string[]
 }
 
 const ANSWER =
@@ -62,10 +64,16 @@ export class RouteTrouble<Req> {
     this.#callOnError(error, routed)
     if (isFailedCall(error)) return
     const route = this.#nameOf(routed)
+    const facts = this.#factsOf(routed, error)
     if (hasReason(error, 'conflict')) {
       const cause = wordsOf(error) ?? 'a deadlock or a serialization failure'
       const next = 'A retry is safe. If this happens often, lock rows in the same order in all handlers.'
-      this.#unlessHeard.trouble('route-conflict', `${route} was rolled back and answered 503: ${cause}. ${next}`, route)
+      this.#unlessHeard.trouble(
+        'route-conflict',
+        `${route} was rolled back and answered 503: ${cause}. ${next}`,
+        route,
+        facts,
+      )
     } else if (isOnceError(error) && OUTAGE_CODES.includes(error.code)) {
       this.outage.failed(error, this.#unlessHeard)
     } else {
@@ -77,6 +85,7 @@ export class RouteTrouble<Req> {
         isOnceError(error, 'TOO_BUSY') ? 'route-busy' : 'route-error',
         `${route}: ${cause}`,
         about,
+        facts,
       )
     }
   }
@@ -84,7 +93,9 @@ export class RouteTrouble<Req> {
   /** Reports a further error of a request whose cause `onError` has got already. */
   alsoFailed(part: string, error: unknown, matched: Matched): void {
     const cause = `${part} failed too: ${causeOf(error)}`
-    this.#reporter.trouble('route-error', `${this.#nameOf(matched)}: ${cause}. Catch and log the error there.`, cause)
+    this.#reporter.trouble('route-error', `${this.#nameOf(matched)}: ${cause}. Catch and log the error there.`, cause, {
+      error,
+    })
   }
 
   timedOut(cause: OnceError, timeoutMs: number, routed: RoutedRequest<Req>): void {
@@ -94,7 +105,7 @@ export class RouteTrouble<Req> {
       : ['did not answer within', `${ANSWER} timeoutMs.`]
     const message = `The handler of ${route} ${state} ${timeoutMs} ms (timeoutMs), so the caller got 503.`
     this.#callOnError(new OnceError('TOO_BUSY', message, { cause, hint }), routed)
-    this.#unlessHeard.trouble('route-timed-out', `${message} ${hint}`, route)
+    this.#unlessHeard.trouble('route-timed-out', `${message} ${hint}`, route, this.#factsOf(routed))
   }
 
   overdue(matched: Matched, afterMs: number): void {
@@ -213,6 +224,10 @@ export class RouteTrouble<Req> {
     if (!isOnceError(error)) return `${causeOf(error)}. The route's option onError gets the whole error.`
     const words = wordsOf(error.cause)
     return words === undefined || error.message.includes(words) ? error.message : `${error.message} Cause: ${words}`
+  }
+
+  #factsOf({ method, template, keyLines }: RoutedRequest<Req>, error?: unknown): WarningFacts {
+    return { route: this.#operation ?? `${method} ${template ?? 'route'}`, error, identity: { key: keyLines?.[0] } }
   }
 
   /** For example `POST /orders (idempotency at src/app.ts:12)`. */

@@ -59,7 +59,7 @@ function addHeaders(error: Error & { readonly headers?: object }, headers: Route
 /** With the members that the default error handlers of Express, Fastify, Koa and NestJS read. */
 function errorOf({ status, facts }: ProblemResponse, headers: HeaderList): RouteRefusal {
   const { code, title, detail, retryable, differences } = facts
-  return Object.assign(new Error(`${title}. ${detail}`), {
+  return Object.assign(/* quotes data */ new Error(`${title}. ${detail}`), {
     name: 'RouteRefusal',
     code,
     status,

@@ -55,5 +55,5 @@ export function consumerTimeoutMs(reason: string): number | undefined {
 export function connectError(error: unknown): unknown {
   const reason = reasonOf(error)
   if (!/ECONNRESET|Socket closed abruptly during opening handshake/.test(reason)) return error
-  return new Error(`the connection was closed during the handshake: ${reason}`, { cause: error })
+  return /* quotes data */ new Error(`the connection was closed during the handshake: ${reason}`, { cause: error })
 }

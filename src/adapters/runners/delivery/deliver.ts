@@ -258,7 +258,9 @@ function delivered(outcome: Outcome<unknown, unknown>, whenRejected: 'complete' 
 }
 
 function abortReason(signal: AbortSignal): Error {
-  return signal.reason instanceof Error ? signal.reason : new Error(`the runner stopped the job: ${signal.reason}`)
+  return signal.reason instanceof Error
+    ? signal.reason
+    : /* quotes data */ new Error(`the runner stopped the job: ${signal.reason}`)
 }
 
 /** Ends a delivery from outside: the runner's stop, or the end of the time that it gives. */

@@ -55,13 +55,13 @@ class RunnerTrouble<Job> {
     const cause = nameOfError(error.cause ?? error)
     this.#delayedBy ??= cause
     const message = `${this.#nameOf(job)} is delayed and comes again. ${causeOf(error)}`
-    this.#reporter.trouble('runner-delayed', message, cause)
+    this.#reporter.trouble('runner-delayed', message, cause, { error })
   }
 
   failed(job: Job, error: unknown): void {
     const cause = `${this.#nameOf(job)} failed: ${causeOf(error)}`
     const next = 'Fix the cause; the runner stores the error and retries while the job has attempts left'
-    this.#reporter.trouble('job-failed', `${cause}. ${next}`, cause)
+    this.#reporter.trouble('job-failed', `${cause}. ${next}`, cause, { error })
   }
 
   /** @throws The error of `onPoison`, so that the runner tries the job again. */
@@ -89,7 +89,7 @@ class RunnerTrouble<Job> {
   #notTriedAgain(reporter: Reporter, job: Job, error: OnceError): void {
     const next = 'Fix the cause before you add the job again; under another key its finished work would be repeated'
     const message = `${this.#nameOf(job)} is not tried again: ${causeOf(error)}. ${next}`
-    reporter.trouble('job-poison', message, `${this.#nameOf(job)} ${error.code}`)
+    reporter.trouble('job-poison', message, `${this.#nameOf(job)} ${error.code}`, { error })
   }
 
   lastStall(job: Job): void {

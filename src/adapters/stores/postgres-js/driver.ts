@@ -113,5 +113,5 @@ export function rowsOf(rows: unknown[], command: string | null | undefined): Row
 
 /** An error in the form of the driver's own. */
 export function driverError(code: string, message: string): Error {
-  return Object.assign(new Error(`${code}: ${message}`), { code })
+  return Object.assign(/* quotes data */ new Error(`${code}: ${message}`), { code })
 }

@@ -100,8 +100,8 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
       if (!report.dryRun) await moves.prepare('%')
       return report
     },
-    check: async () => {
-      await checkSchema(pool, { schema })
+    check: async (checkOptions) => {
+      await checkSchema(pool, { schema, signal: checkOptions?.signal })
       await moves.admit('%')
     },
   }

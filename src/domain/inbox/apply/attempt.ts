@@ -299,13 +299,18 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
   }
 }
 
-const CHECK_IS_OLD = new Error('another process may have applied the message since its claim')
+/** The stack of a constant would keep the consumer that loaded this file in memory. */
+function withoutStack(message: string): Error {
+  return Object.assign(new Error(message), { stack: '' })
+}
+
+const CHECK_IS_OLD = withoutStack('another process may have applied the message since its claim')
 
 function isCheckOld({ checkedUntilMs }: Envelope): boolean {
   return checkedUntilMs !== undefined && performance.now() >= checkedUntilMs
 }
 
-const OVERTAKES = new Error('an earlier message of the key is busy')
+const OVERTAKES = withoutStack('an earlier message of the key is busy')
 
 /** The other transaction may roll back, so later messages of a busy one's key must not run in its batch. (I8) */
 function overtakesBusy(envelopes: readonly Envelope[], verdicts: Verdicts): boolean {

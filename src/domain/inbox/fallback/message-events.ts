@@ -10,7 +10,7 @@ import type { Difference } from '../../../fingerprint/difference.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
-import type { ConsumerReport } from '../events.ts'
+import { type ConsumerReport, FAILURES } from '../events.ts'
 import { type Envelope, type Refusal } from '../message/envelope.ts'
 import type { WaitDecision } from './decide.ts'
 import type { MessageStream } from './message-stream.ts'
@@ -69,7 +69,7 @@ export class MessageEvents {
 
   waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
     this.stream.report('waiting', envelope, reason)
-    this.#emit({
+    this.#failed(envelope, error, {
       event: 'waiting',
       ...about(envelope),
       reason,
@@ -87,7 +87,7 @@ export class MessageEvents {
     cause?: string | Difference,
   ): void {
     this.stream.report('quarantined', envelope, reason)
-    this.#emit({
+    this.#failed(envelope, error, {
       event: 'quarantined',
       ...about(envelope),
       reason,
@@ -112,7 +112,18 @@ export class MessageEvents {
   /** The store is available, but has rejected this message. */
   error(envelope: Envelope, error: unknown): void {
     this.stream.report('failed', envelope, reasonOf(error))
-    this.#emit({ event: 'error', ...about(envelope), errorName: kindOfError(error), cause: causeOf(error) })
+    this.#failed(envelope, error, {
+      event: 'error',
+      ...about(envelope),
+      errorName: kindOfError(error),
+      cause: causeOf(error),
+    })
+  }
+
+  #failed({ message }: Envelope, error: unknown, event: ConsumerReport): void {
+    FAILURES.set(event, { error, identity: { key: message.orderingKey, correlationId: message.correlationId } })
+    this.#emit(event)
+    FAILURES.delete(event)
   }
 
   split(batch: readonly Envelope[], error: unknown): void {

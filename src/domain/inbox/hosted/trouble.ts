@@ -36,7 +36,7 @@ export class InboxTrouble {
   /** A wrapper passes only the id of a failed message on to its host. */
   failed(error: unknown): void {
     const message = `${this.#subject} did not apply a message, which its host must deliver again: ${causeOf(error)}`
-    this.#reporter.trouble('inbox-failed', message, this.#subject)
+    this.#reporter.trouble('inbox-failed', message, this.#subject, { error })
   }
 
   /** Warns if no schedule calls `drain`. Never rejects, because the messages of the call are settled. */

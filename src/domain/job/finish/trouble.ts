@@ -9,7 +9,7 @@ import { isOnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import type { EffectRefused } from '../../effect/failure.ts'
 import { finisherOf } from '../../operation/caller.ts'
-import { named, type Subject } from '../../operation/subject.ts'
+import { factsOf, named, type Subject } from '../../operation/subject.ts'
 import { PAYMENT_DECLINED } from '../trouble.ts'
 
 /** Reports a released job if it does not fit the steps that its caller has stored. */
@@ -23,7 +23,7 @@ export function reportOtherSteps(
   const [difference] = error.message.split(/[;\n]|\. /)
   const cause = `Job "${name}" cannot finish operation ${id}: ${difference}. No step was repeated`
   const next = `Give the job the steps and requests of the first handler, then run ${commandOf(`finish ${id} --job ${name}`)}`
-  reporter.trouble('finish-steps-differ', `${cause}. ${next}`, name)
+  reporter.trouble('finish-steps-differ', `${cause}. ${next}`, name, factsOf({ id, kind }, error))
 }
 
 /** An earlier step may have charged the customer, who is not there to see the refusal. */
@@ -31,5 +31,5 @@ export function reportRefusedCall(reporter: Reporter, job: Subject, { effect, re
   if (refusal.status === PAYMENT_DECLINED) return
   const cause = `${named(job)} ends its request with 402, because the provider refused effect "${effect}"`
   const next = `Earlier steps stay unless op.onRejected undoes them; \`npx --no effectively-once show ${job.id}\` lists them`
-  reporter.trouble('effect-refused', `${cause}. ${next}`, `${job.kind} ${effect}`)
+  reporter.trouble('effect-refused', `${cause}. ${next}`, `${job.kind} ${effect}`, { ...factsOf(job), effect })
 }

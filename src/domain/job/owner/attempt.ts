@@ -155,7 +155,7 @@ class JobAttempt<Tx> {
   }
 
   get #subject(): Subject {
-    return { id: this.#claimed.lease.id, kind: this.#claimed.job?.kind ?? null }
+    return { id: this.#claimed.lease.id, kind: this.#claimed.job?.kind ?? null, key: this.#claimed.key }
   }
 
   async run(handler: Handler<Tx>): Promise<Attempted> {

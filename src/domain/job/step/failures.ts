@@ -119,5 +119,5 @@ function reportForgotten({ reporter, operationId }: EffectPort, name: string): v
   const cause = `Step "${name}" of operation ${operationId} failed and will run again, because its handler threw that error after further steps`
   const next =
     'If those steps compensate for the failure, as a refund does, return rejected() after them instead of throwing'
-  reporter.report('failure-forgotten', `${cause}. ${next}`, name)
+  reporter.report('failure-forgotten', `${cause}. ${next}`, name, { operationId })
 }

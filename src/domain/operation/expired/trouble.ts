@@ -11,7 +11,7 @@ import { withReason } from '../../../shared/error-reason.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { ExpirySettings } from '../../retention/late-options.ts'
 import type { Engine } from '../engine.ts'
-import { named } from '../subject.ts'
+import { factsOf, named } from '../subject.ts'
 
 /** An attempt whose key is older than its retention. */
 export interface Expired<Tx> {
@@ -24,13 +24,18 @@ export interface Expired<Tx> {
 export function reportApplied<Tx>(expired: Expired<Tx>, kind: string | null): void {
   const what = `${named({ id: expired.attempt.id, kind })} was accepted as new, but may be a repeat`
   const next = "Raise retentionMs, or set whenExpired: 'keep' to hold such keys back"
-  expired.engine.reporter.trouble('expired-applied', `${what}: ${causeOf(expired)}. ${next}`, kind ?? '')
+  expired.engine.reporter.trouble(
+    'expired-applied',
+    `${what}: ${causeOf(expired)}. ${next}`,
+    kind ?? '',
+    factsOf({ id: expired.attempt.id, kind }),
+  )
 }
 
 export function reportKept<Tx>(expired: Expired<Tx>, id: string, kind: string | null): void {
   const what = `${named({ id, kind })} is parked as expired: ${causeOf(expired)}`
   const next = `If it is not a repeat, run ${commandOf(`redrive ${id}`)}. ${LIST} shows all that are parked`
-  expired.engine.reporter.trouble('expired-kept', `${what}. ${next}`, kind ?? '')
+  expired.engine.reporter.trouble('expired-kept', `${what}. ${next}`, kind ?? '', factsOf({ id, kind }))
 }
 
 export function refusal<Tx>(expired: Expired<Tx>): OnceError {
