@@ -49,7 +49,8 @@ export async function telemetrySuite({ say, pairs = 45, only }: SuiteOptions): P
     await measure('telemetry-otel', GOAL, (once) => {
       otel.openTelemetry(once, api)
       return byHand(unheard)
-    }).finally(stopSdk)
+    })
+    await stopSdk()
     return { ...aboutDatabase(database), results }
   } finally {
     await database.stop()

@@ -112,10 +112,10 @@ export function called<T extends Ended>(
   events: EventStream,
   part: 'transaction' | 'run',
   name: string,
-  options: object | undefined,
+  options: (object & { readonly [EVENT_NAME]?: string | null }) | undefined,
   flow: (call?: Call) => Promise<T>,
 ): Promise<T> {
-  const chosen = (options as { readonly [EVENT_NAME]?: string | null } | undefined)?.[EVENT_NAME]
+  const chosen = options?.[EVENT_NAME]
   if (chosen === null) return flow()
   const call = new Call(events, part, chosen ?? name)
   const failed = (error: unknown): never => {

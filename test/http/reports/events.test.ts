@@ -168,7 +168,7 @@ test('each delivery of a webhook gives one event, also while its failures are co
   for (const type of ['paid', 'paid', 'void', 'later', 'other', 'broken', 'broken'])
     await posted(route, stripePost({ id: `${MARKER}-${type}`, type }))
   await posted(route, stripePost({ id: MARKER, type: MARKER }, { secret: 'whsec_other' }))
-  expect(seen.take().filter((line) => !line.startsWith('job.'))).toEqual([
+  expect(seen.take()).toEqual([
     'webhook.succeeded stripe',
     'webhook.replayed stripe',
     'webhook.rejected stripe',
@@ -176,6 +176,7 @@ test('each delivery of a webhook gives one event, also while its failures are co
     'webhook.ignored stripe no-handler',
     'webhook.failed stripe RangeError',
     'webhook.failed stripe RangeError',
+    'job.parked webhook.stripe RangeError',
     'webhook.invalid stripe webhook-signature',
   ])
   expect(seen.events[0]).toMatchObject({ type: 'paid', id: expect.any(String) })
