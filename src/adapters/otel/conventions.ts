@@ -36,7 +36,7 @@ export function isMessaging(part: string): part is 'relay' | 'consumer' {
 
 export function spanName(part: Part, name: string): string {
   const verb = isMessaging(part) ? operationOf(part) : part
-  return name === '' ? verb : `${verb} ${name}`
+  return name === part ? verb : `${verb} ${name}`
 }
 
 /** A relay's span is not a producer, because the message carries the context of `outbox.add`. */

@@ -141,5 +141,5 @@ export class OtelMetrics {
 
 /** The messages of a split batch get events of their own, and a mismatch is counted before its quarantine. */
 function isDelivery({ event, reason }: OnceEvent): boolean {
-  return !event.endsWith('.split') && !(event === 'consumer.quarantined' && reason === 'mismatch')
+  return event !== 'consumer.split' && !(event === 'consumer.quarantined' && reason === 'mismatch')
 }

@@ -30,6 +30,8 @@ const IN_LOOP = Symbol.for('effectively-once loop')
 const ERROR = { code: 2 }
 /** The SDK's default limit. */
 const LINKS_MAX = 128
+/** These parts get spans also in a loop. A queue's runner is one, if a guarded request has started it. */
+const USERS_WORK: ReadonlySet<Part> = new Set(['job', 'run', 'transaction'])
 const NONE: readonly SpanContext[] = []
 
 export class OtelTracer implements Tracer {
@@ -90,7 +92,7 @@ export class OtelTracer implements Tracer {
     const { context, trace, ROOT_CONTEXT } = this.#api
     const active = context.active()
     const isInLoop = active.getValue(IN_LOOP) === true
-    if (!isMessaging(part) && !(part === 'job' && isInLoop)) {
+    if (!isMessaging(part) && !(isInLoop && USERS_WORK.has(part))) {
       return stored === undefined || trace.getSpan(active) !== undefined ? active : trace.setSpanContext(active, stored)
     }
     if (stored !== undefined) return trace.setSpanContext(ROOT_CONTEXT, stored)

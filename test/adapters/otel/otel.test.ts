@@ -11,11 +11,137 @@ import { createOnce, type Message, type OnceOptions, unprocessable, type Warning
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { activeTrace, inRequest, pathOf, running, startSdk, tracedOnce, traceOf } from './sdk.ts'
+import { activeTrace, inRequest, pathOf, running, type Sdk, startSdk, tracedOnce, traceOf } from './sdk.ts'
+import { storedClaims } from './stored-claims.ts'
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736'
 const PARENT = `00-${TRACE}-00f067aa0ba902b7-01`
 const fresh = () => ({ scope: 'shop', key: randomUUID(), payload: null })
+
+describe('in memory', () => storedClaims(memory))
+
+/** Sends one order with MARKER in its tenant, key and payload from a route through a job to a consumer. */
+async function placeOrder(options: Partial<OnceOptions<MemoryTx>> = {}): Promise<Sdk> {
+  const sdk = startSdk()
+  const once = tracedOnce(memory(), options)
+  const broker = memoryBroker()
+  broker.queue('billing', { topics: ['order.paid'] })
+  const pay = once.define('order.pay', {
+    async handler(op, payload: string) {
+      await op.effect('charge', { request: payload, call: () => payload, delivery: 'keyed' })
+      const message = { topic: 'order.paid', payload, orderingKey: 'MARKER-order', correlationId: 'MARKER-talk' }
+      await op.transaction('book', ({ outbox }) => outbox.add(message))
+    },
+  })
+  const route = idempotency(once, { scope: () => 'MARKER-tenant', operation: 'POST /orders' }, async (_, { tx }) => {
+    await pay.startIn(tx, { scope: 'MARKER-tenant', key: 'MARKER-job', payload: 'MARKER' })
+    return new Response('MARKER', { status: 201 })
+  })
+  const request = { method: 'POST', headers: { 'idempotency-key': 'MARKER-key-0123456789' }, body: 'MARKER' }
+  await inRequest(() => route(new Request('http://shop.test/orders?MARKER', request)))
+  await running(once.worker({ kinds: [pay] }))
+  await running(once.relay({ broker }))
+  await running(once.consumer({ name: 'billing', source: broker.source('billing'), handle() {} }))
+  const last = ['job order.pay', 'send order.paid', 'process billing']
+  await eventually('the order is done', () => last.every((name) => sdk.named(name).length > 0))
+  return sdk
+}
+
+test('one order is one trace with the names of the conventions, and no key or payload is in it', async () => {
+  const sdk = await placeOrder()
+  const path = (name: string) => pathOf(sdk.spans(), sdk.named(name)[0])
+  const job = ['request', 'route POST /orders', 'job order.pay']
+  expect(path('effect charge')).toEqual([...job, 'effect charge'])
+  expect(path('send order.paid')).toEqual([...job, 'step book', 'send order.paid'])
+  expect(path('process billing')).toEqual([...job, 'step book', 'process billing'])
+  expect(new Set(sdk.spans().map(traceOf)).size).toBe(1)
+  const [processed] = sdk.named('process billing')
+  expect(processed).toMatchObject({
+    kind: api.SpanKind.CONSUMER,
+    status: { code: api.SpanStatusCode.UNSET },
+    links: [{ context: { spanId: sdk.named('step book')[0]?.spanContext().spanId } }],
+    attributes: {
+      'messaging.operation.type': 'process',
+      'messaging.consumer.group.name': 'billing',
+      'messaging.message.id': sdk.named('send order.paid')[0]?.attributes['messaging.message.id'],
+      'effectively_once.result': 'applied',
+    },
+  })
+  for (const metric of ['sent.messages', 'consumed.messages', 'operation.duration']) {
+    expect(await sdk.points(`messaging.client.${metric}`)).toMatchObject([{ count: 1 }])
+  }
+  expect(await sdk.points('messaging.process.duration')).toMatchObject([{ count: 1 }])
+  const events = await sdk.points('effectively_once.events')
+  const attributes = { 'effectively_once.part': 'job', 'effectively_once.name': 'order.pay' }
+  const succeeded = { attributes: { ...attributes, 'effectively_once.result': 'succeeded' }, count: 1 }
+  expect(events).toContainEqual(succeeded)
+  expect(await sdk.points('effectively_once.duration')).toContainEqual(succeeded)
+  const spans = sdk.spans().map((span) => [span.name, span.attributes, span.status, span.events])
+  expect(JSON.stringify([spans, events])).not.toContain('MARKER')
+})
+
+test('with identify, spans have keys and the correlation id, and metrics still have neither', async () => {
+  const sdk = await placeOrder({ identify: true })
+  expect(sdk.named('route POST /orders')[0]?.attributes['effectively_once.key']).toBe('MARKER-key-0123456789')
+  expect(sdk.named('job order.pay')[0]?.attributes['effectively_once.key']).toBe('MARKER-job')
+  expect(sdk.named('process billing')[0]?.attributes).toMatchObject({
+    'effectively_once.key': 'MARKER-order',
+    'messaging.message.conversation_id': 'MARKER-talk',
+  })
+  expect(JSON.stringify(await sdk.points('effectively_once.events'))).not.toContain('MARKER')
+})
+
+test('a failure has error.type, and never the message of its error', async () => {
+  const sdk = startSdk()
+  const handle = () => Promise.reject(unprocessable('MARKER'))
+  await tracedOnce(memory()).inbox({ name: 'billing', handle }).receive({ id: 'm-1', body: {} })
+  const [span] = sdk.named('process billing')
+  expect(span?.status).toEqual({ code: api.SpanStatusCode.ERROR })
+  expect(span?.attributes['error.type']).toBe('refused')
+  expect(await sdk.points('messaging.process.duration')).toMatchObject([{ attributes: { 'error.type': 'refused' } }])
+})
+
+test('a batch links to its messages, and belongs to none of their traces', async () => {
+  const sdk = startSdk()
+  const traces = ['a', 'b', 'c'].map((digit) => digit.repeat(32))
+  const messages = traces.map((id) => ({ id, body: {}, headers: { traceparent: PARENT.replace(TRACE, id) } }))
+  await tracedOnce(memory())
+    .inbox({ name: 'billing', handleBatch() {} })
+    .receiveAll(messages)
+  const [span] = sdk.named('process billing')
+  expect(span?.links.map(({ context }) => context.traceId)).toEqual(traces)
+  expect(span?.parentSpanContext).toBeUndefined()
+  expect(span?.attributes['messaging.batch.message_count']).toBe(3)
+  expect(await sdk.points('messaging.client.consumed.messages')).toMatchObject([{ count: 3 }])
+})
+
+test('malformed headers are ignored, and a resend in another trace is a duplicate', async () => {
+  const sdk = startSdk()
+  const inbox = tracedOnce(memory()).inbox({ name: 'billing', handle() {} })
+  const receive = (headers: Record<string, unknown>, id: string = randomUUID()) =>
+    inbox.receive({ id, body: {}, headers })
+  const zero = PARENT.replace(TRACE, '0'.repeat(32))
+  const malformed = ['', 7, null, {}, [], `${PARENT}-more`, `ff${PARENT.slice(2)}`, zero, PARENT.toUpperCase()]
+  for (const traceparent of malformed) expect(await receive({ traceparent })).toEqual({ outcome: 'applied' })
+  expect(sdk.spans().map((span) => span.parentSpanContext)).toEqual(malformed.map(() => undefined))
+
+  await receive({ traceparent: Buffer.from(PARENT), tracestate: 'a=\0' }, 'm-1')
+  await receive({ traceparent: `01${PARENT.slice(2)}-more`, tracestate: 'a=1' })
+  const contexts = sdk.spans().map((span) => [traceOf(span), span.spanContext().traceState?.serialize()])
+  expect(contexts.slice(-2)).toEqual([
+    [TRACE, undefined],
+    [TRACE, 'a=1'],
+  ])
+  expect(await receive({ traceparent: PARENT.replace(TRACE, 'a'.repeat(32)) }, 'm-1')).toEqual({ outcome: 'duplicate' })
+})
+
+test('the context is also read from the one header into which Debezium packs all others', async () => {
+  const sdk = startSdk()
+  const headers = { 'eo-headers': JSON.stringify({ traceparent: PARENT }) }
+  const inbox = tracedOnce(memory()).inbox({ name: 'billing', handle() {} })
+  await inbox.receive({ id: 'm-1', body: {}, headers })
+  expect(sdk.spans().map(traceOf)).toEqual([TRACE])
+})
 
 describe('the headers of a message', () => {
   async function headersOf(message: Partial<Message>, options: Partial<OnceOptions<MemoryTx>> = {}) {
@@ -56,6 +182,30 @@ describe('the headers of a message', () => {
   })
 })
 
+test('a worker that a request has started keeps its jobs out of that trace', async () => {
+  const sdk = startSdk()
+  const once = tracedOnce(memory())
+  const pay = once.define('pay', { handler() {} })
+  await pay.start(fresh())
+  const worker = once.worker({ kinds: [pay] })
+  const request = await inRequest(async () => await (await running(worker)).drain())
+  expect(sdk.named('job pay').map((span) => span.parentSpanContext)).toEqual([undefined])
+  expect(sdk.spans().filter((span) => traceOf(span) === request)).toHaveLength(1)
+})
+
+test('kind.run stays in the trace of its caller', async () => {
+  startSdk()
+  let seen: string | undefined
+  const pay = tracedOnce(memory()).define('pay', {
+    handler() {
+      seen = activeTrace()
+    },
+  })
+  const job = fresh()
+  await inRequest(() => pay.start(job))
+  expect(await inRequest(() => pay.run(job))).toBe(seen)
+})
+
 test('any number of topics and types makes a bounded number of series, and no count is lost', async () => {
   const once = tracedOnce(memory())
   // The SDK may start after the call.
@@ -68,6 +218,31 @@ test('any number of topics and types makes a bounded number of series, and no co
   const points = await sdk.points('effectively_once.events')
   expect(points).toHaveLength(SERIES_MAX + 2)
   expect(points.reduce((sum, { count }) => sum + count, 0)).toBe(10_000)
+})
+
+describe('a broken SDK stops no work', () => {
+  const broken = () => {
+    throw new Error('broken')
+  }
+  const idle = { onStart() {}, onEnd() {}, async forceFlush() {}, async shutdown() {} }
+  const failing = { ...api, context: { active: () => api.context.active(), with: broken } }
+
+  test.for<[string, SpanProcessor, typeof api | typeof failing | object, string[]]>([
+    ['at the start of a span', { ...idle, onStart: broken }, api, ['telemetry-failed']],
+    ['at its end', { ...idle, onEnd: broken }, api, ['telemetry-failed']],
+    ['in its context manager', idle, failing, ['telemetry-failed']],
+    ['in its meters', idle, { ...api, metrics: { getMeterProvider: broken } }, ['telemetry-failed']],
+    ['with an exporter that hangs', new SimpleSpanProcessor({ export() {}, async shutdown() {} }), api, []],
+  ])('%s', async ([, processor, given, codes]) => {
+    startSdk(processor)
+    const warnings: Warning[] = []
+    const once = createOnce({ store: memory(), onEvent: (warning) => warnings.push(warning) })
+    onTestFinished(openTelemetry(once, given as typeof api))
+    let runs = 0
+    expect(await once.transaction(fresh(), () => ++runs)).toMatchObject({ value: 1 })
+    await expect(once.transaction(fresh(), broken)).rejects.toThrow('broken')
+    expect([runs, warnings.map(({ code }) => code)]).toEqual([1, codes])
+  })
 })
 
 test('wrong arguments and a second call are refused, and the returned function ends the reporting', async () => {
