@@ -42,7 +42,7 @@ describe.each([
     })
     for (const [member, part] of makers) expect(() => call(member)).toThrow(lacks(`once.${member}`, part))
     for (const [member, part] of calls) await expect(call(member)).rejects.toThrow(lacks(`once.${member}`, part))
-    const working = ['migrate', 'check', 'wake', 'stop']
+    const working = ['migrate', 'check', 'wake', 'health', 'stop', 'close']
     for (const member of working) await call(member)
     const walked = [...[...makers, ...calls].map(([member]) => member), ...working, 'transaction', 'subscribe', 'admin']
     const rest = Object.keys(once).filter((member) => !walked.includes(member) && !(member in once.admin))
