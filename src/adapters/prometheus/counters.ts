@@ -14,7 +14,7 @@ export interface Family {
   readonly name: string
   readonly type: 'counter' | 'histogram' | 'gauge'
   readonly help: string
-  samples(): Sample[] | Promise<Sample[]>
+  readonly samples: () => Sample[] | Promise<Sample[]>
 }
 
 /** Each has its own limit of names, so that one part with many of them hides no other. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { GAUGES, type GaugeName, type Reading } from '../../domain/gauges/gauges.ts'
+import { GAUGES, type GaugeName, hangingHandlers, type Reading } from '../../domain/gauges/gauges.ts'
 import { Sampler } from '../../domain/gauges/sampler.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { Counters, type Family, PREFIX } from './counters.ts'
@@ -81,7 +81,7 @@ export class Exporter {
 
   async #sample(): Promise<readonly Reading[]> {
     const sampled = await Promise.all([...this.#sources.values()].flatMap(({ sampler }) => sampler?.sample() ?? []))
-    return sampled.flat()
+    return [...sampled.flat(), ...[...this.#sources.keys()].flatMap(hangingHandlers)]
   }
 }
 

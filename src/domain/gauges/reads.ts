@@ -4,16 +4,21 @@
  * @module
  */
 
+import type { Depth } from '../../contracts/broker/contract.ts'
 import type { Backlog, BacklogName } from '../../contracts/store/inspector.ts'
 import { purgeLag } from '../admin/purge/lag.ts'
 import type { Engine } from '../operation/engine.ts'
+import { processes } from '../process/read.ts'
 import { scheduleLateness } from '../schedule/lateness.ts'
-import { COUNT_MAX, type GaugeName, type Reading } from './gauges.ts'
+import { COUNT_MAX, type Reading, seconds } from './gauges.ts'
 
 export type Read = (engine: Engine<unknown>) => Promise<readonly Reading[]>
 
 /** Each may fail alone, for instance for a missing right. */
-export const READS: readonly Read[] = [standstills, purge, schedules]
+export const READS: readonly Read[] = [standstills, purge, schedules, queues]
+
+/** Only the processes with the newest rows are read. */
+const PROCESSES_MAX = 500
 
 type Ages = Partial<Record<BacklogName, Pick<Backlog, 'oldestMs'> & Partial<Backlog>>>
 
@@ -67,6 +72,20 @@ async function schedules({ store }: Engine<unknown>): Promise<Reading[]> {
   return (await scheduleLateness(store)).map(({ name, lateMs }) => seconds('schedule_late_seconds', { name }, lateMs))
 }
 
-function seconds(gauge: GaugeName, labels: Reading['labels'], ms: number): Reading {
-  return { gauge, labels, value: Math.max(0, Math.round(ms)) / 1_000 }
+/** Each process reports the whole queue, so the newest report counts. */
+async function queues({ store }: Engine<unknown>): Promise<Reading[]> {
+  const reports = new Map<string, Depth[]>()
+  for (const { parts } of await processes(store, { limit: PROCESSES_MAX })) {
+    for (const { queue } of parts) if (queue) reports.set(queue.name, [...(reports.get(queue.name) ?? []), queue])
+  }
+  return [...reports].flatMap(([queue, all]) => {
+    // Not every broker counts its consumers.
+    const { lag, ready = lag, consumers = all.length, deadLetters } = all[0] ?? {}
+    const values = [
+      ['queue_ready', ready],
+      ['queue_consumers', consumers],
+      ['queue_dead_letters', deadLetters],
+    ] as const
+    return values.flatMap(([gauge, value]) => (value === undefined ? [] : { gauge, labels: { queue }, value }))
+  })
 }

@@ -11,7 +11,7 @@ import { detached } from '../../shared/detached.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { Reading } from './gauges.ts'
+import { type Reading, seconds } from './gauges.ts'
 import type { Read } from './reads.ts'
 
 /** An exporter waits this long for new values, and then gets the former ones. */
@@ -54,7 +54,7 @@ export class Sampler {
       ...[...new Set([...USUAL_CODES, ...failures])].map(
         (code): Reading => ({ gauge: 'sample_failed', labels: { code }, value: Number(failures.has(code)) }),
       ),
-      { gauge: 'sample_age_seconds', labels: {}, value: Math.round(nowMs - this.#completeMs) / 1_000 },
+      seconds('sample_age_seconds', {}, nowMs - this.#completeMs),
     ]
   }
 

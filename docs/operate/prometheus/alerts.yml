@@ -1,0 +1,146 @@
+# Alert rules for effectively-once/prometheus. Each `runbook` is a section of the manual, which the package contains.
+#
+# Every process reports the same database, so the rules merge the processes. `increase` does not see the first value of a
+# new series; `unless last_over_time` finds that one.
+groups:
+  - name: effectively-once
+    rules:
+      - alert: OnceTablesNotReady
+        expr: max without (instance, pod) (effectively_once_sample_failed{code=~"SCHEMA_.*"}) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The tables are missing, of another release, or not readable ({{ $labels.code }}).
+          runbook: docs/operate/prometheus.md#oncetablesnotready
+
+      - alert: OnceDatabaseUnavailable
+        expr: max without (instance, pod) (effectively_once_sample_failed{code!~"SCHEMA_.*"}) > 0
+        for: 20s
+        labels: { severity: critical }
+        annotations:
+          summary: A process cannot use the database ({{ $labels.code }}).
+          runbook: docs/operate/prometheus.md#oncedatabaseunavailable
+
+      - alert: OnceOutcomeUnknown
+        expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state=~"unknown|unaccounted"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A call to a provider is {{ $labels.state }}, and waits for a person.
+          runbook: docs/operate/prometheus.md#onceoutcomeunknown
+
+      - alert: OnceJobsWait
+        expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="due"}) > 300
+        labels: { severity: critical }
+        annotations:
+          summary: A job has been due for {{ $value | humanizeDuration }}.
+          runbook: docs/operate/prometheus.md#oncejobswait
+
+      - alert: OnceEventsWait
+        expr: |
+          max without (instance, pod) (effectively_once_standstill_oldest_seconds{place="outbox", state=~"pending|parked"}) > 120
+        # A redriven event keeps its age.
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: An event has been {{ $labels.state }} for {{ $value | humanizeDuration }}.
+          runbook: docs/operate/prometheus.md#onceeventswait
+
+      - alert: OnceEventsLost
+        expr: |
+          sum without (instance, pod) (
+            increase(effectively_once_warnings_total{code=~"listeners-only|not-captured"}[15m]) > 0
+            or effectively_once_warnings_total{code=~"listeners-only|not-captured"} > 0
+              unless last_over_time(effectively_once_warnings_total[1h] offset 15m)
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: Events have left the outbox without reaching a queue ({{ $labels.code }}).
+          runbook: docs/operate/prometheus.md#onceeventslost
+
+      - alert: OnceMessagesWait
+        expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="waiting"}) > 300
+        labels: { severity: warning }
+        annotations:
+          summary: A message has waited for {{ $value | humanizeDuration }} in the inbox.
+          runbook: docs/operate/prometheus.md#oncemessageswait
+
+      # Only consumers report a queue, so its series ends with the last of them.
+      - alert: OnceQueueUnread
+        expr: |
+          max without (instance, pod) (last_over_time(effectively_once_queue_consumers[6h]))
+          unless max without (instance, pod) (effectively_once_queue_consumers) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The queue {{ $labels.queue }} has no consumer.
+          runbook: docs/operate/prometheus.md#oncequeueunread
+
+      - alert: OnceNeedsRepair
+        expr: |
+          max without (instance, pod) (
+            effectively_once_standstill_oldest_seconds{state="quarantined"}
+            or effectively_once_standstill_oldest_seconds{place="operations", state="parked"}
+            or effectively_once_queue_dead_letters
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            {{ if $labels.queue }}The queue {{ $labels.queue }} has dead letters.
+            {{- else }}Work is {{ $labels.state }} in the {{ $labels.place }}.{{ end }}
+          runbook: docs/operate/prometheus.md#onceneedsrepair
+
+      - alert: OnceKeyReused
+        expr: |
+          sum without (instance, pod, redelivered) (
+            increase(effectively_once_operations_total{result="mismatch"}[15m]) > 0
+            or effectively_once_operations_total{result="mismatch"} > 0
+              unless last_over_time(effectively_once_operations_total{result="mismatch"}[1h] offset 15m)
+            or increase(effectively_once_consumed_total{result="mismatch"}[15m]) > 0
+            or effectively_once_consumed_total{result="mismatch"} > 0
+              unless last_over_time(effectively_once_consumed_total{result="mismatch"}[1h] offset 15m)
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: A key or message id came to {{ $labels.name }}{{ $labels.consumer }} with other content.
+          runbook: docs/operate/prometheus.md#oncekeyreused
+
+      - alert: OnceHandlerHangs
+        expr: |
+          max without (instance, pod) (
+            effectively_once_hanging_oldest_seconds > 20
+            or increase(effectively_once_warnings_total{code="route-timed-out"}[15m]) > 0
+            or effectively_once_warnings_total{code="route-timed-out"} > 0
+              unless last_over_time(effectively_once_warnings_total[1h] offset 15m)
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: A handler does not finish ({{ or $labels.name $labels.code }}).
+          runbook: docs/operate/prometheus.md#oncehandlerhangs
+
+      - alert: OncePurgeOverdue
+        expr: max without (instance, pod) (effectively_once_purge_lag_seconds) > 3600
+        labels: { severity: warning }
+        annotations:
+          summary: Expired rows of {{ $labels.table }} have waited for {{ $value | humanizeDuration }}.
+          runbook: docs/operate/prometheus.md#oncepurgeoverdue
+
+      - alert: OnceScheduleLate
+        expr: max without (instance, pod) (effectively_once_schedule_late_seconds) > 300
+        labels: { severity: warning }
+        annotations:
+          summary: The schedule {{ $labels.name }} is {{ $value | humanizeDuration }} late.
+          runbook: docs/operate/prometheus.md#onceschedulelate
+
+      # A reconnect of a consumer repeats messages with `redelivered`, and one of a relay repeats them in a short burst.
+      - alert: OnceDuplicatesPersist
+        expr: |
+          sum without (instance, pod, result, redelivered) (
+            rate(effectively_once_consumed_total{result="duplicate", redelivered="false"}[5m])
+          )
+          / sum without (instance, pod, result, redelivered) (rate(effectively_once_consumed_total[5m])) > 0.1
+        for: 30m
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the messages for {{ $labels.consumer }} are duplicates."
+          runbook: docs/operate/prometheus.md#onceduplicatespersist
