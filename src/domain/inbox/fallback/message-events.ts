@@ -31,7 +31,7 @@ export class MessageEvents {
 
   applied(envelope: Envelope, result: Extract<AttemptResult, { kind: 'committed' }>, durationMs: number): void {
     const { expired } = envelope
-    this.stream.report('applied', envelope, expired === undefined ? (result.stale ? 'stale' : undefined) : 'expired')
+    this.stream.emit('applied', envelope, expired === undefined ? (result.stale ? 'stale' : undefined) : 'expired')
     if (!this.#hasListener && expired === undefined) return
     const { consumer, messageId: id, source } = envelope.mark
     const { type, attempt } = envelope.message
@@ -42,7 +42,7 @@ export class MessageEvents {
   }
 
   ignored(envelope: Envelope): void {
-    this.stream.report('applied', envelope, 'ignored')
+    this.stream.emit('applied', envelope, 'ignored')
     const { attempt } = envelope.message
     this.#emit({
       event: 'applied',
@@ -57,18 +57,18 @@ export class MessageEvents {
 
   /** For events that only name the message. */
   report(event: 'duplicate' | 'leaseLost' | 'unresolved', envelope: Envelope): void {
-    this.stream.report(event, envelope)
+    this.stream.emit(event, envelope)
     this.#emit({ event, ...about(envelope) })
   }
 
   mismatch(envelope: Envelope, { paths }: Difference, deadLetter: boolean): void {
-    this.stream.report('mismatch', envelope)
+    this.stream.emit('mismatch', envelope)
     const more = { ...(paths && { differences: paths }), ...(deadLetter && { deadLetter }) }
     this.#emit({ event: 'mismatch', ...about(envelope), ...more })
   }
 
   waiting(envelope: Envelope, { reason, dueInMs }: WaitDecision, error: unknown): void {
-    this.stream.report('waiting', envelope, reason)
+    this.stream.emit('waiting', envelope, reason)
     this.#failed(envelope, error, {
       event: 'waiting',
       ...about(envelope),
@@ -86,7 +86,7 @@ export class MessageEvents {
     error: unknown,
     cause?: string | Difference,
   ): void {
-    this.stream.report('quarantined', envelope, reason)
+    this.stream.emit('quarantined', envelope, reason)
     this.#failed(envelope, error, {
       event: 'quarantined',
       ...about(envelope),
@@ -111,7 +111,7 @@ export class MessageEvents {
 
   /** The store is available, but has rejected this message. */
   error(envelope: Envelope, error: unknown): void {
-    this.stream.report('failed', envelope, reasonOf(error))
+    this.stream.emit('failed', envelope, reasonOf(error))
     this.#failed(envelope, error, {
       event: 'error',
       ...about(envelope),

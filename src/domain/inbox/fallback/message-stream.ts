@@ -50,7 +50,7 @@ export class MessageStream implements Observer {
     return result
   }
 
-  report(result: EventsOfPart['consumer'], envelope: Envelope, reason?: string): void {
+  emit(result: EventsOfPart['consumer'], envelope: Envelope, reason?: string): void {
     if (!this.isHeard) return
     const activity = this.#unreported.get(envelope)?.activity
     this.#unreported.delete(envelope)
@@ -79,11 +79,11 @@ export class MessageStream implements Observer {
     const result = this.#unreported.size === 0 ? undefined : this.#unreported.get(envelope)?.result
     if (result === undefined) return
     if (disposition?.kind === 'done') {
-      this.report(disposition.outcome, envelope, disposition.outcome === 'waiting' ? 'behind' : undefined)
-    } else if ('error' in result) this.report('failed', envelope, reasonOf(result.error))
-    else if (disposition?.kind === 'trouble') this.report('failed', envelope, reasonOf(disposition.error))
-    else if ('verdicts' in result) this.report('busy', envelope)
-    else this.report('failed', envelope, result.kind)
+      this.emit(disposition.outcome, envelope, disposition.outcome === 'waiting' ? 'behind' : undefined)
+    } else if ('error' in result) this.emit('failed', envelope, reasonOf(result.error))
+    else if (disposition?.kind === 'trouble') this.emit('failed', envelope, reasonOf(disposition.error))
+    else if ('verdicts' in result) this.emit('busy', envelope)
+    else this.emit('failed', envelope, result.kind)
   }
 
   /** The event stands for one message, so it takes back the `count` with which a batch has begun. */
