@@ -127,9 +127,11 @@ export class Reporter {
     this.#silent?.endTimers()
   }
 
-  #say(code: string, message: string, count?: number, facts?: WarningFacts): void {
+  #say(code: string, message: string, count?: number, facts?: WarningFacts, ended?: string): void {
     if (code !== 'recovered') this.events.tally.warnings.set(code, performance.now())
-    this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', code, { count: count ?? 1 })
+    this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', ended ?? code, {
+      count: count ?? 1,
+    })
     this.#write(code, message, count, facts)
   }
 

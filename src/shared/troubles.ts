@@ -15,7 +15,8 @@ const TROUBLES_MAX = 10
 const RECOVERIES_MAX = 2
 const OTHERS = '\0'
 
-export type Say = (code: string, message: string, count?: number, facts?: WarningFacts) => void
+/** `ended`: with the code `recovered`, the code of the failure. */
+export type Say = (code: string, message: string, count?: number, facts?: WarningFacts, ended?: string) => void
 
 export class Troubles {
   readonly #say: Say
@@ -130,8 +131,8 @@ class Trouble {
     this.#unreported = 0
     this.#recoveries++
     if (message === '') return
-    if (count === 0) this.#say('recovered', message)
-    else this.#say('recovered', `${message} (it failed ${moreTimes(count)})`, count)
+    const text = count === 0 ? message : `${message} (it failed ${moreTimes(count)})`
+    this.#say('recovered', text, count === 0 ? undefined : count, undefined, this.#code)
   }
 
   #planSummary(): NodeJS.Timeout {

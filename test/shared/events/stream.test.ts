@@ -23,6 +23,18 @@ test('a subscriber gets warnings without taking them from onEvent, until it unsu
   expect(warnings).toEqual(['first', 'second'])
 })
 
+test('the end of a failure has the code of that failure as its name', () => {
+  const { once, reporter, warnings, events, record } = setUp()
+  once.subscribe(record)
+  reporter.trouble('relay-broker', 'it is away')
+  reporter.recovered('relay-broker', 'it is back')
+  expect(events.map(({ event, name }) => `${event} ${name}`)).toEqual([
+    'warning.raised relay-broker',
+    'warning.recovered relay-broker',
+  ])
+  expect(warnings).toEqual(['relay-broker', 'recovered'])
+})
+
 test('a subscriber that throws is reported once, and the others get every event', () => {
   const { once, stream, warnings, events, record } = setUp()
   once.subscribe(() => {
