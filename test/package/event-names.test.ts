@@ -20,7 +20,8 @@ function declared(): string[] {
 }
 
 test('each event has one row in docs/reference/events.md, and each row has only events that exist', () => {
-  const rows = captured(readFileSync('docs/reference/events.md', 'utf8'), /^\| (`.*)/gm)
+  const [table = ''] = captured(readFileSync('docs/reference/events.md', 'utf8'), /^(\| Part .*(?:\n\|.*)*)/gm)
+  const rows = captured(table, /^\| (`.*)/gm)
   const listed = rows.flatMap((row) => {
     const [parts = [], results = []] = row.split('|').map((cell) => captured(cell, /`(\w+)`/g))
     return namesOf(parts, results)
