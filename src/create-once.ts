@@ -115,9 +115,8 @@ export const ONCE_OPTIONS: OptionTable<
   identify: boolean(false),
 }))
 
-function loggerOption(name: string, logger: Logger | null): Logger {
-  if (logger !== null && [logger.info, logger.warn, logger.error].every((method) => typeof method === 'function'))
-    return logger
+function loggerOption(name: string, logger: Logger | null): unknown {
+  if ((['info', 'warn', 'error'] as const).every((level) => typeof logger?.[level] === 'function')) return logger
   throw new TypeError(
     `${name} takes an object with info, warn and error, such as pino() or console, got ${describe(logger)}`,
   )

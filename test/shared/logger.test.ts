@@ -7,7 +7,7 @@ import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Logger, type Once } from '../../src/index.ts'
+import { createOnce, type Once } from '../../src/index.ts'
 import { log, NEEDS_PERSON } from '../../src/shared/logger.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import { memory, memoryBroker } from '../../tools/testing/index.ts'
@@ -157,7 +157,7 @@ test('a line on stderr ends with its code, also if it is cut', () => {
 
 test('a logger without its methods is refused', () => {
   for (const logger of [null, 'pino', pino, { warn() {} }]) {
-    expect(() => createOnce({ store: memory(), logger: logger as never as Logger })).toThrow('logger takes an object')
+    expect(() => createOnce({ store: memory(), logger: logger as never })).toThrow('logger takes an object')
   }
 })
 
