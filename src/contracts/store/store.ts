@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Check } from './checks.ts'
 import type { Eraser } from './eraser.ts'
 import type { InboxStore } from './inbox.ts'
 import type { Inspector } from './inspector.ts'
@@ -37,6 +38,8 @@ export interface Store<Tx> {
   readonly routes?: RouteStore | undefined
   /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
   inspector?(): Promise<Inspector>
+  /** Loads the checks of `doctor`, of which one must have the name `schema`. Without it, `doctor` calls `check`. */
+  checks?(): Promise<readonly Check[]>
   /** Loads the rows of processes. Without it, processes write none. */
   processes?(): Promise<ProcessStore>
   /** The store's time, milliseconds since 1970, if it is known without a question to a server. Default: the process clock. */

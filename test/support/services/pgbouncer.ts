@@ -27,7 +27,10 @@ const BINARY =
 export const canStartPgBouncer: boolean = installedForHeavy('pgbouncer', BINARY !== undefined)
 
 /** Starts a pooler in front of the server that `url` names; its user is the only one let in. */
-export async function startPgBouncer(url: string, options: { poolSize?: number } = {}): Promise<PgBouncer> {
+export async function startPgBouncer(
+  url: string,
+  options: { poolSize?: number; mode?: 'transaction' | 'statement' } = {},
+): Promise<PgBouncer> {
   if (BINARY === undefined) throw new Error('pgbouncer is not installed')
   const server = new URL(url)
   const folder = await mkdtemp(join(tmpdir(), 'effectively-once-pgbouncer-'))
@@ -44,7 +47,7 @@ listen_port = ${port}
 unix_socket_dir =
 auth_type = plain
 auth_file = ${join(folder, 'users.txt')}
-pool_mode = transaction
+pool_mode = ${options.mode ?? 'transaction'}
 default_pool_size = ${options.poolSize ?? 10}
 max_client_conn = 200
 ignore_startup_parameters = extra_float_digits,options

@@ -1,0 +1,82 @@
+/**
+ * The checks of `doctor` on MongoDB.
+ *
+ * @module
+ */
+
+import { type Check, refusalOf } from '../../../../contracts/store/checks.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import type { Document } from '../driver.ts'
+import { checkSchema } from '../schema/check.ts'
+import type { CollectionDeclaration } from '../schema/declaration.ts'
+
+interface Privilege {
+  readonly resource: { readonly db?: string; readonly collection?: string; readonly anyResource?: boolean }
+  readonly actions: readonly string[]
+}
+
+interface AuthInfo {
+  readonly authenticatedUsers: readonly unknown[]
+  readonly authenticatedUserPrivileges?: readonly Privilege[]
+}
+
+const STOPS = 'The application cannot start or store anything.'
+const ACTIONS = ['find', 'insert', 'update', 'remove']
+
+export function mongoChecks(database: MongoDatabase, collections: readonly CollectionDeclaration[]): readonly Check[] {
+  const ask = async (command: Document) => {
+    const { client } = await database.connected()
+    return await database.answer('checking the deployment', () =>
+      client.db('admin').command(command, { readPreference: 'primary' }),
+    )
+  }
+
+  /** The store writes with `w: 'majority'`, which waits for the journal unless the replica set says otherwise. */
+  const durability: Check['run'] = async () => {
+    const answer = await ask({ replSetGetConfig: 1 }).catch(() => undefined)
+    if (answer === undefined)
+      return { unchecked: 'It needs the role clusterMonitor, and a replica set without mongos.' }
+    if ((answer['config'] as Document)['writeConcernMajorityJournalDefault'] !== false) return []
+    return [
+      {
+        code: 'journal',
+        level: 'error',
+        fact: 'writeConcernMajorityJournalDefault is false, so a commit does not wait for the disk.',
+        consequence: 'If a majority of the members crashes, confirmed commits can be lost, and retries run again.',
+        cure: 'Run in mongosh: rs.reconfig({ ...rs.conf(), writeConcernMajorityJournalDefault: true })',
+      },
+    ]
+  }
+
+  const rights: Check['run'] = async () => {
+    const info = (await ask({ connectionStatus: 1, showPrivileges: true }))['authInfo'] as AuthInfo
+    // The schema could be read without a user, so the server asks for none.
+    if (info.authenticatedUsers.length === 0) return []
+    const privileges = info.authenticatedUserPrivileges
+    if (privileges === undefined) return { unchecked: 'The server does not show the rights of the user.' }
+    const { databaseName } = database.db
+    const has = (name: string, action: string) =>
+      privileges.some(({ resource: { db, collection, anyResource }, actions }) => {
+        const covers = (db === '' || db === databaseName) && (collection === '' || collection === name)
+        return (covers || anyResource === true) && (actions.includes(action) || actions.includes('anyAction'))
+      })
+    const lacking = ACTIONS.filter((action) => collections.some(({ name }) => !has(name, action)))
+    if (lacking.length === 0) return []
+    return [
+      {
+        code: 'rights',
+        level: 'error',
+        fact: `The user may not ${lacking.join(', ')} in all collections of effectively-once.`,
+        consequence: 'The parts that need these rights fail with SCHEMA_MISSING.',
+        cure: `Grant it the role readWrite on the database ${databaseName}.`,
+      },
+    ]
+  }
+
+  return [
+    { name: 'connection', run: () => refusalOf('connection', STOPS, ask({ hello: 1 })) },
+    { name: 'schema', needs: 'connection', run: () => refusalOf('schema', STOPS, checkSchema(database, collections)) },
+    { name: 'durability', needs: 'connection', run: durability },
+    { name: 'rights', needs: 'schema', run: rights },
+  ]
+}

@@ -1,0 +1,42 @@
+/**
+ * Store contract, checks: the questions of `effectively-once doctor` about a database. They write nothing.
+ *
+ * @module
+ */
+
+import { isOnceError } from '../../shared/errors.ts'
+
+export interface Finding {
+  /** Stable between majors, for instance `fsync`. */
+  readonly code: string
+  /** `error`: it endangers the guarantee or stops the application. */
+  readonly level: 'error' | 'warning'
+  readonly fact: string
+  readonly consequence: string
+  readonly cure: string
+}
+
+export interface Check {
+  readonly name: string
+  /** The name of an earlier check. This one is left out if that one has found an error, or was left out. */
+  readonly needs?: string | undefined
+  /** `unchecked` says why there is no answer. A rejection counts as that too. */
+  run(): Promise<readonly Finding[] | { readonly unchecked: string }>
+}
+
+/** The error with which `checking` fails, as a finding. */
+export async function refusalOf(code: string, consequence: string, checking: Promise<unknown>): Promise<Finding[]> {
+  try {
+    await checking
+    return []
+  } catch (error) {
+    return [findingOf(code, consequence, error)]
+  }
+}
+
+export function findingOf(code: string, consequence: string, error: unknown): Finding {
+  const message = error instanceof Error ? error.message : String(error)
+  const cure = isOnceError(error) ? error.hint : 'Correct this, and run doctor again.'
+  const fact = isOnceError(error) ? message.replace(` ${cure} [${error.code}]`, '') : message
+  return { code, level: 'error', fact, consequence, cure }
+}

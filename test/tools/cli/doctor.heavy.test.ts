@@ -1,0 +1,238 @@
+/** Each finding of `doctor`, caused on a server of its own: the server of the run does not wait for the disk. */
+import { randomBytes } from 'node:crypto'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { pglite } from '../../../src/adapters/stores/pglite/index.ts'
+import { type PostgresOptions, postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { postgresJs } from '../../../src/adapters/stores/postgres-js/index.ts'
+import { createOnce } from '../../../src/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
+import { freePort, type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
+import { writeRow } from '../../support/process-rows.ts'
+import { canStartPgBouncer, startPgBouncer } from '../../support/services/pgbouncer.ts'
+import { startStandby } from '../../support/services/standby.ts'
+import { advance } from '../../support/tables.ts'
+import { configOf, doctor, found } from './doctor.ts'
+
+const UNTIL = { timeout: 60_000, interval: 100 }
+let server: PostgresService
+let admin: pg.Pool
+
+beforeAll(async () => {
+  server = await startPostgres()
+  admin = new pg.Pool({ connectionString: server.url, max: 1 })
+  await admin.query(`create role app login password 'secret' in role pg_read_all_stats`)
+  await admin.query('create database ready')
+  const pool = new pg.Pool({ connectionString: server.urlOf('ready') })
+  await postgres(pool).migrate()
+  await pool.query(`grant usage on schema effectively_once to app;
+    grant select, insert, update, delete on all tables in schema effectively_once to app;
+    revoke insert, update, delete on effectively_once.migration, effectively_once.secret from app`)
+  await pool.end()
+}, 120_000)
+afterAll(async () => {
+  await admin?.end()
+  await server?.stop()
+})
+
+function asApp(url: string): string {
+  return Object.assign(new URL(url), { username: 'app', password: 'secret' }).href
+}
+
+function poolAt(connectionString: string): pg.Pool {
+  const pool = new pg.Pool({ connectionString }).on('error', () => {})
+  onTestFinished(() => pool.end())
+  return pool
+}
+
+async function scene(template = 'ready') {
+  const name = `t_${randomBytes(6).toString('hex')}`
+  await admin.query(`create database ${name} template ${template}`)
+  const [rootUrl, url] = [server.urlOf(name), asApp(server.urlOf(name))]
+  const storeOf = (options?: PostgresOptions) => postgres(poolAt(url), options)
+  return { name, url, rootUrl, root: poolAt(rootUrl), storeOf }
+}
+
+// The first test, because the standby copies every database.
+test('a standby fails, and its primary warns that commits do not wait for it', async () => {
+  const { name, url } = await scene()
+  const standby = await startStandby(server)
+  try {
+    await standby.caughtUp()
+    // The standby of the tests does not wait for the disk.
+    expect(await found(asApp(standby.urlOf(name)))).toEqual(['error read-only', 'error fsync'])
+    await expect.poll(() => found(url), UNTIL).toEqual(['warning asynchronous-standby'])
+  } finally {
+    await standby.stop()
+  }
+  await expect.poll(() => found(url), UNTIL).toEqual([])
+}, 120_000)
+
+test('a healthy database passes, and the output names what was not checked', async () => {
+  const { url } = await scene()
+  const { code, out } = await doctor(url)
+  expect(out).toBe(
+    [
+      'Passed: connection, primary, schema, environment, cluster, durability, pooler, rights, transactions of other roles, transactions, purge, clocks.',
+      'Not checked: horizons. It needs a file for --config that imports your routes, consumers and jobs.',
+      'Not checked: brokers and free disk space. doctor cannot see them.',
+      '',
+      'Errors: 0. Warnings: 0.',
+    ].join('\n'),
+  )
+  expect(code).toBe(0)
+})
+
+test('a server that does not answer is one error, without the password', async () => {
+  const url = `postgres://app:secret@127.0.0.1:${await freePort()}/shop`
+  expect(await found(url)).toEqual(['error connection'])
+  const { code, out } = await doctor(url)
+  expect(code).toBe(1)
+  expect(out).toMatch(/^error connection: Cannot connect .*\n {2}Consequence: .+\n {2}Cure: .+/)
+  expect(out).toContain('The check "connection" must pass first.')
+  expect(out).not.toContain('secret')
+})
+
+test('missing tables, a missing migration and hidden rows fail', async () => {
+  const empty = await scene('template1')
+  expect(await found(empty.url)).toEqual(['error schema'])
+  expect((await doctor(empty.url)).out).toContain('Not checked: rights. The tables do not exist.')
+  const { url, root } = await scene()
+  await root.query('alter table effectively_once.outbox enable row level security')
+  expect((await doctor(url)).out).toMatch(
+    /^error schema: Row-level security.*\n.*\n {2}Cure: .*DISABLE ROW LEVEL SECURITY/,
+  )
+  await root.query(`delete from effectively_once.migration where name like '%process'`)
+  expect((await doctor(url)).out).toMatch(/^error schema: .*lacks \d+_process.*\n.*\n {2}Cure: .*migrate/)
+})
+
+test.for([
+  ['fsync', 'fsync'],
+  ['full_page_writes', 'full-page-writes'],
+] as const)('%s = off fails, unless it is accepted', async ([setting, code]) => {
+  const { url } = await scene()
+  const reloaded = async (statement: string, expected: string[]) => {
+    await admin.query(statement)
+    await admin.query('select pg_reload_conf()')
+    await expect.poll(() => found(url), UNTIL).toEqual(expected)
+  }
+  await reloaded(`alter system set ${setting} = off`, [`error ${code}`])
+  expect(await found(url, '--accept', code)).toEqual([`warning ${code}`])
+  await reloaded(`alter system reset ${setting}`, [])
+})
+
+test('synchronous_commit = off fails, and its cure ends that', async () => {
+  const { name, url, root } = await scene()
+  await root.query(`alter database ${name} set synchronous_commit = off`)
+  expect(await found(url)).toEqual(['error synchronous-commit'])
+  const { out } = await doctor(url)
+  expect(out).toContain('(source: database)')
+  await root.query(/ALTER ROLE.*/.exec(out)?.[0] ?? '')
+  onTestFinished(async () => void (await admin.query('alter role app reset synchronous_commit')))
+  expect(await found(url)).toEqual([])
+})
+
+test('an unlogged table of the package fails, and one of the application warns', async () => {
+  const { url, root } = await scene()
+  await root.query('alter table effectively_once.inbox set unlogged; create unlogged table effectively_once.cache ()')
+  expect(await found(url)).toEqual(['error unlogged', 'warning unlogged-own'])
+  for (const [cure] of (await doctor(url)).out.matchAll(/ALTER TABLE.*/g)) await root.query(cure)
+  expect(await found(url)).toEqual([])
+})
+
+test('missing rights fail, except those for the rows of processes, and the printed grants end that', async () => {
+  const { url, root } = await scene()
+  await root.query('revoke insert on effectively_once.process from app')
+  expect(await found(url)).toEqual(['warning process-rights'])
+  await root.query(`revoke delete on effectively_once.outbox, effectively_once.inbox from app;
+    revoke execute on all functions in schema effectively_once from public;
+    revoke usage on schema effectively_once from app`)
+  expect(await found(url)).toEqual(['error schema', 'error rights', 'warning process-rights'])
+  for (const [, cure = ''] of (await doctor(url)).out.matchAll(/Cure: Run as the owner of the tables: (.*)/g))
+    await root.query(cure)
+  expect(await found(url)).toEqual([])
+})
+
+test('the owner of the tables is a warning', async () => {
+  expect(await found((await scene()).rootUrl)).toEqual(['warning owner'])
+})
+
+test('another environment fails, and doctor neither stores an environment nor lifts a sequence', async () => {
+  const { url, root, storeOf } = await scene()
+  const staging = createOnce({ store: storeOf({ environment: 'staging' }) })
+  await staging.transaction({ scope: 's', key: 'order-4711', payload: null }, async ({ outbox }) => {
+    for (const payload of [1, 2]) await outbox.add({ topic: 't', payload })
+  })
+  await root.query('alter sequence effectively_once.outbox_seq_seq restart')
+  for (const _ of ['first', 'again']) expect(await found(await configOf(staging))).toEqual(['warning sequence-behind'])
+  await storeOf({ environment: 'production' }).check()
+  expect(await found(await configOf(staging))).toEqual(['error environment'])
+  expect((await doctor(url)).out).toContain('Not checked: environment. The database belongs to production')
+})
+
+test('an outbox of another cluster fails', async () => {
+  const { url, root } = await scene()
+  await root.query(
+    'insert into effectively_once.outbox_lane (lane, system_identifier) values (0, 1) on conflict (lane) do update set system_identifier = 1',
+  )
+  expect(await found(url)).toEqual(['error other-cluster'])
+})
+
+describe.skipIf(!canStartPgBouncer)('PgBouncer', () => {
+  test.for([
+    ['transaction', ['warning pooler']],
+    ['statement', ['error statement-pooler']],
+  ] as const)('in %s mode is found', async ([mode, expected]) => {
+    const { url } = await scene()
+    const pooler = await startPgBouncer(url, { mode })
+    onTestFinished(() => pooler.stop())
+    expect(await found(pooler.through(url))).toEqual(expected)
+  })
+})
+
+test('an open transaction and an overdue purge warn', async () => {
+  const { url, root, storeOf } = await scene()
+  await createOnce({ store: storeOf() }).transaction({ scope: 's', key: 'order-4711', payload: null }, () => null)
+  await advance(root, 40 * 86_400_000)
+  const client = await root.connect()
+  try {
+    await client.query('begin; lock effectively_once.outbox in row exclusive mode')
+    await expect.poll(() => found(url), UNTIL).toEqual(['warning left-open', 'warning purge-overdue'])
+  } finally {
+    client.release(true)
+  }
+}, 120_000)
+
+test('a wrong clock of this machine, or of a running process, warns', async () => {
+  const { url, storeOf } = await scene()
+  await writeRow(storeOf(), { host: 'web-1', clockAheadMs: -600_000 })
+  await writeRow(storeOf(), { host: 'web-2', clockAheadMs: 40 })
+  const now = Date.now
+  const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3 * 3_600_000)
+  const { code, out } = await doctor(url).finally(() => ahead.mockRestore())
+  expect(out.match(/^warning.*/gm)).toEqual([
+    'warning clock: The clock of web-1 is 10 min behind that of the database.',
+    'warning clock: The clock of this machine is 3 h ahead of that of the database.',
+  ])
+  expect(code).toBe(0)
+})
+
+test("the program's short retention and its missing slot for Debezium fail", async () => {
+  const { storeOf } = await scene()
+  const once = createOnce({ store: storeOf(), quiet: true, outbox: { readBy: 'debezium' } })
+  once.define('pay', { handler() {}, retentionMs: 3_600_000, horizonMs: 86_400_000 })
+  expect(await found(await configOf(once))).toEqual(['error not-captured', 'error horizon'])
+})
+
+test('postgres.js, PGlite and the memory store get the checks that apply', async () => {
+  const { url } = await scene()
+  const sql = (await import('postgres')).default(url)
+  onTestFinished(() => sql.end())
+  expect(await found(await configOf(createOnce({ store: postgresJs(sql) })))).toEqual([])
+  expect(await found(await configOf(createOnce({ store: memory() })))).toEqual([])
+  const embedded = pglite(undefined, { quiet: true })
+  onTestFinished(() => embedded.end())
+  const once = createOnce({ store: postgres(embedded) })
+  await once.migrate()
+  expect(await found(await configOf(once))).toEqual(['warning embedded'])
+}, 120_000)
