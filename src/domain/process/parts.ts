@@ -6,12 +6,23 @@
 
 import type { ProcessPart } from '../../contracts/store/process.ts'
 import type { Tallied } from '../../shared/events/tally.ts'
-import type { RunningPart } from '../../shared/registry.ts'
+import type { Registry, RunningPart } from '../../shared/registry.ts'
+import type { Reporter } from '../../shared/reporter.ts'
 import { bounded } from '../../shared/waiting.ts'
-import type { Engine } from '../operation/engine.ts'
-import type { RouteCounts } from '../operation/route-counts.ts'
 
-type Host = Pick<Engine<unknown>, 'reporter' | 'registry' | 'routeCounts'>
+interface RouteTotals {
+  readonly route: string
+  readonly requests: number
+  readonly replayed: number
+  readonly refused: Readonly<Record<string, number>>
+}
+
+export interface PartsHost {
+  readonly reporter: Reporter
+  readonly registry: Registry
+  readonly routeCounts: ReadonlyMap<string, RouteTotals>
+}
+
 type Named = Pick<ProcessPart, 'part' | 'name'>
 type Facts = Named & Partial<ProcessPart>
 
@@ -22,11 +33,11 @@ const DEPTH_MS = 5_000
 const LISTENER = 'listener:'
 
 export class Parts {
-  readonly #host: Host
+  readonly #host: PartsHost
   /** The totals of each route in the previous row. */
   readonly #before: Map<string, Record<string, number>> = new Map()
 
-  constructor(host: Host) {
+  constructor(host: PartsHost) {
     this.#host = host
   }
 
@@ -34,7 +45,7 @@ export class Parts {
   areIdle(): boolean {
     const { registry, routeCounts, reporter } = this.#host
     const hangs = [...(reporter.events.tally.parts.get('route')?.values() ?? [])].some((one) => one.hanging.size > 0)
-    const isUsed = ({ route, requests }: RouteCounts) => requests !== this.#before.get(route)?.['requests']
+    const isUsed = ({ route, requests }: RouteTotals) => requests !== this.#before.get(route)?.['requests']
     return registry.parts.length === 0 && !hangs && ![...routeCounts.values()].some(isUsed)
   }
 

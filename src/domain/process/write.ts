@@ -6,15 +6,17 @@
 
 import { hostname } from 'node:os'
 import type { ProcessSample } from '../../contracts/store/process.ts'
+import type { Store } from '../../contracts/store/store.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { PACKAGE_VERSION } from '../../shared/process-wide.ts'
-import type { Engine } from '../operation/engine.ts'
-import { Parts } from './parts.ts'
+import { Parts, type PartsHost } from './parts.ts'
 import { KEEP_MS, SAMPLE_FORMAT } from './read.ts'
 
-export type RowHost = Pick<Engine<unknown>, 'store' | 'reporter' | 'registry' | 'routeCounts'>
+export interface RowHost extends PartsHost {
+  readonly store: Pick<Store<unknown>, 'processes'>
+}
 
 const PARTS_MAX = 100
 /** A failure that goes on is reported at least this often (../../shared/troubles.ts). */

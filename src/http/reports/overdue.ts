@@ -9,7 +9,6 @@ import { workInTransaction } from '../../domain/transaction/running.ts'
 import { WARN_AFTER_MS, Watch, watched } from '../../domain/transaction/watch.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { routeOf } from '../request/intent.ts'
 
 /** Further time for a commit or a probe, after the request has become overdue. */
 const GRACE_MS = 1_000
@@ -48,7 +47,7 @@ export class Overdue<Tx, Req> {
   #hangs(exchange: Exchange<Tx, Req>): void {
     const { warnAfterMs, trouble } = this.#policy
     const { tally } = this.#engine.reporter.events
-    if (exchange.watch) exchange.watch.onEnd = tally.hangs('route', routeOf(this.#policy, exchange), warnAfterMs)
+    if (exchange.watch) exchange.watch.onEnd = tally.hangs('route', trouble.routeOf(exchange), warnAfterMs)
     trouble.overdue(exchange, warnAfterMs)
   }
 

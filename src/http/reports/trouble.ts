@@ -231,8 +231,12 @@ export class RouteTrouble<Req> {
   }
 
   /** For example `POST /orders (idempotency at src/app.ts:12)`. */
-  #nameOf({ method, template }: Matched): string {
-    const route = this.#operation ?? `${method} ${template ?? 'route'}`
+  routeOf({ method, template }: Matched): string {
+    return this.#operation ?? `${method} ${template ?? 'route'}`
+  }
+
+  #nameOf(matched: Matched): string {
+    const route = this.routeOf(matched)
     return this.#place === undefined ? route : `${route} (${this.#where} at ${this.#place})`
   }
 }

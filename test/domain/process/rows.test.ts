@@ -7,7 +7,7 @@ import { memory } from '../../../tools/memory/store/index.ts'
 import { sampleNow } from '../../support/process-rows.ts'
 import { onPostgres, UNTIL } from '../../support/scenes/list.ts'
 import { advance } from '../../support/tables.ts'
-import { close, countsEveryPart, forgetsOldRows, onceOn, routeOn } from './rows.ts'
+import { countsEveryPart, forgetsOldRows, onceOn, routeOn } from './rows.ts'
 
 test('a row counts each part since the previous row, without keys, tenants or payloads', () =>
   countsEveryPart(memory()))
@@ -33,7 +33,7 @@ describe('the timer', () => {
     expect(await rows()).toBe(0)
     vi.advanceTimersByTime(1)
     await expect.poll(rows, UNTIL).toBe(1)
-    await close(once)
+    await once.close()
     await sampleNow(once)
     expect(await rows()).toBe(1)
   })

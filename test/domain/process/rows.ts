@@ -3,7 +3,6 @@ import { hostname } from 'node:os'
 import { expect, onTestFinished } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { createOnce, type Once } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { sampleNow, writeRow } from '../../support/process-rows.ts'
@@ -11,15 +10,8 @@ import { UNTIL } from '../../support/scenes/list.ts'
 
 export function onceOn(store: object, options: object = {}): Once<unknown> {
   const once = createOnce({ store: store as Store<unknown>, quiet: true, ...options })
-  onTestFinished(() => close(once))
+  onTestFinished(() => once.close())
   return once
-}
-
-export async function close(once: Once<unknown>): Promise<void> {
-  const { registry } = engineOf('close', once)
-  registry.beginClose()
-  await Promise.all(registry.parts.map((part) => part.stop()))
-  await registry.endClose()
 }
 
 export function routeOn(

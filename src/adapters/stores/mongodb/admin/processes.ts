@@ -17,7 +17,7 @@ interface ProcessDocument {
   readonly sample: string
 }
 
-export const PROCESSES: CollectionDeclaration<ProcessDocument> = { name: `${PREFIX}process`, indexes: [] }
+const PROCESSES: CollectionDeclaration<ProcessDocument> = { name: `${PREFIX}process`, indexes: [] }
 
 const timeText = (ms: number): string => new Date(ms).toISOString()
 
