@@ -107,7 +107,8 @@ async function settle<Tx>(
   const { claim, followsEndedLease, keeperOf, runClaimed } = owner.value ?? (await owner.get())
   const result = await claim(engine, wanted, settings)
   if (result.kind === 'found') return { record: result.record, replayed: true }
-  if (call !== undefined && result.claimed.job !== undefined) {
+  // The attempt of a defined kind reports its own takeover.
+  if (call !== undefined && result.claimed.job !== undefined && settings.eventName === undefined) {
     void followsEndedLease(engine.store.jobs, result.claimed).then((isTakenOver) => isTakenOver && call.tookOver())
   }
   const begin = (op: Required<Op<Tx>>) => {

@@ -126,6 +126,15 @@ describe.each(Object.entries(stores()))('on %s', (_name, harness) => {
     expect(takeovers()).toMatchObject(Array.from({ length: 3 }, () => ({ name: 'run', id: idOf('a') })))
   })
 
+  test('a takeover by kind.run is counted once', async () => {
+    const { opened, once, seen } = await setUp()
+    let attempts = 0
+    const mail = once.define('mail', { handler: async () => (attempts++ === 0 ? await opened.advance(60_000) : null) })
+    await mail.run(named('a')).catch(ignore)
+    await mail.run(named('a'))
+    expect(seen.take().filter((line) => line.includes('takenOver'))).toEqual(['job.takenOver mail'])
+  })
+
   test('steps and calls run inside their spans, and a stored step has no event', async () => {
     const { once, seen } = await setUp()
     const spans: unknown[] = []
