@@ -6,7 +6,7 @@ import { migratedDatabase } from '../support/database.ts'
 import { publicApi, SAME_AS, WITHOUT_DATABASE } from './inside-work.ts'
 
 /** `./testing` has no function for an application's handlers. */
-const NOT_WALKED = ['./package.json', './testing']
+const NOT_WALKED = ['./package.json', './docs/openapi.yaml', './testing']
 
 const database = await migratedDatabase()
 const pool = new pg.Pool({ connectionString: database.url })

@@ -69,11 +69,11 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './otel': 'openTelemetry',
   './prometheus': 'prometheus',
   './express': 'onceOf',
-  './fastify': 'onceOf',
+  './fastify': 'onceOf withIdempotency',
   './fastify/plugin': 'idempotencyPlugin',
   './koa': 'onceOf',
   './hono': 'onceOf',
-  './nestjs': 'IdempotencyModule Idempotent OnceContext eventReceiver onceOf',
+  './nestjs': 'IdempotencyModule Idempotent OnceContext eventReceiver onceOf withIdempotency',
 }
 
 /** The guards of all frameworks are the same three classes of src/http, so those of `./fetch` stand for them. */

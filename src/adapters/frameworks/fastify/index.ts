@@ -16,6 +16,7 @@ import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 import { watchFirstSend } from './first-send.ts'
+import { optionsOfHook } from './swagger.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type { AcceptedJob, AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
@@ -24,6 +25,7 @@ export type { FastifyReply } from '../../../http/node/fastify-reply.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
+export { withIdempotency } from './swagger.ts'
 export { webhook } from './webhook.ts'
 
 /** The part of Fastify's request that this package uses. */
@@ -67,7 +69,7 @@ export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
   options: RouteOptions<Req>,
 ): FastifyHooks {
   const guard = new Guard<Tx, Req>('idempotency', once, options)
-  return {
+  const hooks: FastifyHooks = {
     preParsing(request, reply, payload, done) {
       const { raw } = request
       const { bodyBytesMax, observe, required, doubleSubmitMs, keyHeader } = guard.policy
@@ -116,6 +118,8 @@ export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
       })
     },
   }
+  optionsOfHook.set(hooks.preHandler, options)
+  return hooks
 }
 
 /**

@@ -14,6 +14,7 @@ import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/route
 import type { Once } from '../../../once.ts'
 import { shown } from '../../../shared/options.ts'
 import { type FastifyRequest, idempotency } from './index.ts'
+import { GUARD_HOOK } from './swagger.ts'
 
 /** The value of `config.idempotent`: `true`, or options that override those of the plugin. */
 export type IdempotentConfig<Req> = boolean | Partial<RouteOptions<Req>>
@@ -37,7 +38,11 @@ const GUARDED = Symbol.for('effectively-once guarded route')
 interface Route {
   readonly method: string | readonly string[]
   readonly url: string
-  config?: { readonly idempotent?: IdempotentConfig<FastifyRequest>; readonly [GUARDED]?: true }
+  config?: {
+    readonly idempotent?: IdempotentConfig<FastifyRequest>
+    readonly [GUARDED]?: true
+    readonly [GUARD_HOOK]?: object
+  }
   preParsing?: unknown
   preHandler?: unknown
   handler: (request: object, reply: unknown) => unknown
@@ -116,7 +121,7 @@ function addGuard<Tx, Req extends FastifyRequest>(once: Once<Tx>, shared: RouteO
   // New objects, because routes may share the old ones.
   route.preParsing = [route.preParsing ?? [], preParsing].flat()
   route.preHandler = [route.preHandler ?? [], preHandler].flat()
-  route.config = { ...route.config, [GUARDED]: true }
+  route.config = { ...route.config, [GUARDED]: true, [GUARD_HOOK]: preHandler }
 }
 
 /** A later `onRoute` hook may replace the route's hooks. Only a request shows that, because tracing wraps each of them. */

@@ -14,7 +14,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 import { expectOwnInterceptor } from './controller-check.ts'
 import { interceptor, type NestInterceptor, type NestRequest, send } from './interceptor.ts'
-import { guardsByMark } from './marks.ts'
+import { guardsByMark, type Mark, optionsByMark } from './marks.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {
@@ -38,6 +38,7 @@ export {
   type NestDynamicModule,
   ONCE,
 } from './module.ts'
+export { withIdempotency } from './swagger.ts'
 export { webhook } from './webhook.ts'
 
 /**
@@ -56,7 +57,10 @@ export function idempotency<Tx, Req extends object = NestRequest>(
   options: RouteOptions<Req>,
 ): NestInterceptor {
   const guard = new Guard<Tx, Req>('idempotency', once, options)
-  return interceptor(() => guard)
+  return interceptor(
+    () => guard,
+    () => options,
+  )
 }
 
 /**
@@ -74,8 +78,9 @@ export function idempotencyForDecorated<Tx, Req extends object = NestRequest>(
   new Guard<Tx, Req>(where, once, options)
   expectOwnInterceptor()
   const { reporter } = engineOf(where, once)
-  const guardOf = guardsByMark(reporter, (mark) => new Guard<Tx, never>(where, once, { ...options, ...mark.options }))
-  return interceptor((context) => guardOf(context.getClass(), context.getHandler()))
+  const optionsOf = (mark: Mark) => ({ ...options, ...mark.options })
+  const guardOf = guardsByMark(reporter, (mark) => new Guard<Tx, never>(where, once, optionsOf(mark)))
+  return interceptor((context) => guardOf(context.getClass(), context.getHandler()), optionsByMark(optionsOf))
 }
 
 /**

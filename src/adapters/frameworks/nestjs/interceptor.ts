@@ -11,8 +11,10 @@ import { lendContext } from '../../../http/handler/context.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
 import { sendWhole } from '../../../http/node/whole.ts'
+import type { RouteOptions } from '../../../http/options.ts'
 import type { WholeResponse } from '../../../http/response/response.ts'
-import { RELEASE } from '../../../shared/process-wide.ts'
+import { processWide, RELEASE } from '../../../shared/process-wide.ts'
+import type { Controller } from './marks.ts'
 
 /** The part of the request that this package uses, on both platforms. */
 export interface NestRequest {
@@ -45,9 +47,20 @@ export interface NestInterceptor {
 /** Set on Nest's context, which all interceptors of one request share. */
 const INTERCEPTED = Symbol.for(`${RELEASE} intercepted`)
 
+/** The options of a handler's guard. It makes no guard, which would use the database. */
+type OptionsOf = (controller: Controller, handler: object) => RouteOptions<never> | undefined
+
+export const optionsOfInterceptor: WeakMap<object, OptionsOf> = /* @__PURE__ */ processWide(
+  'nest guards',
+  () => new WeakMap<object, OptionsOf>(),
+)
+
 /** Guards the HTTP requests for which `guardOf` returns a guard. */
-export function interceptor<Tx, Req>(guardOf: (context: NestContext) => Guard<Tx, Req> | undefined): NestInterceptor {
-  return {
+export function interceptor<Tx, Req>(
+  guardOf: (context: NestContext) => Guard<Tx, Req> | undefined,
+  optionsOf: OptionsOf,
+): NestInterceptor {
+  const made: NestInterceptor = {
     intercept(context, next) {
       const guard = context.getType() === 'http' ? guardOf(context) : undefined
       if (guard === undefined) return next.handle()
@@ -55,6 +68,8 @@ export function interceptor<Tx, Req>(guardOf: (context: NestContext) => Guard<Tx
       return guarded(guard, context, () => next.handle())
     },
   }
+  optionsOfInterceptor.set(made, optionsOf)
+  return made
 }
 
 /** Whether a guard has seen this request. */

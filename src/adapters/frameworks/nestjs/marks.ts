@@ -91,6 +91,16 @@ export function guardsByMark<G>(
   }
 }
 
+/** Finds the options of a marked method. */
+export function optionsByMark(
+  optionsOf: (mark: Mark) => RouteOptions<never>,
+): (controller: Controller, method: object) => RouteOptions<never> | undefined {
+  return (controller, method) => {
+    const mark = marksOf(controller).get(method)
+    return mark && optionsOf(mark)
+  }
+}
+
 /**
  * Nest does not always call the method itself. OpenTelemetry gives it a wrapper with a copy of the method's metadata, and a
  * method that the constructor binds keeps only its name.
@@ -104,7 +114,7 @@ function methodFor(controller: Controller, handler: { readonly name?: string }):
   return found?.[1]
 }
 
-function methodsOf({ prototype }: Controller): readonly (readonly [string, object])[] {
+export function methodsOf({ prototype }: Controller): readonly (readonly [string, object])[] {
   return [...new Map(prototypesOf(prototype).flatMap(membersOf))].flatMap(([name, member]) =>
     typeof member === 'function' && name !== 'constructor' ? [[name, member] as const] : [],
   )

@@ -10,6 +10,8 @@ import type { NestContext } from './interceptor.ts'
 
 const INTERCEPTORS = '__interceptors__'
 const ROUTE_ARGUMENTS = '__routeArguments__'
+/** Of `@nestjs/swagger`. */
+const EXTENSION = 'swagger/apiExtension'
 const ROUTE = ['path', 'method', '__version__']
 /** The members of Nest's enum `RequestMethod` that the guard needs. */
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE', 'PATCH', 'ALL']
@@ -22,8 +24,18 @@ const metadata = Reflect as unknown as {
 
 /** Changes the list of `@UseInterceptors()` on a class, inherited entries included. */
 export function changeInterceptors(controller: object, change: (interceptors: readonly object[]) => object[]): void {
-  const interceptors = (metadata.getMetadata(INTERCEPTORS, controller) ?? []) as readonly object[]
-  metadata.defineMetadata(INTERCEPTORS, change(interceptors), controller)
+  metadata.defineMetadata(INTERCEPTORS, change(interceptorsOf(controller)), controller)
+}
+
+/** The list of `@UseInterceptors()` on a class or a handler. */
+export function interceptorsOf(target: object): readonly object[] {
+  return (metadata.getMetadata(INTERCEPTORS, target) ?? []) as readonly object[]
+}
+
+/** As `@ApiExtension()` on a handler. */
+export function addExtension(handler: object, extension: object): void {
+  const others = metadata.getMetadata(EXTENSION, handler) as object | undefined
+  metadata.defineMetadata(EXTENSION, { ...others, ...extension }, handler)
 }
 
 /** As `@Optional() @Inject(token)` on the only parameter of a constructor. */

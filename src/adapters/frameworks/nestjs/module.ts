@@ -14,7 +14,7 @@ import type { Once } from '../../../once.ts'
 import { booleanOption, describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { PREPARER, type Preparer } from './controller-check.ts'
 import { interceptor, type NestInterceptor, type NestRequest } from './interceptor.ts'
-import { type Controller, guardsByMark, type Mark, marksOf } from './marks.ts'
+import { type Controller, guardsByMark, type Mark, marksOf, optionsByMark } from './marks.ts'
 import { methodOf } from './metadata.ts'
 
 /** The injection token of `once`: `constructor(@Inject(ONCE) private readonly once: Once<PoolClient>) {}`. */
@@ -122,7 +122,10 @@ function moduleGuards<Tx>(
   const policy = readPolicy(WHERE, shared, engine.reporter, engine.ring)
   if (!policy.observe) copies.count += 1
   return {
-    interceptor: interceptor((context) => guardOf(context.getClass(), context.getHandler())),
+    interceptor: interceptor(
+      (context) => guardOf(context.getClass(), context.getHandler()),
+      optionsByMark((mark) => markedOptions(shared, mark)),
+    ),
 
     prepare(controller: Controller) {
       // Each copy guards every marked route, and the inner guard would fail each request.
@@ -155,6 +158,10 @@ function moduleGuards<Tx>(
 
 function markedGuard<Tx>(once: Once<Tx>, shared: RouteOptions<never>, mark: Mark): Guard<Tx, never> {
   const where = `@Idempotent() on ${mark.name}`
+  return namingRoute(where, () => new Guard(where, once, markedOptions(shared, mark)))
+}
+
+function markedOptions(shared: RouteOptions<never>, mark: Mark): RouteOptions<never> {
   const methods = mark.options.methods ?? shared.methods ?? (mark.isOnMethod ? WRITING_METHODS : undefined)
-  return namingRoute(where, () => new Guard(where, once, { ...shared, ...mark.options, methods }))
+  return { ...shared, ...mark.options, methods }
 }
