@@ -48,8 +48,8 @@ const config: KnipConfig = {
     // Fetched by scripts/check/module-systems.ts.
     '@jest/globals',
   ],
-  // From Debian; it compiles a service for the probe's tests.
-  ignoreBinaries: ['go'],
+  // From Debian; it compiles a service for the probe's tests. OpenSSL makes certificates for tests.
+  ignoreBinaries: ['go', 'openssl'],
   ignoreExportsUsedInFile: true,
   exclude: ['types'],
 }

@@ -1,8 +1,9 @@
--- Two roles with the least rights. Run this once, in the database of the application, before the first `migrate`.
+-- Three roles with the least rights. Run this once, in the database of the application, before the first `migrate`.
 
 -- #region roles
 create role shop_migrate login; -- owns the tables, runs `effectively-once migrate`
 create role shop_app login;     -- routes, relay, consumers, workers and the other commands
+create role shop_read login;    -- dashboards and support
 grant shop_migrate to current_user;
 create schema effectively_once authorization shop_migrate;
 

@@ -8,7 +8,7 @@ import { createOnce, type Once } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { createDatabase } from '../../../support/database.ts'
 
-const ROLES = ['shop_app', 'shop_migrate', 'shop_admin']
+const ROLES = ['shop_app', 'shop_read', 'shop_migrate', 'shop_admin']
 let name: string
 let database: Awaited<ReturnType<typeof createDatabase>>
 let root: pg.Pool

@@ -1,0 +1,223 @@
+/** The three roles of docs/operate/database.md, on a server of their own. */
+import pg from 'pg'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { sqlFiles } from '../../../../scripts/build/sql-modules.ts'
+import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
+import { createLedger, transfer } from '../../../../src/adapters/ledger/index.ts'
+import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { createOnce, found, notApplied, type Once } from '../../../../src/index.ts'
+import { run } from '../../../../tools/cli/run.ts'
+import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
+import { type PostgresService, startPostgres } from '../../../../tools/services/postgres.ts'
+import { columnsWith } from '../../../support/dump.ts'
+import { blockOf } from '../../../support/pages.ts'
+import { drained, post } from '../../../support/scenes/encrypted-shop.ts'
+
+const PAGE = 'docs/operate/database.md'
+/** Stands in every payload, key, scope and error text. */
+const MARKER = 'Zebra4711'
+const ACT = { actor: 'ann', reason: MARKER }
+const DENIED = { code: '42501' }
+
+let server: PostgresService
+const pools = {} as Record<'root' | 'admin' | 'migrate' | 'app' | 'read', pg.Pool>
+let refusedFeatures: string[]
+
+function urlOf(role: string): string {
+  return `postgres://shop_${role}:secret@127.0.0.1:${server.port}/postgres`
+}
+
+async function command(role: string, words: string) {
+  const io = { out() {}, err() {}, env: { DATABASE_URL: urlOf(role) }, cwd: process.cwd() }
+  return await run(words.split(' '), '0.0.0', { ...io, signal: new AbortController().signal })
+}
+
+const fail = () => Promise.reject(Object.assign(new Error(MARKER), { code: MARKER }))
+const named = (key: string) => ({ scope: MARKER, key: `${MARKER}-${key}`, payload: MARKER })
+
+async function useOperations(once: Once<pg.PoolClient>): Promise<void> {
+  const route = idempotency(once, { scope: () => MARKER, operation: 'POST /payments' }, () => Response.json(MARKER))
+  expect((await route(post(MARKER, MARKER))).status).toBe(200)
+  await once.chunk({ scope: MARKER, name: MARKER }, () => MARKER)
+  await createLedger(pools.app).post({ id: MARKER, movements: transfer('gifts', MARKER, 5n, 'EUR') })
+
+  const pay = once.define('pay', {
+    failuresMax: 1,
+    async handler(op) {
+      await op.transaction('book', () => MARKER)
+      if (op.key.endsWith('fails')) await fail()
+      await op.effect('charge', { request: MARKER, delivery: 'at-most-once', call: fail })
+    },
+  })
+  await pay.startMany(['fails', 'unknown', 'resolved'].map(named))
+  const schedule = once.schedule('pay', { cron: '0 0 1 1 *', kind: pay, payload: MARKER })
+  await schedule.start()
+  await schedule.stop()
+  await drained(once.worker({ kinds: [pay], onEvent() {} }))
+  const call = { scope: MARKER, key: named('resolved').key, effect: 'charge' }
+  await once.admin.resolve(call, notApplied(), ACT)
+  await once.admin.undo({ resolve: call }, ACT)
+  await once.admin.resolve(call, found(MARKER), ACT)
+  await pay.start(named('cancelled'))
+  await pay.cancel(named('cancelled'))
+}
+
+async function useMessages(once: Once<pg.PoolClient>): Promise<void> {
+  const add = (key: string, topic: string, payload = MARKER) =>
+    once.transaction(named(key), async ({ outbox }) => {
+      await outbox.add({ topic, payload, orderingKey: named(key).key, headers: { customer: MARKER } })
+      return MARKER
+    })
+
+  const broker = memoryBroker({ messageBytesMax: 100 })
+  broker.queue('orders', { topics: ['order'] })
+  await Promise.all([add('sent', 'order'), add('parked', 'unbound'), add('large', 'order', MARKER.repeat(20))])
+  await drained(once.relay({ broker, history: true, onEvent() {} }))
+  const listeners = await once.listen({ mail: { topics: ['mail'], handle() {} } }, { broker })
+  await add('heard', 'mail')
+  await listeners.drain()
+  await listeners.stop()
+  await add('pending', 'order')
+  await drained(
+    once.consumer({ name: 'billing', source: broker.source('orders'), handle: fail, attemptsMax: 1, onEvent() {} }),
+  )
+  for (const [name, options] of Object.entries({
+    applies: {},
+    retries: { handle: fail },
+    gives_up: { handle: fail, attemptsMax: 1 },
+  })) {
+    await once
+      .inbox({ name, whenFailed: 'store', handle() {}, onEvent() {}, ...options })
+      .receive({ id: MARKER, type: 'order', body: MARKER })
+  }
+  const { inbox } = await once.admin.quarantined()
+  await once.admin.discardMessages({ inbox: inbox.slice(0, 1).map(({ id }) => id) }, ACT)
+}
+
+beforeAll(async () => {
+  server = await startPostgres({ forgetful: true })
+  pools.root = new pg.Pool({ connectionString: server.url })
+  for (const role of ['admin', 'migrate', 'app', 'read'] as const) {
+    pools[role] = new pg.Pool({ connectionString: urlOf(role) })
+  }
+  const refusals: string[] = []
+  pools.app.on('connect', (client) =>
+    (client as pg.Client).connection.on('errorMessage', ({ code, message }: pg.DatabaseError) => {
+      if (code === DENIED.code) refusals.push(message)
+    }),
+  )
+  // Managed servers give an administrator who is no superuser.
+  await pools.root.query(
+    `create role shop_admin login createrole password 'secret'; alter database postgres owner to shop_admin`,
+  )
+  await pools.admin.query(blockOf(PAGE, '#roles'))
+  for (const role of ['migrate', 'app', 'read']) await pools.admin.query(`alter role shop_${role} password 'secret'`)
+  expect(await command('migrate', 'migrate')).toBe(0)
+  await pools.migrate.query(blockOf(PAGE, '#revoke') + blockOf(PAGE, '#reader'))
+
+  const once = createOnce({ store: postgres(pools.app, { environment: 'production' }), quiet: true })
+  await once.migrate()
+  await useOperations(once)
+  await useMessages(once)
+  await once.admin.erase({ scope: 'other' }, ACT)
+  await once.admin.adopt(ACT)
+  await once.admin.purge()
+  refusedFeatures = [...refusals]
+}, 120_000)
+
+afterAll(async () => {
+  await Promise.all(Object.values(pools).map((pool) => pool.end()))
+  await server?.stop()
+})
+
+test('the server refuses the application nothing, also where the package would hide the error', () => {
+  expect(refusedFeatures).toEqual([])
+})
+
+test("the application has the rights for every statement of the package, except the owner's", async () => {
+  const refused: string[] = []
+  for (const { label, text } of [...sqlFiles().values()].flat()) {
+    // A block of PL/pgSQL and a change of a table have no plan.
+    if (/^(do|alter) /.test(text)) continue
+    // EXPLAIN checks the rights. Other errors are the matter of ./sql/plans.test.ts.
+    await pools.app.query(`explain (generic_plan) ${text.replaceAll(':schema', 'effectively_once')}`).catch((error) => {
+      if (error.code === DENIED.code) refused.push(label)
+    })
+  }
+  expect(refused).toEqual(['migrate.record'])
+})
+
+test('the read-only role cannot read any column that holds a payload, a key, a scope or an error text', async () => {
+  const columns = await columnsWith(pools.root, MARKER)
+  const filled = `audit inbox inbox_quarantine inbox_waiting job_event ledger_entry operation outbox outbox_history outbox_parked
+    outbox_quarantine progress step undo`
+  expect(columns.map((column) => column.split('.')[0])).toEqual(expect.arrayContaining(filled.split(/\s+/)))
+  for (const column of [
+    ...columns,
+    'secret.value',
+    'step.provider_key',
+    'unaccounted.provider_key',
+    'unaccounted.scope',
+  ]) {
+    const [table, name] = column.split('.')
+    await expect(pools.read.query(`select "${name}" from effectively_once.${table}`), column).rejects.toMatchObject(
+      DENIED,
+    )
+  }
+  await pools.root.query('analyze')
+  const inStatistics = async (pool: pg.Pool) =>
+    (await pool.query('select from pg_stats where pg_stats::text like $1', [`%${MARKER}%`])).rowCount
+  expect(await inStatistics(pools.root)).toBeGreaterThan(0)
+  expect(await inStatistics(pools.read)).toBe(0)
+})
+
+test('the read-only role counts stuck work', async () => {
+  const { rows } = await pools.read.query(
+    `select kind, state::text from effectively_once.operation where state in ('parked', 'unknown') order by 2`,
+  )
+  expect(rows).toEqual([
+    { kind: 'pay', state: 'parked' },
+    { kind: 'pay', state: 'unknown' },
+  ])
+})
+
+test("the read-only role can write no table, and call no function that writes with its owner's rights", async () => {
+  const { rows } = await pools.read.query(
+    `select relname as name from pg_class where relnamespace = 'effectively_once'::regnamespace
+       and (has_any_column_privilege(oid, 'insert, update') or has_table_privilege(oid, 'delete, truncate'))
+     union all
+     select proname from pg_proc where pronamespace = 'effectively_once'::regnamespace
+       and prosecdef and has_function_privilege(oid, 'execute')`,
+  )
+  expect(rows).toEqual([{ name: 'has_sequence_behind' }])
+})
+
+test('of the commands, the read-only role can run only list --only transactions', async () => {
+  const codes = async (role: string) => {
+    const found: Record<string, number> = {}
+    const lists = ['transactions', 'operations', 'effects', 'outbox', 'inbox'].map((place) => `list --only ${place}`)
+    for (const words of [
+      ...lists,
+      `show --scope ${MARKER} --key ${named('fails').key}`,
+      'migrate --dry-run',
+      'purge',
+    ]) {
+      found[words] = await command(role, words.startsWith('list') ? `${words} --still-ms 0` : words)
+    }
+    return Object.keys(found).filter((words) => found[words] === 0)
+  }
+  expect(await codes('read')).toEqual(['list --only transactions'])
+  expect(await codes('app')).toHaveLength(8)
+})
+
+test('tables and columns of a later migration are open to the application, and closed to the read-only role', async () => {
+  await pools.migrate.query(
+    'create table effectively_once.later (seq serial, payload text); alter table effectively_once.operation add later text',
+  )
+  await pools.app.query(`insert into effectively_once.later (payload) values ('a');
+    update effectively_once.later set payload = 'b'; delete from effectively_once.later where payload = 'b'`)
+  for (const source of ['payload from effectively_once.later', 'later from effectively_once.operation']) {
+    await pools.app.query(`select ${source}`)
+    await expect(pools.read.query(`select ${source}`)).rejects.toMatchObject(DENIED)
+  }
+})

@@ -1,0 +1,12 @@
+/** Code that a test takes from a page of the manual. */
+import { readFileSync } from 'node:fs'
+import { fencesOf } from '../../scripts/docs/markdown.ts'
+
+/** The first block of `page` whose mark or code contains `text`. */
+export function blockOf(page: string, text: string): string {
+  const block = fencesOf(readFileSync(page, 'utf8')).find(({ words, code }) =>
+    [...words, code].join(' ').includes(text),
+  )
+  if (block === undefined) throw new Error(`${page} has no block with ${text}`)
+  return block.code
+}
