@@ -15,6 +15,7 @@ grant select (id, topic, created_at) on outbox, outbox_parked, outbox_quarantine
 grant select (consumer, topic, reason, created_at) on inbox_waiting to shop_read;
 grant select (id, consumer, topic, reason, quarantined_at) on inbox_quarantine to shop_read;
 grant select (at, actor, act) on audit to shop_read;
+grant select (at, id, sample) on process to shop_read;
 -- This function writes with its owner's rights.
 revoke execute on function lift_sequences from public;
 grant execute on function lift_sequences to shop_app;
