@@ -33,6 +33,8 @@ const SUITES: Readonly<Record<string, Suite>> = {
   compare: compareSuite,
   scale: scaleSuite,
   import: importSuite,
+  // It runs the sources, which the other suites must not have in their process.
+  capacity: async (options) => (await import('./capacity.ts')).capacitySuite(options),
   // Loaded on request, so that the other suites run without the SDKs in their process.
   telemetry: async (options) => (await import('./telemetry.ts')).telemetrySuite(options),
 }
@@ -61,7 +63,7 @@ const program: Command = new Command('bench')
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option(
     '--messages <n>',
-    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale)',
+    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, capacity)',
     atLeast(1_000),
   )
   .option('--only <name>', 'only the result of this name')
