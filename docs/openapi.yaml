@@ -100,7 +100,7 @@ components:
   schemas:
     IdempotencyProblem:
       type: "object"
-      required: ["type","title","status","detail","retryable","safe_new_key","operation_state"]
+      required: ["type", "title", "status", "detail", "retryable", "safe_new_key", "operation_state"]
       properties:
         type:
           type: "string"
@@ -118,15 +118,15 @@ components:
           type: "boolean"
         operation_state:
           type: "string"
-          enum: ["not-started","in-progress","completed","not-applied","parked","unknown","not-found"]
+          enum: ["not-started", "in-progress", "completed", "not-applied", "parked", "unknown", "not-found"]
         differences:
-          type: ["array","null"]
+          type: ["array", "null"]
           items:
             type: "string"
           description: "With showDifferences, the paths of the fields that differ; null if they are not known."
         reason:
           type: "string"
-          enum: ["malformed","multiple","too-long","weak"]
+          enum: ["malformed", "multiple", "too-long", "weak"]
         operation_ref:
           type: "string"
           pattern: "^op_2?[A-Za-z0-9_-]{22}$"
@@ -141,7 +141,7 @@ components:
           pattern: "^op_2?[A-Za-z0-9_-]{22}$"
         state:
           type: "string"
-          enum: ["in-progress","completed","unknown","not-found"]
+          enum: ["in-progress", "completed", "unknown", "not-found"]
         location:
           type: "string"
           description: "The address of this status."
@@ -150,7 +150,7 @@ components:
           description: "The name or address of the thing that was created."
         result:
           type: "object"
-          required: ["status","headers"]
+          required: ["status", "headers"]
           properties:
             status:
               type: "integer"

@@ -45,7 +45,11 @@ export function openapiYaml(): string {
 function yamlOf(members: object, indent: string): string {
   const lines = Object.entries(members).map(([name, value]) => {
     const isBlock = typeof value === 'object' && !Array.isArray(value) && Object.keys(value).length > 0
-    return `${indent}${name}:${isBlock ? `\n${yamlOf(value, `${indent}  `)}` : ` ${JSON.stringify(value)}\n`}`
+    return `${indent}${name}:${isBlock ? `\n${yamlOf(value, `${indent}  `)}` : ` ${inOneLine(value)}\n`}`
   })
   return lines.join('')
+}
+
+function inOneLine(value: unknown): string {
+  return Array.isArray(value) ? `[${value.map(inOneLine).join(', ')}]` : JSON.stringify(value)
 }
