@@ -85,7 +85,7 @@ export interface Exchange<Tx, Req> {
   readonly keyLines: readonly string[]
   /** Path pattern of the matched route, if the framework knows it. */
   readonly template: string | undefined
-  /** For events, if `template` has values of the request. */
+  /** For events and logs, if `template` has values of the request. */
   readonly pattern?: string | undefined
   /** Set by the guard if events are heard. */
   call?: Call<'route'> | undefined

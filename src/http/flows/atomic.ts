@@ -17,7 +17,7 @@ import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchang
 import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
-import { routeOf } from '../request/intent.ts'
+import { routeOf } from '../reports/route-name.ts'
 import { endingOfResponse } from '../response/outcome.ts'
 import { acceptedResponse } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'

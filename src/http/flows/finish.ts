@@ -21,8 +21,9 @@ import type { Exchange, RequestBody } from '../exchange.ts'
 import { awaitHook } from '../hooks.ts'
 import type { FinishOptions } from '../options.ts'
 import type { Policy } from '../policy.ts'
+import { routeOf } from '../reports/route-name.ts'
 import { comparedForm } from '../request/compared-form.ts'
-import { hookBody, routeOf } from '../request/intent.ts'
+import { hookBody } from '../request/intent.ts'
 
 /** The first backoff takes up to two seconds, and an idle worker polls every second. */
 const LOOK_AFTER_MS = 4_500

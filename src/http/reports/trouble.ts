@@ -14,15 +14,11 @@ import type { Reporter } from '../../shared/reporter.ts'
 import type { RouteOptions } from '../options.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { placeOfCaller } from './place.ts'
+import { type Matched, routeOf } from './route-name.ts'
 import { SetupError } from './setup-error.ts'
 
 /** The first bodies of a route, and later one in so many. */
 const SAMPLED = 100
-
-interface Matched {
-  readonly method: string
-  readonly template: string | undefined
-}
 
 /** A request and its route. Every `Exchange` is one. */
 export interface RoutedRequest<Req> extends Matched {
@@ -226,15 +222,15 @@ export class RouteTrouble<Req> {
     return words === undefined || error.message.includes(words) ? error.message : `${error.message} Cause: ${words}`
   }
 
-  #factsOf({ method, template, keyLines }: RoutedRequest<Req>, error?: unknown): WarningFacts {
-    return { route: this.#operation ?? `${method} ${template ?? 'route'}`, error, identity: { key: keyLines?.[0] } }
+  #factsOf(request: RoutedRequest<Req>, error?: unknown): WarningFacts {
+    return { route: this.routeOf(request), error, identity: { key: request.keyLines?.[0] } }
+  }
+
+  routeOf(matched: Matched): string {
+    return routeOf({ operation: this.#operation }, matched)
   }
 
   /** For example `POST /orders (idempotency at src/app.ts:12)`. */
-  routeOf({ method, template }: Matched): string {
-    return this.#operation ?? `${method} ${template ?? 'route'}`
-  }
-
   #nameOf(matched: Matched): string {
     const route = this.routeOf(matched)
     return this.#place === undefined ? route : `${route} (${this.#where} at ${this.#place})`

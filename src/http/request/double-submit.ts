@@ -11,7 +11,8 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { storedFingerprint } from '../../fingerprint/stored.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { fingerprintOfRequest, type Intent, reportHashedSecret, routeOf } from './intent.ts'
+import { routeOf } from '../reports/route-name.ts'
+import { fingerprintOfRequest, type Intent, reportHashedSecret } from './intent.ts'
 import { partitionOf } from './partition.ts'
 
 /** The rules of a route for requests that have such a key. */

@@ -36,14 +36,9 @@ export interface Intent {
 type Matched = Pick<Exchange<unknown, unknown>, 'method' | 'template'>
 type Named = Pick<Policy<unknown>, 'where' | 'operation'>
 
-/** The route, for messages and counts. */
-export function routeOf({ operation }: Named, { method, template }: Matched): string {
-  return operation ?? `${method} ${template ?? 'route'}`
-}
-
 /** The name of the operation as this release of the application spells it. */
-export function operationOf(policy: Named, exchange: Matched): string {
-  if (policy.operation !== undefined || exchange.template !== undefined) return routeOf(policy, exchange)
+export function operationOf(policy: Named, { method, template }: Matched): string {
+  if (policy.operation !== undefined || template !== undefined) return policy.operation ?? `${method} ${template}`
   throw new SetupError(
     `${policy.where} does not know the path pattern here, as with app.use() or router.use(); put it on the route itself, or give the option operation`,
   )

@@ -8,7 +8,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import type { RouteCounts } from '../../domain/operation/route-counts.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { routeOf } from '../request/intent.ts'
+import { routeOf } from '../reports/route-name.ts'
 import { ROUTES_MAX } from './names.ts'
 
 /** Counts a request, and returns the counts of its route. */

@@ -148,6 +148,7 @@ test('the values of a mount path that Express hides are not in the name of a rou
   onTestFinished(() => served.close())
   await send(served.port, { path: PATH, key: `${MARKER}-a`, body: '{}' })
   expect(seen.take()).toEqual(['route.succeeded POST /*/orders'])
+  expect(once.admin.routeCounts().map(({ route }) => route)).toEqual(['POST /*/orders'])
 })
 
 const posted = (

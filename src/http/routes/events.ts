@@ -8,8 +8,8 @@ import { Call } from '../../domain/operation/call.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import type { Exchange, GuardAnswer } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
+import { routeOf } from '../reports/route-name.ts'
 import { requestHeader } from '../request/header.ts'
-import { routeOf } from '../request/intent.ts'
 import { isProblem } from '../response/problem.ts'
 import { headerOf, headOf, type WholeResponse } from '../response/response.ts'
 
@@ -18,14 +18,10 @@ const CORRELATION_ID_CHARS_MAX = 255
 export function beginRequest(
   events: EventStream,
   policy: Policy<never>,
-  {
-    method,
-    template,
-    pattern,
-    headers,
-  }: Pick<Exchange<unknown, unknown>, 'method' | 'template' | 'pattern' | 'headers'>,
+  exchange: Pick<Exchange<unknown, unknown>, 'method' | 'template' | 'pattern' | 'headers'>,
 ): Call<'route'> {
-  const call = new Call(events, 'route', routeOf(policy, { method, template: pattern ?? template }))
+  const { headers } = exchange
+  const call = new Call(events, 'route', routeOf(policy, exchange))
   const sent =
     events.identifies && (requestHeader(headers, 'x-correlation-id') ?? requestHeader(headers, 'x-request-id'))
   if (sent) call.add({ identity: { correlationId: sent.slice(0, CORRELATION_ID_CHARS_MAX) } })
