@@ -27,8 +27,8 @@ function urlOf(role: string): string {
   return `postgres://shop_${role}:secret@127.0.0.1:${server.port}/postgres`
 }
 
-async function command(role: string, words: string) {
-  const io = { out() {}, err() {}, env: { DATABASE_URL: urlOf(role) }, cwd: process.cwd() }
+async function command(role: string, words: string, out = (_line: string) => {}) {
+  const io = { out, err() {}, env: { DATABASE_URL: urlOf(role) }, cwd: process.cwd() }
   return await run(words.split(' '), '0.0.0', { ...io, signal: new AbortController().signal })
 }
 
@@ -208,6 +208,16 @@ test('of the commands, the read-only role can run only list --only transactions'
   }
   expect(await codes('read')).toEqual(['list --only transactions'])
   expect(await codes('app')).toHaveLength(8)
+})
+
+test('doctor finds the rights of the application complete, and those of the read-only role not', async () => {
+  const checked = async (role: string) => {
+    const lines: string[] = []
+    await command(role, 'doctor --json', (line) => void lines.push(line))
+    return JSON.parse(lines.join('')).passed
+  }
+  expect(await checked('app')).toContain('rights')
+  expect(await checked('read')).not.toContain('rights')
 })
 
 test('tables and columns of a later migration are open to the application, and closed to the read-only role', async () => {
