@@ -129,7 +129,8 @@ try {
   const tarball = pack('.', folder)
   checkContents(tarball)
   run(bin('publint'), ['run', tarball, '--strict'])
-  run(bin('attw'), [tarball, '--format', 'ascii'])
+  // TypeScript cannot resolve YAML.
+  run(bin('attw'), [tarball, '--format', 'ascii', '--exclude-entrypoints', './docs/openapi.yaml'])
   console.log('publint and attw have no complaint')
 
   const consumer = join(folder, 'consumer')
