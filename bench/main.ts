@@ -15,6 +15,7 @@ import { inboxSuite } from './inbox.ts'
 import { listenersSuite } from './listeners.ts'
 import { outboxSuite } from './outbox.ts'
 import { poolSuite } from './pool.ts'
+import { purgeSuite } from './purge.ts'
 import { relaySuite } from './relay.ts'
 import type { Report } from './report.ts'
 import { runSuite } from './run.ts'
@@ -32,6 +33,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   run: runSuite,
   compare: compareSuite,
   scale: scaleSuite,
+  purge: purgeSuite,
   import: importSuite,
   // It runs the sources, which the other suites must not have in their process.
   capacity: async (options) => (await import('./capacity.ts')).capacitySuite(options),

@@ -1,4 +1,4 @@
-/** Worker, schedule, listeners and purge in one process that reports its readiness and stops without losing work. */
+/** Worker, schedule and listeners in one process that reports its readiness and stops without losing work. */
 import { once as event } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -13,11 +13,11 @@ await once.migrate()
 // In place of your own jobs.
 const payment = once.define('payment', { handler: async () => {} })
 const mail = once.define('mail', { handler: async () => {} })
+const report = once.define('report', { handler: async () => {} })
 
 // #region parts
-const purge = once.define('purge', { handler: async () => void (await once.admin.purge()) })
-const schedule = once.schedule('purge', { everyMs: 300_000, kind: purge, payload: null })
-const worker = once.worker({ kinds: [payment, purge] })
+const schedule = once.schedule('report', { cron: '0 6 * * *', kind: report, payload: null })
+const worker = once.worker({ kinds: [payment, report] })
 await Promise.all([worker.start(), schedule.start()])
 // Listeners start by themselves.
 await once.listen({ mail: { topics: ['order.paid.v1'], job: mail } })
@@ -32,8 +32,8 @@ server.listen(Number(process.env.PORT ?? 0), '127.0.0.1')
 
 // #region alert
 async function needsAttention() {
-  const { standstills, unread } = await once.admin.standstills()
-  return standstills.length > 0 || unread.length > 0
+  const { standstills, findings = [], unread } = await once.admin.standstills()
+  return standstills.length + findings.length + unread.length > 0
 }
 // #endregion
 

@@ -31,6 +31,7 @@ import type {
   QuarantineReference,
   RedrivenMessage,
 } from './domain/admin/repair/quarantine.ts'
+import type { RetireReference } from './domain/admin/repair/retire.ts'
 import type { UndoReference } from './domain/admin/repair/undo.ts'
 import type { Reconciled } from './domain/effect/options.ts'
 import type { Engine } from './domain/operation/engine.ts'
@@ -120,14 +121,20 @@ export interface OnceAdmin {
   undo(reference: UndoReference, act: ActOptions): Promise<UndoAnswer>
   /**
    * Deletes expired data in short batches: outcomes, stored responses, message ids of consumers and, if you ask for it,
-   * published messages. It never deletes anything that is unfinished, waiting or in quarantine. Call it every few
-   * minutes, or run `effectively-once purge`; several processes may do so at once.
+   * published messages. It never deletes anything that is unfinished, waiting or in quarantine. A process with a worker,
+   * relay, consumer or listener does this by itself. Otherwise call it every few minutes; several processes may do so at once.
    *
    * @throws {OnceError} `STORE_UNAVAILABLE`, `SCHEMA_MISSING`, `REPLICA_REFUSED`. Batches before the error stay
    *   deleted.
    * @throws {TypeError} An unknown option, or a value out of range.
    */
   purge(options?: PurgeOptions): Promise<PurgeReport>
+  /**
+   * Stops reporting a schedule as late, after you have removed it. If it starts again, it continues where it was.
+   *
+   * @returns The number of schedules.
+   */
+  retire(reference: RetireReference): Promise<number>
   /**
    * Empties the outcomes, responses, steps and messages of a tenant or a customer, in short batches. Cannot be undone. Written
    * to the audit log. Unfinished work keeps its data and is listed in the report, with a next step. Keys stay in use until their
@@ -186,7 +193,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     return await code.asAct(engine.reporter.events, name, given, () => act(code))
   }
   return {
-    standstills: (filter) => listing((code) => code.standstills(store, filter)),
+    standstills: (filter) => listing((code) => code.standstillsAndFindings(store, filter)),
     show: (...given) => listing((code) => code.show(engine, ...given)),
     unfinished: (filter) => listing((code) => code.unfinished(engine, filter)),
     history: (reference) => listing((code) => code.history(engine, reference)),
@@ -204,7 +211,8 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     discardMessages: async (...given) =>
       waking(relays, await acting('discardMessages', given, (code) => code.discardMessages(engine, ...given))),
     undo: async (...given) => waking(workers, await acting('undo', given, (code) => code.undo(engine, ...given))),
-    purge: async (options) => await (await reading()).purge(store, options),
+    purge: async (options) => await (await reading()).purge(engine, options),
+    retire: async (reference) => await (await reading()).retire(engine, reference),
     erase: (...given) => acting('erase', given, async () => await (await reading()).erase(engine, ...given)),
     adopt: async (options) => waking(relays, await acting('adopt', [options], (code) => code.adopt(store, options))),
     resetCopy: (options) => acting('resetCopy', [options], (code) => code.resetCopy(store, options)),

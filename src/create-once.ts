@@ -8,6 +8,8 @@ import { createAdmin } from './admin.ts'
 import type { PartialStore } from './contracts/store/partial.ts'
 import type { Store } from './contracts/store/store.ts'
 import { deprecatedMembers } from './deprecated.ts'
+import type { AutoPurgeOptions } from './domain/admin/purge/auto-options.ts'
+import { purgeWhileRunning } from './domain/admin/purge/timer.ts'
 import { encryptedStore } from './domain/encrypted/store.ts'
 import { createConsumer } from './domain/inbox/create-consumer.ts'
 import { createInbox } from './domain/inbox/hosted/create-inbox.ts'
@@ -64,6 +66,11 @@ export interface OnceOptions<Tx> {
   readonly outbox?: OutboxOptions | undefined
   /** How late your senders can repeat. A shorter retention is reported. Default: nothing is known. */
   readonly horizon?: HorizonOptions | undefined
+  /**
+   * Whether a process with a worker, relay, consumer or listener deletes expired rows by itself. With `{ historyMs }` it also
+   * deletes older published messages. Default: true, except in tests and drills.
+   */
+  readonly purge?: boolean | AutoPurgeOptions | undefined
   /** Largest result of an operation, bytes of JSON. Default 262_144; 1_024 to 16_777_216. */
   readonly outcomeBytesMax?: number | undefined
   /**
@@ -97,13 +104,14 @@ interface OptionsOn<Tx, Has extends PropertyKey> extends Omit<OnceOptions<Tx>, '
 
 export const ONCE_OPTIONS: OptionTable<
   OnceOptions<unknown>,
-  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'onEvent' | 'logger'
+  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'purge' | 'onEvent' | 'logger'
 > = /* @__PURE__ */ new OptionTable(() => ({
   store: AS_GIVEN,
   secrets: AS_GIVEN,
   encryption: AS_GIVEN,
   outbox: AS_GIVEN,
   horizon: AS_GIVEN,
+  purge: AS_GIVEN,
   outcomeBytesMax: integer(1_024, 16_777_216, OUTCOME_BYTES_MAX),
   // Earlier releases limited these payloads by `outcomeBytesMax`.
   jobPayloadBytesMax: ({ outcomeBytesMax }) =>
@@ -144,6 +152,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
       for (const wake of wakes) wake.ring()
     },
   }
+  purgeWhileRunning(engine, options.purge)
   const admin = createAdmin(engine, workers)
   const consumerHost = {
     store: store.inbox,

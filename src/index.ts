@@ -38,6 +38,7 @@ export type { MessageMatch } from './domain/admin/erasure/match.ts'
 export type { EraseOptions } from './domain/admin/erasure/options.ts'
 export type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
+export type { AutoPurgeOptions } from './domain/admin/purge/auto-options.ts'
 export type { PurgeOptions } from './domain/admin/purge/options.ts'
 export type { PurgeReport } from './domain/admin/purge/purge.ts'
 export type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
@@ -52,6 +53,7 @@ export type {
   QuarantineReference,
   RedrivenMessage,
 } from './domain/admin/repair/quarantine.ts'
+export type { RetireReference } from './domain/admin/repair/retire.ts'
 export type { UndoReference } from './domain/admin/repair/undo.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
 export {
@@ -140,6 +142,7 @@ export type { ClaimedBatch, RelaySteps } from './domain/relay/steps.ts'
 export type { Horizon, HorizonOptions } from './domain/retention/horizon.ts'
 export type { LateRepeatOptions } from './domain/retention/late-options.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
+export type { Finding, FindingSource, FindingState } from './domain/standstill/finding.ts'
 export type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
 export type { WorkContext } from './domain/transaction/context.ts'
 export { outside } from './domain/transaction/outside.ts'

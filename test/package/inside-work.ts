@@ -225,6 +225,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     ...Object.fromEntries(Object.entries(ofAdmin).map(([name, one]) => [`once.admin.${name}`, one])),
     'once.admin.standstills': reads(() => admin.standstills()),
     'once.admin.show': reads(() => admin.show(missing)),
+    'once.admin.retire': refused('once.admin.retire', () => admin.retire({ schedule: 'missing' })),
     'once.admin.horizons': reads(() => admin.horizons()),
     'once.admin.processes': reads(() => admin.processes()),
     'once.admin.routeCounts': local(() => admin.routeCounts()),

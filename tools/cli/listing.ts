@@ -8,6 +8,7 @@ import type { ProcessRow } from '../../src/contracts/store/process.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
+import { findingTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
 import { processesText } from './list/processes.ts'
 import { command, flattened, jsonLine, type NextStep, paragraphs, tableText } from './table.ts'
@@ -25,11 +26,11 @@ interface View {
 }
 
 const NOT_CHECKED_ON_MONGO =
-  'Not checked: messages at the broker, free disk space, open transactions, and handlers that hang before their first call. ' +
+  'Not checked: queues at the broker that no consumer has read lately, free disk space, and open transactions. ' +
   'Read the log of your program too.'
 const NOT_CHECKED =
-  'Not checked: messages at the broker, free disk space, handlers that hang outside a transaction before their first ' +
-  'call, and, without pg_read_all_stats, transactions of other roles. Read the log of your program too.'
+  'Not checked: queues at the broker that no consumer has read lately, free disk space, and, without pg_read_all_stats, ' +
+  'transactions of other roles. Read the log of your program too.'
 
 export function printList(listed: Listed, json: boolean, io: CliIo, view: View = {}): void {
   if (json) {
@@ -37,12 +38,15 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
     io.out(jsonLine({ ...listed, operations }))
     return
   }
-  const { standstills = [], unread = [] } = listed
+  const { standstills = [], findings = [], unread = [] } = listed
   const text = paragraphs([
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
     ...groupTables(standstills, view.isOnMongo).map(tableText),
+    tableText(findingTable(findings, view.limit)),
     unread
-      .map(({ of, cause }) => `The list is incomplete. Could not inspect the ${of}: ${flattened(cause)}`)
+      .map(
+        ({ of, source, cause }) => `The list is incomplete. Could not inspect the ${source ?? of}: ${flattened(cause)}`,
+      )
       .join('\n'),
   ])
   if (text !== '') io.out(text)

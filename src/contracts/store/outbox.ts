@@ -234,6 +234,13 @@ export interface OutboxStore {
   admit?(): Promise<void>
 
   /**
+   * Whether this database was moved or copied and not adopted, so that `acquire` would return `foreign`.
+   *
+   * @throws {OnceError} WRONG_ENVIRONMENT.
+   */
+  isForeign?(): Promise<boolean>
+
+  /**
    * If rows with `isCaptured` may not reach the reader of the log: sentences for a warning, with the cause and the next step.
    *
    * @param slot - The reader's name in the database, if it is known.

@@ -99,7 +99,10 @@ export class ConsumerShell<Tx> implements Consumer {
       loop: this.#loop,
       holder: this.#dispatcher.holder,
       readable,
-      purged: (count) => this.#emit({ event: 'purged', consumer, count }),
+      purged: (count) => {
+        this.#events.emit('purge.removed', 'marks', { count })
+        this.#emit({ event: 'purged', consumer, count })
+      },
       storeAnswered: () => this.#connections.databaseAnswered(),
       storeFailed,
     })

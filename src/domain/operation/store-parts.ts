@@ -23,7 +23,13 @@ const none = async () => []
 const zero = async () => 0
 const purged = async () => ({ removed: 0 })
 const STAND_INS = {
-  outbox: { bell: { ring() {} }, quarantined: none, purgeHistory: purged, overdueHistoryMs: zero },
+  outbox: {
+    bell: { ring() {} },
+    quarantined: none,
+    purgeHistory: purged,
+    overdueHistoryMs: zero,
+    isForeign: async () => false,
+  },
   inbox: { listQuarantine: none, purgeMarks: purged, overdueMarksMs: zero },
   jobs: { list: none, steps: none, history: none, unaccounted: none, find: async () => {} },
   progress: { schedules: async () => ({ lines: [] }) },

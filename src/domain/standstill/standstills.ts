@@ -14,6 +14,7 @@ import { causeOf } from '../../shared/cause.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
+import type { Finding, FindingSource } from './finding.ts'
 
 export interface StandstillFilter {
   /** Only this place. Default: all. */
@@ -24,15 +25,22 @@ export interface StandstillFilter {
   readonly stillMs?: number | undefined
 }
 
-/** Nothing needs attention if both lists are empty. */
+/** Nothing needs attention if all lists are empty. */
 export interface Standstills {
   /** By place, oldest first. */
   readonly standstills: readonly Standstill[]
-  /** Places that could not be read, and why. */
-  readonly unread: readonly { readonly of: StandstillPlace; readonly cause: string }[]
+  /** An overdue purge, late schedules, hanging handlers, unread queues and dead letters. Absent if there are none. */
+  readonly findings?: readonly Finding[] | undefined
+  /** Places that could not be read, and why. With `source`, only those findings are missing. */
+  readonly unread: readonly {
+    readonly of: StandstillPlace
+    readonly source?: FindingSource | undefined
+    readonly cause: string
+  }[]
 }
 
 export const PLACES: readonly StandstillPlace[] = ['transactions', 'operations', 'effects', 'outbox', 'inbox']
+export const GROUPS_DEFAULT = 20
 export const NO_INSPECTOR = 'this store has no inspector'
 
 /** The pause before the second look. A process that holds work gets more time than one that is between two claims. */
@@ -52,7 +60,7 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
   if (places.length === 0) {
     throw new TypeError(`once.admin.standstills of takes ${PLACES.join(' | ')}, got ${describe(filter.of)}`)
   }
-  const limit = integerOption('limit', filter.limit, { min: 1, max: 1_000, default: 20 })
+  const limit = integerOption('limit', filter.limit, { min: 1, max: 1_000, default: GROUPS_DEFAULT })
   const stillMs = integerOption('stillMs', filter.stillMs, { min: 0, max: 86_400_000, default: 3_000 })
   const inspector = await store.inspector?.()
   if (inspector === undefined) return { standstills: [], unread: places.map((of) => ({ of, cause: NO_INSPECTOR })) }

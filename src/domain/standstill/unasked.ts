@@ -15,6 +15,10 @@ export function markAsCommand(): void {
 
 /** A unit test or a command that only imports the application must not open a connection, and a drill counts every statement. */
 export function mayCheckUnasked(): boolean {
+  return !program.isCommand && !isUnderTest()
+}
+
+export function isUnderTest(): boolean {
   const { NODE_ENV, NODE_TEST_CONTEXT, DRILL } = process.env
-  return !program.isCommand && NODE_ENV !== 'test' && NODE_TEST_CONTEXT === undefined && DRILL !== '1'
+  return NODE_ENV === 'test' || NODE_TEST_CONTEXT !== undefined || DRILL === '1'
 }

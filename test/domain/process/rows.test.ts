@@ -97,7 +97,7 @@ test('on PostgreSQL old rows are removed, list shows a process, and a missing ta
   for (const _ of ['first', 'second']) await sampleNow(once)
   expect(warnings.filter(({ code }) => code === 'process-row-refused')).toHaveLength(1)
   expect(await cli('list', '--still-ms', '60000')).toMatchObject({
-    out: expect.stringContaining('Nothing needs attention'),
+    out: expect.stringContaining('Could not inspect the processes'),
   })
 
   await pool.query('alter table effectively_once.away rename to process')

@@ -71,7 +71,8 @@ async function read(admin: OnceAdmin, flags: ListFlags): Promise<Listed & Stands
   const only = states === undefined ? flags.only : 'operations'
   const hasGroups = states === undefined && after === undefined
   const groups = hasGroups ? await admin.standstills({ of: only, limit, stillMs }) : { standstills: [], unread: [] }
-  const wants = (place: StandstillPlace) => (only ?? place) === place && !failures(groups).includes(place)
+  const unreadable = failures(groups).flatMap(({ of, source }) => (source === undefined ? [of] : []))
+  const wants = (place: StandstillPlace) => (only ?? place) === place && !unreadable.includes(place)
   return {
     operations: wants('operations') ? await admin.unfinished({ states, limit, after }) : [],
     effects: wants('effects') ? await admin.unaccounted({ limit }) : [],
@@ -82,6 +83,6 @@ async function read(admin: OnceAdmin, flags: ListFlags): Promise<Listed & Stands
 }
 
 /** A store without an inspector has not failed: it still has the lists of single entries. */
-function failures({ unread }: Standstills): StandstillPlace[] {
-  return unread.filter(({ cause }) => cause !== NO_INSPECTOR).map(({ of }) => of)
+function failures({ unread }: Standstills): Standstills['unread'] {
+  return unread.filter(({ cause }) => cause !== NO_INSPECTOR)
 }

@@ -1,5 +1,5 @@
 /**
- * `effectively-once purge`: deletes expired records once; run it from cron or another timer.
+ * `effectively-once purge`: deletes expired records once. Only an application without a background part needs it.
  *
  * @module
  */

@@ -107,6 +107,10 @@ export class MemoryOutbox implements OutboxStore {
     return { pending: bySeq(this.#pending), parked: bySeq(this.#parked), quarantined: bySeq(this.#quarantine) }
   }
 
+  async isForeign(): Promise<boolean> {
+    return this.ownership.isForeign
+  }
+
   async lanes(): Promise<readonly LaneView[]> {
     for (const lane of [0, ...[...this.#pending.values()].map((row) => row.lane)]) this.ownership.of(lane)
     return this.ownership.views()

@@ -5,6 +5,7 @@
  */
 
 import { integer, OptionTable, type Settings, SIGNAL } from '../../../shared/option-table.ts'
+import { HISTORY_MS_MAX } from './auto-options.ts'
 
 export interface PurgeOptions {
   /** Rows to delete in one transaction. Default 1_000; 1 to 4_000. */
@@ -22,7 +23,7 @@ export interface PurgeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const HISTORY = /* @__PURE__ */ integer(0, 3_650 * 86_400_000, undefined)
+const HISTORY = /* @__PURE__ */ integer(0, HISTORY_MS_MAX, undefined)
 
 export const PURGE_OPTIONS: OptionTable<PurgeOptions, 'historyMs' | 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
   batchRows: integer(1, 4_000, 1_000),

@@ -13,8 +13,8 @@
 
 import { UNDO_MS } from '../../../contracts/store/repair.ts'
 import type { PurgeBatch, Purged } from '../../../contracts/store/retention.ts'
-import type { Store } from '../../../contracts/store/store.ts'
 import { pause } from '../../../shared/waiting.ts'
+import type { Engine } from '../../operation/engine.ts'
 import { MARK_GRACE_MS, purgeLag, RECORD_GRACE_MS } from './lag.ts'
 import { PURGE_OPTIONS, type PurgeOptions, type PurgeSettings } from './options.ts'
 
@@ -41,20 +41,37 @@ export interface PurgeReport {
 type Part = (batch: PurgeBatch) => Promise<Purged>
 
 /** Implements `once.admin.purge`. */
-export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): Promise<PurgeReport> {
+export async function purge(engine: Engine<unknown>, options: PurgeOptions = {}): Promise<PurgeReport> {
   const settings = PURGE_OPTIONS.read('once.admin.purge', options)
   const { historyMs } = settings
+  const { complete, ...counts } = await removeDue(engine, settings)
+  const lagMs = {
+    ...(await purgeLag(engine.store)),
+    history: historyMs === undefined ? 0 : await engine.store.outbox.overdueHistoryMs(historyMs),
+  }
+  return { ...counts, lagMs, complete }
+}
+
+export async function removeDue(
+  { store, reporter }: Engine<unknown>,
+  settings: PurgeSettings,
+): Promise<Omit<PurgeReport, 'lagMs'>> {
+  const { historyMs } = settings
   const counts = { records: 0, responses: 0, marks: 0, history: 0 }
+  const note = (name: keyof typeof counts, count: number) => {
+    counts[name] += count
+    if (count > 0) reporter.events.emit('purge.removed', name, { count })
+  }
   const parts = new Map<Part, number>()
   parts.set(async (batch) => {
     const purged = await store.operations.purge(batch)
-    counts.records += purged.removed
-    counts.responses += purged.erased
+    note('records', purged.removed)
+    note('responses', purged.erased)
     return purged
   }, RECORD_GRACE_MS)
   parts.set(async (batch) => {
     const purged = await store.inbox.purgeMarks(batch)
-    counts.marks += purged.removed
+    note('marks', purged.removed)
     return purged
   }, MARK_GRACE_MS)
   const { repairs } = store
@@ -62,16 +79,12 @@ export async function purge<Tx>(store: Store<Tx>, options: PurgeOptions = {}): P
   if (historyMs !== undefined) {
     parts.set(async (batch) => {
       const purged = await store.outbox.purgeHistory(batch)
-      counts.history += purged.removed
+      note('history', purged.removed)
       return purged
     }, historyMs)
   }
   const complete = await untilDone(parts, settings)
-  const lagMs = {
-    ...(await purgeLag(store)),
-    history: historyMs === undefined ? 0 : await store.outbox.overdueHistoryMs(historyMs),
-  }
-  return { ...counts, lagMs, complete }
+  return { ...counts, complete }
 }
 
 /** The parts take turns, so that one backlog does not use all the time. @returns whether no due row is left. */

@@ -74,7 +74,10 @@ export class Call<Tx> {
       },
     )
     const loop = { signal: this.#ending.signal, wake: new Wake() }
-    const purged = (count: number) => emit({ event: 'purged', consumer: settings.consumer, count })
+    const purged = (count: number) => {
+      host.reporter?.events.emit('purge.removed', 'marks', { count })
+      emit({ event: 'purged', consumer: settings.consumer, count })
+    }
     this.#poller = new Poller(settings, {
       store: host.store,
       loop,

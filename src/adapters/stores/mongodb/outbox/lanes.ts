@@ -70,6 +70,13 @@ export class MongoLanes {
     })
   }
 
+  isForeign(): Promise<boolean> {
+    return this.#calls.database.run('listing outbox lanes', async () => {
+      const cluster = await this.cluster()
+      return (await this.registered()).some((lane) => lane.cluster !== cluster)
+    })
+  }
+
   /** In a transaction, because a plain write would wait for one that a dead owner has left open. */
   async acquire(lane: number, owner: string, leaseMs: number): Promise<AcquireResult> {
     const calls = this.#calls

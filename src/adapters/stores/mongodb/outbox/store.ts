@@ -26,6 +26,7 @@ export function mongoOutbox(calls: OutboxCalls): OutboxStore {
     advice: ADVICE_ON_MONGO,
 
     lanes: () => lanes.list(),
+    isForeign: () => lanes.isForeign(),
     acquire: (lane, owner, leaseMs) => lanes.acquire(lane, owner, leaseMs).finally(() => pending.forget(lane)),
     renew: (lease, leaseMs, settled) => lanes.renew(lease, leaseMs, settled),
     release: (lease) => lanes.release(lease).finally(() => pending.forget(lease.lane)),

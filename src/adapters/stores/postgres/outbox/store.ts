@@ -92,6 +92,12 @@ export class PostgresOutbox implements OutboxStore {
     return this.#moves.admit('outbox%')
   }
 
+  async isForeign(): Promise<boolean> {
+    await this.#moves.requireEnvironment()
+    const { rows } = await this.#runner.ask(this.#sql.lanes(), 'listing outbox lanes')
+    return rows.some((row) => row['foreign'] === true)
+  }
+
   captureGap(slot: string | undefined): Promise<string | undefined> {
     return captureGap(this.#runner, this.#schema, slot)
   }

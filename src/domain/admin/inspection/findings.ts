@@ -1,0 +1,94 @@
+/**
+ * Findings: trouble that no unfinished row shows. They have a list of their own beside the standstills, so that a program that
+ * switches over the states of those, or alerts on their number, works as before.
+ *
+ * @module
+ */
+
+import type { StandstillPlace } from '../../../contracts/store/inspector.ts'
+import type { Store } from '../../../contracts/store/store.ts'
+import { causeOf } from '../../../shared/cause.ts'
+import { processes } from '../../process/read.ts'
+import { scheduleLateness } from '../../schedule/lateness.ts'
+import type { Finding, FindingSource } from '../../standstill/finding.ts'
+import {
+  GROUPS_DEFAULT,
+  NO_INSPECTOR,
+  type StandstillFilter,
+  type Standstills,
+  standstills,
+} from '../../standstill/standstills.ts'
+import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
+import { findingsIn } from './process-findings.ts'
+
+/** Rows of processes are a minute apart, so a shorter time would list handlers that have long ended. */
+const HANGING_MS = 60_000
+const HISTORY = { historyMs: 6 * 3_600_000, limit: 1_000 }
+
+type Read = (store: Store<unknown>, filter: StandstillFilter) => Promise<readonly Finding[]>
+
+const SOURCES: readonly (readonly [FindingSource, readonly StandstillPlace[], Read])[] = [
+  ['purge', ['operations', 'inbox'], overduePurge],
+  ['schedules', ['operations'], lateSchedules],
+  ['processes', ['operations', 'inbox'], ofProcesses],
+]
+
+/** Implements `once.admin.standstills`. */
+export async function standstillsAndFindings(
+  store: Store<unknown>,
+  filter: StandstillFilter = {},
+): Promise<Standstills> {
+  const stuck = await standstills(store, filter)
+  const failed = stuck.unread.filter(({ cause }) => cause !== NO_INSPECTOR).map(({ of }) => of)
+  const isWanted = (place: StandstillPlace) => (filter.of ?? place) === place
+  const unread = [...stuck.unread]
+  const found: Finding[] = []
+  for (const [source, places, read] of SOURCES) {
+    const of = places.find(isWanted)
+    // The same tables would fail again, perhaps after the same wait.
+    if (of === undefined || (source === 'purge' && places.some((place) => failed.includes(place)))) continue
+    try {
+      found.push(...(await read(store, filter)).filter((finding) => isWanted(finding.of)))
+    } catch (error) {
+      if (!failed.includes(of)) unread.push({ of, source, cause: causeOf(error) })
+    }
+  }
+  const findings = withinLimit(found, filter.limit ?? GROUPS_DEFAULT)
+  return { ...stuck, unread, ...(findings.length > 0 && { findings }) }
+}
+
+async function overduePurge(store: Store<unknown>): Promise<Finding[]> {
+  const { operations, marks } = await purgeLag(store)
+  const all = [
+    { of: 'operations', state: 'purge-overdue', name: 'operations', oldestMs: operations },
+    { of: 'inbox', state: 'purge-overdue', name: 'marks', oldestMs: marks },
+  ] as const
+  return all.filter(({ oldestMs }) => oldestMs >= PURGE_OVERDUE_MS)
+}
+
+async function lateSchedules(store: Store<unknown>): Promise<Finding[]> {
+  return (await scheduleLateness(store))
+    .filter(({ count }) => count > 0)
+    .map(({ name, count, lateMs, scope }) => ({
+      of: 'operations',
+      state: 'schedule-late',
+      name,
+      count,
+      oldestMs: lateMs,
+      // As the application gave it, without the kind of the line.
+      scope: JSON.stringify((JSON.parse(scope) as string[]).slice(1)),
+    }))
+}
+
+async function ofProcesses(store: Store<unknown>, { stillMs = HANGING_MS }: StandstillFilter): Promise<Finding[]> {
+  return findingsIn(await processes(store), await processes(store, HISTORY), stillMs)
+}
+
+function withinLimit(findings: readonly Finding[], limit: number): Finding[] {
+  const counts = new Map<string, number>()
+  return findings.filter(({ state }) => {
+    const before = counts.get(state) ?? 0
+    counts.set(state, before + 1)
+    return before < limit
+  })
+}

@@ -1,0 +1,81 @@
+/**
+ * Findings in the rows of processes: handlers that hang, queues without a consumer, and dead letters. Pure.
+ *
+ * @module
+ */
+
+import type { ProcessPart, ProcessRow } from '../../../contracts/store/process.ts'
+import type { Finding } from '../../standstill/finding.ts'
+
+interface Report extends ProcessPart {
+  readonly from: Pick<Finding, 'process' | 'reportedMs'>
+}
+
+/**
+ * @param living - The newest row of each living process.
+ * @param history - Earlier rows. A queue without a consumer has no process that reports it, so only they name it.
+ */
+export function findingsIn(living: readonly ProcessRow[], history: readonly ProcessRow[], stillMs: number): Finding[] {
+  const now = reportsOf(living)
+  const consumers = now.filter(({ part }) => part === 'consumer')
+  const isComplete = living.every(hasAllConsumers)
+  const former = isComplete ? reportsOf(history).filter(({ part }) => part === 'consumer') : []
+  return [...hanging(now, stillMs), ...waiting(consumers), ...lost(former, consumers)]
+}
+
+/** A row that is cut off has its consumers before its schedules and routes. */
+function hasAllConsumers({ parts, partsLeftOut = 0 }: ProcessRow): boolean {
+  return partsLeftOut === 0 || ['schedule', 'route'].includes(parts.at(-1)?.part ?? '')
+}
+
+/** The newest first. */
+function reportsOf(rows: readonly ProcessRow[]): Report[] {
+  return rows
+    .toSorted((one, other) => one.ageMs - other.ageMs)
+    .flatMap(({ parts, host, pid, ageMs }) => {
+      const from = { process: `${host} ${pid}`, reportedMs: Math.max(0, Math.round(ageMs)) }
+      return parts.map((part) => ({ ...part, from }))
+    })
+}
+
+function hanging(reports: readonly Report[], stillMs: number): Finding[] {
+  return reports
+    .flatMap(({ part, name, hangingMs, from }) => {
+      if (hangingMs === undefined || hangingMs < stillMs) return []
+      const of = part === 'consumer' || part === 'listener' ? 'inbox' : 'operations'
+      return [{ of, state: 'work-hangs', name: `${part} ${name}`, oldestMs: hangingMs, ...from } as const]
+    })
+    .sort((one, other) => other.oldestMs - one.oldestMs)
+}
+
+function waiting(consumers: readonly Report[]): Finding[] {
+  return newestOfEach(consumers.filter(({ queue }) => queue !== undefined)).flatMap(({ queue, from }) => {
+    const { name = '', ready, lag, consumers: readers, deadLetters = 0 } = queue ?? {}
+    const unread = readers === 0 ? (ready ?? lag ?? 0) : 0
+    const both = [
+      { of: 'inbox', state: 'queue-unread', name, count: unread, ...from },
+      { of: 'inbox', state: 'dead-letters', name, count: deadLetters, ...from },
+    ] as const
+    return both.filter(({ count }) => count > 0)
+  })
+}
+
+/** A report lacks its queue if the broker did not answer, or has no counts. The consumer's name then stands for it. */
+function lost(former: readonly Report[], living: readonly Report[]): Finding[] {
+  const named = new Set(former.filter(({ queue }) => queue !== undefined).map(({ name }) => name))
+  const isRead = ({ name, queue }: Report) =>
+    living.some((one) => (queue && one.queue ? one.queue.name === queue.name : one.name === name))
+  return newestOfEach(former.filter(({ name, queue }) => queue !== undefined || !named.has(name)))
+    .filter((report) => !isRead(report))
+    .map((report) => ({ of: 'inbox', state: 'queue-unread', name: queueOf(report), ...report.from }))
+}
+
+function newestOfEach(reports: readonly Report[]): Report[] {
+  const newest = new Map<string, Report>()
+  for (const report of reports) if (!newest.has(queueOf(report))) newest.set(queueOf(report), report)
+  return [...newest.values()]
+}
+
+function queueOf({ name, queue }: Report): string {
+  return queue?.name ?? `of consumer ${name}`
+}

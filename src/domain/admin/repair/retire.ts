@@ -1,0 +1,41 @@
+/**
+ * Retire: ends the reports about a schedule that was removed on purpose.
+ *
+ * It only drops the times from the position. A schedule that runs again stores them, and continues where it was.
+ *
+ * @module
+ */
+
+import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
+import type { Engine } from '../../operation/engine.ts'
+import type { ScopeInput } from '../../operation/identity.ts'
+import { advance, progressOf } from '../../progress/progress.ts'
+import { LATE_MS } from '../../schedule/catch-up.ts'
+import { storedSchedules } from '../../schedule/lateness.ts'
+import { positionOf } from '../../schedule/position.ts'
+import { refuseNesting } from '../../transaction/running.ts'
+
+export interface RetireReference {
+  /** The name of the schedule. */
+  readonly schedule: string
+  /** Only the schedule of this scope, late or not. Default: the late ones of every scope. */
+  readonly scope?: ScopeInput | undefined
+}
+
+export async function retire(engine: Engine<unknown>, reference: RetireReference): Promise<number> {
+  refuseNesting('once.admin.retire')
+  refuseUnknownOptions('once.admin.retire', reference, ['schedule', 'scope'])
+  const { schedule, scope } = reference
+  if (typeof schedule !== 'string' || schedule === '') {
+    throw new TypeError(`once.admin.retire: schedule takes a name, got ${describe(schedule)}`)
+  }
+  const only = scope === undefined ? undefined : progressOf('schedule', scope, schedule).id
+  let retired = 0
+  for (const { id, name, number, lateMs, ...line } of await storedSchedules(engine.store)) {
+    if (only === undefined ? name !== schedule || lateMs <= LATE_MS : id !== only) continue
+    const position = JSON.stringify({ ...positionOf(line), times: undefined })
+    const ended = await advance(engine, { id, name, scope: line.scope }, { number }, async () => ({ position }))
+    if (ended === 'advanced') retired += 1
+  }
+  return retired
+}

@@ -1,0 +1,29 @@
+/**
+ * Finding: trouble that no unfinished row shows.
+ *
+ * @module
+ */
+
+import type { StandstillPlace } from '../../contracts/store/inspector.ts'
+
+/** docs/reference/cli.md explains each state. Later releases may add states. */
+export type FindingState = 'purge-overdue' | 'schedule-late' | 'work-hangs' | 'queue-unread' | 'dead-letters'
+
+export type FindingSource = 'purge' | 'schedules' | 'processes'
+
+export interface Finding {
+  readonly of: StandstillPlace
+  readonly state: FindingState
+  /** The kind of rows, the schedule, the part with its name, or the queue. */
+  readonly name: string
+  /** Late schedules of this name, or messages. Absent if it is not known. */
+  readonly count?: number | undefined
+  /** Milliseconds for which the oldest row, tick or handler has waited. */
+  readonly oldestMs?: number | undefined
+  /** Of the latest schedule. */
+  readonly scope?: string | undefined
+  /** Host and process id of the process that has reported it. */
+  readonly process?: string | undefined
+  /** Milliseconds since that report. */
+  readonly reportedMs?: number | undefined
+}
