@@ -14,7 +14,6 @@ import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import type { WholeResponse } from '../../../http/response/response.ts'
 import { processWide, RELEASE } from '../../../shared/process-wide.ts'
-import type { Controller } from './marks.ts'
 
 /** The part of the request that this package uses, on both platforms. */
 export interface NestRequest {
@@ -48,7 +47,7 @@ export interface NestInterceptor {
 const INTERCEPTED = Symbol.for(`${RELEASE} intercepted`)
 
 /** The options of a handler's guard. It makes no guard, which would use the database. */
-type OptionsOf = (controller: Controller, handler: object) => RouteOptions<never> | undefined
+type OptionsOf = (controller: { readonly prototype: object }, handler: object) => RouteOptions<never> | undefined
 
 export const optionsOfInterceptor: WeakMap<object, OptionsOf> = /* @__PURE__ */ processWide(
   'nest guards',
