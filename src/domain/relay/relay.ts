@@ -140,13 +140,17 @@ export class RunningRelay implements Relay {
 
   async drain(bound?: AbortSignal | { readonly signal?: AbortSignal | undefined }): Promise<void> {
     const { signal } = waitOptions('relay.drain', bound, ['signal'])
+    const isIdle = () => [...this.#lanes.values()].every(({ lane }) => lane.isIdle)
     for (;;) {
       signal?.throwIfAborted()
-      if ([...this.#lanes.values()].every(({ lane }) => lane.isIdle)) {
+      if (isIdle()) {
         const { oldestMs } = await this.#settings.store.pending()
-        if (oldestMs === null) return
-        if (this.#keyMissing !== undefined) throw this.#keyMissing.error
-        this.#ringLanes()
+        // A row that is sent at most once is deleted first, so a lane may have taken one during the read.
+        if (oldestMs === null && isIdle()) return
+        if (oldestMs !== null) {
+          if (this.#keyMissing !== undefined) throw this.#keyMissing.error
+          this.#ringLanes()
+        }
       }
       await pause(DRAIN_POLL_MS, signal)
     }
