@@ -23,7 +23,11 @@ export function inOwnWords<E extends Error>(error: E): E {
   return Object.defineProperty(error, OWN_WORDS, { value: true })
 }
 
-/** As `inOwnWords`, but the description keeps the place of the call. The build adds it everywhere (scripts/build/own-errors.ts). */
+/**
+ * As `inOwnWords`, but the description keeps the place of the call.
+ *
+ * @public The build adds its imports and calls (scripts/build/own-errors.ts).
+ */
 export function ownError<E extends Error>(error: E): E {
   return Object.defineProperty(error, OWN_ERROR, { value: true })
 }

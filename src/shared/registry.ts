@@ -28,8 +28,8 @@ export interface PartFacts {
   readonly queue?: string
 }
 
-/** The counts of the broker contract that are read here. That contract belongs to a higher layer. */
-type Depth = {
+/** The counts of the broker contract, which neither this layer nor a store may import. */
+export type Depth = {
   readonly [Count in 'ready' | 'unacknowledged' | 'consumers' | 'lag' | 'deadLetters']?: number | undefined
 }
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Depth } from '../broker/contract.ts'
+import type { Depth } from '../../shared/registry.ts'
 
 /** A route or a loop of a process. */
 export interface ProcessPart {

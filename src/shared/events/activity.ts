@@ -6,11 +6,14 @@
  */
 
 import type { EventFacts, EventsOfPart, OnceEvent, Part } from './event.ts'
-import type { EventStream } from './stream.ts'
 import type { Span } from './tracer.ts'
 
+interface Emitter {
+  emit(event: OnceEvent['event'], name: string, facts: EventFacts, span: Span | undefined): void
+}
+
 export class Activity<P extends Part> {
-  readonly #stream: EventStream
+  readonly #stream: Emitter
   readonly #part: P
   readonly #name: string
   readonly #facts: EventFacts | undefined
@@ -18,7 +21,7 @@ export class Activity<P extends Part> {
   readonly span: Span | undefined
   #isEnded = false
 
-  constructor(stream: EventStream, part: P, name: string, facts: EventFacts | undefined, span: Span | undefined) {
+  constructor(stream: Emitter, part: P, name: string, facts: EventFacts | undefined, span: Span | undefined) {
     this.#stream = stream
     this.#part = part
     this.#name = name
