@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { performance as ofNode } from 'node:perf_hooks'
 import { pause } from '../../shared/waiting.ts'
 
 /** A shorter line ends too soon to be worth a rest. */
@@ -51,9 +52,10 @@ export class GiveWay {
   async #rest(): Promise<void> {
     for (let steps = 1; ; steps++) {
       // Fake timers and other runtimes may lack this measure.
-      const before = performance.eventLoopUtilization?.()
+      const loop: Partial<Pick<typeof ofNode, 'eventLoopUtilization'>> & Pick<typeof ofNode, 'now'> = performance
+      const before = loop.eventLoopUtilization?.()
       await pause(STEP_MS)
-      const isBusy = (performance.eventLoopUtilization?.(before)?.utilization ?? 0) >= BUSY_SHARE
+      const isBusy = (loop.eventLoopUtilization?.(before)?.utilization ?? 0) >= BUSY_SHARE
       if (!isBusy || steps === STEPS_MAX || !this.#mayRest()) break
     }
     this.#restAtMs = performance.now() + MOVE_MS
