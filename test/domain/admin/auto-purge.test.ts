@@ -8,7 +8,7 @@ import { holdClock } from '../../support/held-clock.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
 import { HOUR_MS, MINUTE_MS, onEveryStore, type Purger, purger } from './rounds.ts'
 
-describe('in memory', () => onEveryStore(memoryHarness))
+describe('in memory', () => onEveryStore(memoryHarness, false))
 
 async function withExpired(count: number, options: Parameters<typeof purger>[1] = {}) {
   const store = memory()

@@ -47,7 +47,8 @@ export function purger(store: unknown, options: Omit<OnceOptions<unknown>, 'stor
   }
 }
 
-export function onEveryStore<Tx>(harness: StoreHarness<Tx>): void {
+/** @param keepsExpired - The memory store drops its expired records at each look. */
+export function onEveryStore<Tx>(harness: StoreHarness<Tx>, keepsExpired = true): void {
   async function open() {
     const opened = await harness.open()
     onTestFinished(() => opened.close())
@@ -87,22 +88,24 @@ export function onEveryStore<Tx>(harness: StoreHarness<Tx>): void {
     expect(removed).toEqual({ records: 1 })
   })
 
-  test('an overdue purge is a finding until it has run, and no standstill', async ({ skip }) => {
-    const opened = await open()
-    skip(opened.store.name === 'memory', 'each look at this store drops its expired records')
-    const { once, add } = purger(opened.store)
-    await add(1)
-    await opened.advance(HOUR_MS / 2)
-    expect(await once.admin.standstills()).toEqual({ standstills: [], unread: [] })
-    await opened.advance(HOUR_MS)
-    expect(await once.admin.standstills()).toMatchObject({
-      standstills: [],
-      findings: [{ of: 'operations', state: 'purge-overdue', name: 'operations' }],
-    })
-    expect(await once.admin.standstills({ of: 'inbox' })).toEqual({ standstills: [], unread: [] })
-    await once.admin.purge()
-    expect(await once.admin.standstills()).toEqual({ standstills: [], unread: [] })
-  })
+  test.for(keepsExpired ? ['an overdue purge'] : [])(
+    '%s is a finding until it has run, and no standstill',
+    async () => {
+      const opened = await open()
+      const { once, add } = purger(opened.store)
+      await add(1)
+      await opened.advance(HOUR_MS / 2)
+      expect(await once.admin.standstills()).toEqual({ standstills: [], unread: [] })
+      await opened.advance(HOUR_MS)
+      expect(await once.admin.standstills()).toMatchObject({
+        standstills: [],
+        findings: [{ of: 'operations', state: 'purge-overdue', name: 'operations' }],
+      })
+      expect(await once.admin.standstills({ of: 'inbox' })).toEqual({ standstills: [], unread: [] })
+      await once.admin.purge()
+      expect(await once.admin.standstills()).toEqual({ standstills: [], unread: [] })
+    },
+  )
 
   test('dead letters are a finding, and so is a queue after its last consumer has gone', async () => {
     const opened = await open()

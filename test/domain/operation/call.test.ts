@@ -88,7 +88,8 @@ describe.each(Object.entries(stores()))('on %s', (_name, harness) => {
     ])
   })
 
-  test.skipIf(harness.lacks?.('statement') !== undefined)('once.statement gives one event for each call', async () => {
+  const withStatement = harness.lacks?.('statement') === undefined ? ['once.statement'] : []
+  test.for(withStatement)('%s gives one event for each call', async () => {
     const { opened, once, seen } = await setUp()
     for (const payload of [1, 1, 2])
       await once.statement(named('a', payload), opened.writeStatement(MARKER)).catch(ignore)
