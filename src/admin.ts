@@ -218,7 +218,8 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     resetCopy: (options) => acting('resetCopy', [options], (code) => code.resetCopy(store, options)),
     horizons: async () => await (await upkeep.get()).listHorizons(engine),
     processes: async (filter) => await (await upkeep.get()).processes(store, filter),
-    routeCounts: () => Array.from(engine.routeCounts.values(), (one) => ({ ...one, refused: { ...one.refused } })),
+    routeCounts: () =>
+      Array.from(engine.routeCounts.values(), ({ name: _, ...one }) => ({ ...one, refused: { ...one.refused } })),
   }
 }
 

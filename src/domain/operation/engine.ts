@@ -41,7 +41,8 @@ export interface Engine<Tx> {
   readonly reporter: Reporter
   readonly followUp: { readonly jobs: FollowUp; readonly outbox: FollowUp }
   readonly horizons: Horizons
-  readonly routeCounts: Map<string, RouteCounts>
+  /** `name` is the route without the values of a mount path, which may name a tenant. */
+  readonly routeCounts: Map<string, RouteCounts & { readonly name: string }>
   readonly rows: RowTimer
   /** `checked`: a `migrate` or `check` has begun, so routes need not check the tables at their start. */
   readonly tables: { checked: boolean }

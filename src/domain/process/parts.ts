@@ -12,6 +12,7 @@ import { bounded } from '../../shared/waiting.ts'
 
 interface RouteTotals {
   readonly route: string
+  readonly name: string
   readonly requests: number
   readonly replayed: number
   readonly refused: Readonly<Record<string, number>>
@@ -63,14 +64,21 @@ export class Parts {
     return [...parts.values()].sort((one, other) => rankOf(one) - rankOf(other))
   }
 
-  *#routes(): Iterable<Facts> {
-    for (const { route, requests, replayed, refused } of this.#host.routeCounts.values()) {
+  /** Routes with one name are summed up. */
+  #routes(): Facts[] {
+    const byName = new Map<string, Record<string, number>>()
+    for (const { route, name, requests, replayed, refused } of this.#host.routeCounts.values()) {
       const totals = { requests, replayed, refused: Object.values(refused).reduce((sum, count) => sum + count, 0) }
       const before = this.#before.get(route)
       this.#before.set(route, totals)
-      const counts = Object.entries(totals).map(([event, total]) => [event, total - (before?.[event] ?? 0)] as const)
-      yield { part: 'route', name: route, counts: Object.fromEntries(counts.filter(([, count]) => count > 0)) }
+      const counts = byName.get(name) ?? {}
+      byName.set(name, counts)
+      for (const [event, total] of Object.entries(totals)) {
+        const added = total - (before?.[event] ?? 0)
+        if (added > 0) counts[event] = (counts[event] ?? 0) + added
+      }
     }
+    return Array.from(byName, ([name, counts]) => ({ part: 'route', name, counts }))
   }
 
   *#tallied(): Iterable<Facts> {

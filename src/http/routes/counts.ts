@@ -8,7 +8,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import type { RouteCounts } from '../../domain/operation/route-counts.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { routeOf } from '../reports/route-name.ts'
+import { type Matched, routeOf } from '../reports/route-name.ts'
 import { ROUTES_MAX } from './names.ts'
 
 /** Counts a request, and returns the counts of its route. */
@@ -18,7 +18,7 @@ export function countRequest<Req>(
   exchange: Pick<Exchange<unknown, Req>, 'method' | 'template'>,
   hasKey: boolean,
 ): RouteCounts {
-  const counts = countsOf(engine, routeOf(policy, exchange), policy.observe)
+  const counts = countsOf(engine, policy, exchange)
   counts.requests += 1
   engine.rows.start()
   if (hasKey) return counts
@@ -29,10 +29,19 @@ export function countRequest<Req>(
   return counts
 }
 
-function countsOf({ routeCounts }: Engine<unknown>, route: string, observing: boolean): RouteCounts {
+function countsOf<Req>({ routeCounts }: Engine<unknown>, policy: Policy<Req>, matched: Matched): RouteCounts {
+  const route = policy.operation ?? `${matched.method} ${matched.template ?? 'route'}`
   const known = routeCounts.get(route)
   if (known !== undefined) return known
-  const counts = { route, observing, requests: 0, withoutKey: 0, replayed: 0, refused: {} }
+  const counts = {
+    route,
+    name: routeOf(policy, matched),
+    observing: policy.observe,
+    requests: 0,
+    withoutKey: 0,
+    replayed: 0,
+    refused: {},
+  }
   if (routeCounts.size < ROUTES_MAX) routeCounts.set(route, counts)
   return counts
 }

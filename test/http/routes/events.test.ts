@@ -14,6 +14,7 @@ import { type Sent, send } from '../../support/http/client.ts'
 import { ADAPTERS } from '../../support/http/everywhere.ts'
 import { Latch } from '../../support/http/latch.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
+import { sampleNow } from '../../support/process-rows.ts'
 
 const MARKER = 'zebra'
 const PATH = `/shops/${MARKER}/orders?coupon=${MARKER}`
@@ -148,7 +149,10 @@ test('the values of a mount path that Express hides are not in the name of a rou
   onTestFinished(() => served.close())
   await send(served.port, { path: PATH, key: `${MARKER}-a`, body: '{}' })
   expect(seen.take()).toEqual(['route.succeeded POST /*/orders'])
-  expect(once.admin.routeCounts().map(({ route }) => route)).toEqual(['POST /*/orders'])
+  await send(served.port, { path: '/shops/other/orders', key: `${MARKER}-b`, body: '{}' })
+  await sampleNow(once)
+  const [row] = await once.admin.processes()
+  expect(row?.parts).toEqual([{ part: 'route', name: 'POST /*/orders', counts: { requests: 2 } }])
 })
 
 const posted = (
