@@ -219,7 +219,10 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     horizons: async () => await (await upkeep.get()).listHorizons(engine),
     processes: async (filter) => await (await upkeep.get()).processes(store, filter),
     routeCounts: () =>
-      Array.from(engine.routeCounts.values(), ({ name: _, ...one }) => ({ ...one, refused: { ...one.refused } })),
+      Array.from(engine.routeCounts.values(), (counts) => {
+        const { route, observing, requests, withoutKey, replayed, refused } = counts
+        return { route, observing, requests, withoutKey, replayed, refused: { ...refused } }
+      }),
   }
 }
 
