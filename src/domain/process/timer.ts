@@ -5,7 +5,7 @@
  * @module
  */
 
-import { detached } from '../../shared/detached.ts'
+import { detached, untraced } from '../../shared/detached.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import { mayCheckUnasked } from '../standstill/unasked.ts'
 import type { RowHost, RowWriter } from './write.ts'
@@ -32,7 +32,7 @@ export class RowTimer {
   /** Called for each request of a route. */
   start(): void {
     if (this.#running !== undefined || this.#host.registry.isClosing || !this.#host.store.processes) return
-    const everyMinute = () => setInterval(() => void this.writeNow(), ROW_MS).unref()
+    const everyMinute = () => setInterval(() => void untraced(() => this.writeNow()), ROW_MS).unref()
     const timer = mayCheckUnasked() ? detached(everyMinute) : undefined
     this.#running = { timer, stopped: new AbortController(), sinceMs: performance.now() }
   }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { detached } from '../../shared/detached.ts'
+import { detached, untraced } from '../../shared/detached.ts'
 
 /** The default of every option `warnAfterMs`, and the time that a database or broker has for an answer. */
 export const WARN_AFTER_MS = 3_000
@@ -60,7 +60,9 @@ export class Watch {
 
   static #startTimer(): void {
     timer?.clear()
-    const interval = detached(() => setInterval(() => Watch.#tick(), TICK_MS).unref())
+    // The timer may be older than the tracer.
+    const tick = () => untraced(() => Watch.#tick())
+    const interval = detached(() => setInterval(tick, TICK_MS).unref())
     timer = { madeBy: setInterval, clear: clearInterval.bind(undefined, interval) }
   }
 

@@ -7,10 +7,12 @@ import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import { SERIES_MAX } from '../../../src/adapters/otel/metrics.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { TRACED_HEADERS_BYTES_MAX, TRACED_PAYLOAD_BYTES_MAX } from '../../../src/domain/outbox/traced.ts'
+import { Watch } from '../../../src/domain/transaction/watch.ts'
 import { createOnce, type Message, type OnceOptions, unprocessable, type Warning } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { withWatches } from '../../support/watches.ts'
 import { activeTrace, inRequest, pathOf, running, type Sdk, startSdk, tracedOnce, traceOf } from './sdk.ts'
 import { storedClaims } from './stored-claims.ts'
 
@@ -191,6 +193,21 @@ test('a worker that a request has started keeps its jobs out of that trace', asy
   const request = await inRequest(async () => await (await running(worker)).drain())
   expect(sdk.named('job pay').map((span) => span.parentSpanContext)).toEqual([undefined])
   expect(sdk.spans().filter((span) => traceOf(span) === request)).toHaveLength(1)
+})
+
+describe('the timer of the watches', () => {
+  withWatches()
+
+  test('makes no spans, also if it ran before openTelemetry was called', async () => {
+    const earlier = new Watch(3_600_000, () => {})
+    onTestFinished(() => earlier.end())
+    startSdk()
+    tracedOnce(memory())
+    const poll = await new Promise<api.Span>(
+      (resolve) => new Watch(0, () => resolve(api.trace.getTracer('pg').startSpan('poll'))),
+    )
+    expect(poll.isRecording()).toBe(false)
+  })
 })
 
 test('kind.run stays in the trace of its caller', async () => {
