@@ -16,7 +16,7 @@ const SCHEDULES_MAX = 10_000
 /** All schedules of one name. `id` and `scope` are those of the latest. */
 export interface ScheduleLateness {
   readonly name: string
-  /** Since the oldest due tick that has not been started; 0 if there is none. */
+  /** Since the oldest due tick that has not been started; 0 if no tick is due. */
   readonly lateMs: number
   /** The schedules that have missed a tick. */
   readonly count: number

@@ -31,7 +31,7 @@ export class Outage {
     this.#unheard = unheard
   }
 
-  /** The code of the outage; undefined if there is none. */
+  /** The code of the outage; undefined outside an outage. */
   get reason(): string | undefined {
     return this.#failure ?? (this.#isSilent ? 'STORE_UNAVAILABLE' : undefined)
   }

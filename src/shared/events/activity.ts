@@ -1,6 +1,6 @@
 /**
  * Activity: work with a beginning and an end, such as a request or an attempt of a job. Its end is an event, and with a tracer it
- * is also a span. Without a subscriber there is none, so callers hold `Activity | undefined`.
+ * is also a span. Without a subscriber the stream begins no activity, so callers hold `Activity | undefined`.
  *
  * @module
  */
