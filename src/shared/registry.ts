@@ -102,11 +102,13 @@ export class Registry {
       const own = entry === undefined || entry.phase === 'stopping' ? entryOf(facts, part) : entry
       entry = own
       own.begun = Promise.allSettled([own.begun, starting]).then(() => {})
+      // A second `start` is refused, and the first one continues.
+      const isFirst = !this.#parts.has(own)
       this.#parts.add(own)
       try {
         await starting
       } catch (error) {
-        if (own.phase === 'starting') this.#parts.delete(own)
+        if (isFirst && own.phase === 'starting') this.#parts.delete(own)
         throw error
       }
       if (own.phase === 'starting') this.#hasStarted(own)

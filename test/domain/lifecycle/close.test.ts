@@ -1,6 +1,6 @@
 /** `once.close` stops every part, and the messages of the last handlers are still published. */
 import { randomUUID } from 'node:crypto'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { createOnce, type Warning } from '../../../src/index.ts'
 import { memory, memoryBroker } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -86,6 +86,22 @@ test.for(['worker', 'schedule', 'relay', 'consumer', 'listeners'] as const)(
     }
   },
 )
+
+test('a refused second start does not hide a starting worker from close', async () => {
+  const store = memory()
+  let answer = () => {}
+  const answered = new Promise<void>((resolve) => (answer = resolve))
+  store.check = () => answered
+  const once = createOnce({ store, quiet: true })
+  const worker = once.worker({ kinds: [once.define('plain', { handler() {} })] })
+  onTestFinished(() => worker.stop())
+  const starts = [worker.start(), worker.start()]
+  await expect(Promise.race(starts)).rejects.toThrow('is running')
+  const closing = once.close()
+  answer()
+  await Promise.allSettled([closing, ...starts])
+  expect(worker.health().state).toBe('stopped')
+})
 
 test('a wrong option closes nothing, and the name of a signal is not an option', async () => {
   const { once } = scene()
