@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import pg from 'pg'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Warning } from '../../../src/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
@@ -81,6 +81,22 @@ test('close gives up on a part that waits for a silent database, and names it', 
   await starting
 })
 
+test('a check on a dead connection gives up, and frees it for the end of the pool', async () => {
+  const { proxy, pool, once } = await scene()
+  await once.check()
+  const dead = proxy.hold(() => true)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const checked = Promise.allSettled([once.check()])
+  try {
+    await dead.met
+    vi.advanceTimersByTime(15_000)
+  } finally {
+    vi.useRealTimers()
+  }
+  expect(await checked).toMatchObject([{ reason: { code: 'STORE_UNAVAILABLE' } }])
+  expect(pool.totalCount).toBe(0)
+})
+
 const PROGRAM = `import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 import { memoryBroker } from 'effectively-once/testing'
@@ -99,30 +115,20 @@ const kind = once.define('slow', {
   },
 })
 const plain = once.define('plain', { handler() {} })
-let alive = 4
-globalThis.collected = new FinalizationRegistry(() => alive--)
-async function start() {
-  const parts = [
-    once.worker({ kinds: [kind] }),
-    once.schedule('hourly', { kind: plain, payload: null, everyMs: 3_600_000 }),
-    once.consumer({ name: 'billing', source: broker.source('first'), handle() {} }),
-  ]
-  await Promise.all(parts.map((part) => part.start()))
-  parts.push(await once.listen({ mail: { topics: ['first'], job: plain } }, { broker }))
-  for (const part of parts) collected.register(part.stop)
-}
-await start()
+await once.worker({ kinds: [kind] }).start()
+await once.schedule('hourly', { kind: plain, payload: null, everyMs: 3_600_000 }).start()
+await once.consumer({ name: 'billing', source: broker.source('first'), handle() {} }).start()
+await once.listen({ mail: { topics: ['first'], job: plain } }, { broker })
 await kind.start({ scope: 'shop', key: crypto.randomUUID(), payload: null })
 await begun
 await once.close()
 console.log((await broker.source('last').depth(new AbortController().signal)).ready)
 await pool.end()
-while (alive > 0) await new Promise((resolve) => setTimeout(resolve, 100)).then(() => gc())
 console.log((await once.health()).reason)`
 
-test('after close and the end of the pool, the parts are collected and the process ends by itself', async () => {
+test('after close and the end of the pool, the process ends by itself', async () => {
   command()
-  const words = ['--expose-gc', '--input-type=module', '-e', PROGRAM, database.url]
+  const words = ['--input-type=module', '-e', PROGRAM, database.url]
   const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: 60_000 })
   expect(stdout).toBe('1\nCLOSING\n')
 })

@@ -13,6 +13,7 @@ import {
 } from '../../../../contracts/store/migration.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
+import { bounded } from '../../../../shared/waiting.ts'
 import { classify } from '../connection/classify.ts'
 import { Connections } from '../connection/connections.ts'
 import { hiddenRows, notMigrated, readOnly, toOnceError } from '../connection/errors.ts'
@@ -39,6 +40,8 @@ export interface SchemaPlace extends Place {
 }
 
 const ACQUIRE_TIMEOUT_MS = 15_000
+/** For all statements of one check. Without it, a part that starts on a dead connection would neither run nor stop. */
+const CHECK_MS = 15_000
 const SERVER_VERSION_MIN = 140_000
 
 /**
@@ -53,7 +56,7 @@ export async function checkSchema(
   const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
   const files = await shippedMigrations()
   const place = { pool, schema }
-  const look = await firstLook(place, files, options.signal)
+  const look = await firstLook(place, files, options.signal, CHECK_MS)
   const { plan } = look
   if (plan.kind === 'pending') {
     const names = plan.files.map((file) => file.name).join(', ')
@@ -67,15 +70,18 @@ export async function firstLook(
   place: SchemaPlace,
   files: readonly MigrationFile[],
   signal: AbortSignal | undefined,
+  boundMs?: number,
 ): Promise<SchemaLook> {
-  const look = await withClient(
-    place,
-    signal,
-    async (client) =>
-      (await lookAlikeError(client, place)) ??
-      (await sessionError((statement) => client.query(owned(statement)), place)) ??
-      (await lookAtSchema(client, place, files)),
-  )
+  const read = async (client: PgClient) =>
+    (await lookAlikeError(client, place)) ??
+    (await sessionError((statement) => client.query(owned(statement)), place)) ??
+    (await lookAtSchema(client, place, files))
+  const look = await withClient(place, signal, async (client) => {
+    if (boundMs === undefined) return await read(client)
+    const answer = await bounded(read(client), boundMs)
+    if (answer.kind === 'timeout') throw new Error(`no answer within ${boundMs} ms`)
+    return answer.value
+  })
   // Thrown here, because `withClient` takes an error without an SQLSTATE for a lost connection.
   if (look instanceof Error) throw look
   refuseSchema(look, place)
