@@ -63,6 +63,17 @@ test('I13: a round deletes from no other table than those of expired rows, and f
   expect(await tables()).toEqual([...usual, 'outbox_history'].sort())
 })
 
+test('the server limits how long a frozen process keeps the locks of its batch', async () => {
+  const { root } = await database()
+  await root.query(`create table limits (setting text);
+    create function note() returns trigger language plpgsql as $$ begin
+      insert into public.limits values (current_setting('idle_in_transaction_session_timeout')); return null; end $$;
+    create trigger note after delete on effectively_once.operation for each row execute function note()`)
+  await expired(root, 1)
+  await purger(postgres(root)).round()
+  expect((await root.query('table limits')).rows).toEqual([{ setting: '30s' }])
+})
+
 test.for(['one guarded connection', 'PGlite'])('transactions commit between the batches on %s', async (where) => {
   const pool = where === 'PGlite' ? embedded() : guardedPool((await database()).poolWith({ max: 1 }))
   const secrets = { current: 's', keys: { s: Buffer.alloc(32, 9) } }
