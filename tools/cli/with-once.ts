@@ -68,7 +68,8 @@ export async function withOnce<T>(
 
 async function onceOn(store: Store<unknown>): Promise<Once<unknown>> {
   const { createOnce } = await import('../../src/create-once.ts')
-  return createOnce({ store })
+  // The application may have turned the purge off, and `relay` would otherwise run it.
+  return createOnce({ store, purge: false })
 }
 
 export function isOnMongo(once: Once<unknown>): boolean {

@@ -7,7 +7,7 @@
 
 import { detached, untraced } from '../../shared/detached.ts'
 import { FirstUse } from '../../shared/first-use.ts'
-import { mayCheckUnasked } from '../standstill/unasked.ts'
+import { isUnderTest, mayCheckUnasked } from '../standstill/unasked.ts'
 import type { RowHost, RowWriter } from './write.ts'
 
 export const ROW_MS = 60_000
@@ -32,8 +32,9 @@ export class RowTimer {
   /** Called for each request of a route. */
   start(): void {
     if (this.#running !== undefined || this.#host.registry.isClosing || !this.#host.store.processes) return
-    const everyMinute = () => setInterval(() => void untraced(() => this.writeNow()), ROW_MS).unref()
-    const timer = mayCheckUnasked() ? detached(everyMinute) : undefined
+    // Asked each time: `relay` ends being a command only after it has imported the application, which may start parts.
+    const write = () => void (mayCheckUnasked() && untraced(() => this.writeNow()))
+    const timer = isUnderTest() ? undefined : detached(() => setInterval(write, ROW_MS).unref())
     this.#running = { timer, stopped: new AbortController(), sinceMs: performance.now() }
   }
 

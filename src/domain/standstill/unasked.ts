@@ -8,9 +8,9 @@ import { processWide } from '../../shared/process-wide.ts'
 
 const program = /* @__PURE__ */ processWide('program', () => ({ isCommand: false }))
 
-/** A command imports the application for its `once`, and starts none of its parts. */
-export function markAsCommand(): void {
-  program.isCommand = true
+/** A command imports the application for its `once`, and starts none of its parts. `relay` takes the mark back. */
+export function markAsCommand(isCommand = true): void {
+  program.isCommand = isCommand
 }
 
 /** A unit test or a command that only imports the application must not open a connection, and a drill counts every statement. */
