@@ -150,7 +150,8 @@ export interface Once<Tx> extends DeprecatedMembers {
   /**
    * Stops everything that this object has started: schedules, consumers, listeners and workers, then `run`, and last the relays,
    * which get 5 seconds to publish the last messages. Close your server before, and end your pool afterwards. Further calls wait
-   * for the first, and no part starts any more. If a part does not stop in time, it warns and resolves.
+   * for the first, and no part starts any more. If a part does not stop in time, it warns and resolves. It waits for handlers, so
+   * a handler must not await it.
    *
    * @throws {TypeError} An unknown option, or a value out of range.
    */
