@@ -42,7 +42,7 @@ import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-rin
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { Once } from './once.ts'
 import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
-import { EventStream } from './shared/events/stream.ts'
+import { copyOf, EventStream } from './shared/events/stream.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { failureOf } from './shared/listener.ts'
 import { type LogEntry, type Logger, log } from './shared/logger.ts'
@@ -217,7 +217,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
         throw new TypeError(`once.subscribe takes a function, got ${describe(listener)}`)
       const { reporter } = engine
       return reporter.events.subscribe(
-        (event) => withoutWork(() => listener(event)),
+        (event) => withoutWork(() => listener(copyOf(event))),
         failureOf('of once.subscribe', reporter),
       )
     },

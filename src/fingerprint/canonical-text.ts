@@ -42,9 +42,10 @@ export type CanonicalText =
  */
 export function canonicalText(bytes: Uint8Array, keepsNumbers = false): CanonicalText {
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return { lossless: false, reason: 'bom' }
+  utf8 ??= new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
   let text: string
   try {
-    text = UTF8.decode(bytes)
+    text = utf8.decode(bytes)
   } catch {
     return { lossless: false, reason: 'invalid-utf8' }
   }
@@ -53,7 +54,8 @@ export function canonicalText(bytes: Uint8Array, keepsNumbers = false): Canonica
   return json === undefined ? { lossless: false, reason: scanner.reason } : { lossless: true, json }
 }
 
-const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+/** Made by the first text, and not by an import. */
+let utf8: InstanceType<typeof TextDecoder> | undefined
 
 const TAB = 0x09
 const LINE_FEED = 0x0a

@@ -75,7 +75,7 @@ export const NEEDS_PERSON: readonly string[] = [
 /** Characters of a line; an error of a driver may quote a whole statement. */
 const LINE_MAX = 1_000
 /** Line breaks and control characters could forge lines of a log. */
-const CONTROL = /[\p{Cc}\u2028\u2029]+/gu
+const CONTROL = /[^ -~\xa0-\u2027\u202a-\uffff]+/g
 
 /** The line for a console. The code comes last, because programs look for the name of the package and the sentence. */
 export function lineOf(code: string, message: string): string {

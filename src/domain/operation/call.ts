@@ -62,7 +62,7 @@ export class Call<P extends CallPart = CallPart> {
   readonly span: Span | undefined
   readonly #events: EventStream
   readonly #activity: Activity<CallPart> | undefined
-  #facts: EventFacts = {}
+  readonly #facts: EventFacts = {}
 
   constructor(events: EventStream, part: P, name: string) {
     this.name = name
@@ -77,7 +77,7 @@ export class Call<P extends CallPart = CallPart> {
 
   /** Adds facts that were not known at the beginning. */
   add(facts: EventFacts): void {
-    this.#facts = { ...this.#facts, ...facts }
+    Object.assign(this.#facts, facts)
   }
 
   /** @param key - Undefined if the server has made it. */

@@ -26,8 +26,8 @@ export const SCOPE_PART_BYTES_MAX = 255
 /** Most parts of a scope. */
 export const SCOPE_PARTS_MAX = 8
 
-/** C0 controls, DEL and C1 controls. */
-const CONTROL = /\p{Cc}/u
+/** C0 controls, DEL and C1 controls. For `\p{Cc}` V8 would read Unicode's tables at import. */
+const CONTROL = /[^ -~\xa0-\uffff]/
 
 /**
  * Checks scope and key and hashes them: the first 16 bytes of SHA-256 over length-prefixed parts, so that no

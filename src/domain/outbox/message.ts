@@ -64,7 +64,8 @@ const HEADER_NAME = /^[!-~]{1,128}$/
 const RESERVED_HEADER =
   /^(cc|bcc|__proto__|eo-.*|c(e|loudevents)[-_:]eoid|x-(death|delay|delivery-count|acquired-count|opt-.*|stream-.*|(first|last)-death-.*))$/i
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i
-const CONTROL = /\p{Cc}/u
+/** C0 controls, DEL and C1 controls. */
+const CONTROL = /[^ -~\xa0-\uffff]/
 const CONTENT_TYPE = /^[!-~]+\/[!-~](?:[ -~]*[!-~])?$/
 
 /**

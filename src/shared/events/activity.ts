@@ -5,11 +5,19 @@
  * @module
  */
 
-import type { EventFacts, EventsOfPart, OnceEvent, Part } from './event.ts'
+import type { EventFacts, EventName, EventsOfPart, OnceEvent, Part } from './event.ts'
 import type { Span } from './tracer.ts'
 
 interface Emitter {
-  emit(event: OnceEvent['event'], name: string, facts: EventFacts, span: Span | undefined): void
+  send(event: OnceEvent, span: Span | undefined): void
+}
+
+/** Exporters look an event up by its name. A name that is joined anew must be copied and hashed for that each time. */
+const names: Partial<Record<Part, Record<string, EventName>>> = {}
+
+function nameOf(part: Part, result: string): EventName {
+  const ofPart = (names[part] ??= {})
+  return (ofPart[result] ??= `${part}.${result}` as EventName)
 }
 
 export class Activity<P extends Part> {
@@ -34,8 +42,9 @@ export class Activity<P extends Part> {
     if (this.#isEnded) return
     this.#isEnded = true
     const durationMs = performance.now() - this.#beganMs
-    const name = `${this.#part}.${result}` as OnceEvent['event']
-    this.#stream.emit(name, this.#name, { durationMs, ...this.#facts, ...facts }, this.span)
+    const event = { event: nameOf(this.#part, result), atMs: Date.now(), name: this.#name, durationMs }
+    // V8 copies a spread that follows other members by a slow path.
+    this.#stream.send(Object.assign(event, this.#facts, facts), this.span)
   }
 }
 

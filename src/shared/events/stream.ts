@@ -47,12 +47,14 @@ export class EventStream {
     }
   }
 
+  emit(event: EventName, name: string, facts?: EventFacts): void {
+    if (this.isHeard) this.send(Object.assign({ event, atMs: Date.now(), name }, facts))
+  }
+
   /** @param span - Ends with this event, after the subscribers have got it. */
-  emit(event: EventName, name: string, facts?: EventFacts, span?: Span): void {
-    if (span === undefined && !this.isHeard) return
-    const whole = { event, atMs: Date.now(), name, ...facts }
+  send(whole: OnceEvent, span?: Span): void {
     for (const { listener, onFailure } of this.#subscribers) tell(listener, whole, onFailure)
-    if (this.#channel.hasSubscribers) this.#channel.publish(whole)
+    if (this.#channel.hasSubscribers) this.#channel.publish(copyOf(whole))
     span?.end(whole)
   }
 
@@ -60,4 +62,15 @@ export class EventStream {
   begin<P extends Part>(part: P, name: string, facts?: EventFacts, from?: readonly Carrier[]): Activity<P> | undefined {
     return this.isHeard ? new Activity(this, part, name, facts, this.tracer?.start(part, name, facts, from)) : undefined
   }
+}
+
+/**
+ * For a listener of the application, which may change its event: the exporters read the original, and its scope may be that of a
+ * running job. A frozen event would make such a listener throw, which on the channel ends the process.
+ */
+export function copyOf(event: OnceEvent): OnceEvent {
+  if (event.identity === undefined) return { ...event }
+  const identity = { ...event.identity }
+  if (identity.scope !== undefined) identity.scope = [...identity.scope]
+  return { ...event, identity }
 }

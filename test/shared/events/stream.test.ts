@@ -55,6 +55,25 @@ test('the diagnostics channel gets the events without a subscriber of once', () 
   expect(events).toMatchObject([{ event: 'job.parked', name: 'charge' }])
 })
 
+test('a listener that changes its event changes it for no other listener, exporter or span', () => {
+  const { once, stream, warnings, events, record } = setUp()
+  const change = (event: unknown) => {
+    const { identity } = Object.assign(event as { identity: { key: string; scope: string[] } }, { name: 'changed' })
+    identity.key = 'changed'
+    identity.scope.push('changed')
+  }
+  once.subscribe(change)
+  subscribe('effectively-once', change)
+  onTestFinished(() => void unsubscribe('effectively-once', change))
+  once.subscribe(record)
+  stream.subscribe(record)
+  stream.tracer = { start: () => ({ run: (work) => work(), end: record }), carrier: () => undefined }
+  stream.begin('job', 'charge', { identity: { key: 'k', scope: ['shop'] } })?.end('succeeded')
+  const unchanged = { name: 'charge', identity: { key: 'k', scope: ['shop'] } }
+  expect(events).toMatchObject([unchanged, unchanged, unchanged])
+  expect(warnings).toEqual([])
+})
+
 test('an activity exists only while the stream is heard, and ends once', () => {
   const { once, stream, events, record } = setUp()
   expect(stream.begin('job', 'charge')).toBeUndefined()
