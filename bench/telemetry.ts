@@ -16,10 +16,14 @@ import { core, otel, prom, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 const GOAL: RatioGoal = { cpuLimit: 1.03 }
-const SLICES = { callers: 64, sliceMs: 320, warmUp: 8_000 }
+/** The speed of a shared machine drifts by more than the goal within a second, so the slices are short and many. */
+const SLICES = { callers: 64, sliceMs: 60 }
+const WARM_UP_FIRST = 8_000
+const WARM_UP = 5_000
+/** Those of `openTelemetry`. */
+const BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10]
 
-/** The goal is near the noise of one pair, so there are three times as many as in other suites. */
-export async function telemetrySuite({ say, pairs = 45, only }: SuiteOptions): Promise<SuiteResult> {
+export async function telemetrySuite({ say, pairs = 135, only }: SuiteOptions): Promise<SuiteResult> {
   const database = await startDatabase()
   try {
     const store = stores.postgres(database.pool({ pipeline: true }))
@@ -33,7 +37,8 @@ export async function telemetrySuite({ say, pairs = 45, only }: SuiteOptions): P
       const once = core.createOnce({ store })
       const baseline = prepare(once)
       const candidate = () => guardedInsert(once)
-      const figures = await paired({ ...SLICES, candidate, baseline, pairs, cpu: database.cpu })
+      const warmUp = results.length === 0 ? WARM_UP_FIRST : WARM_UP
+      const figures = await paired({ ...SLICES, candidate, baseline, pairs, warmUp, cpu: database.cpu })
       results.push(ratioResult(name, figures, goal, say))
     }
     await measure('telemetry-subscriber', {}, (once) => {
@@ -75,12 +80,14 @@ function startSdk(): () => Promise<unknown> {
 /** The span and the measurement that `openTelemetry` makes of a transaction. */
 function byHand(run: Run): Run {
   const tracer = api.trace.getTracer('by hand')
-  const duration = api.metrics.getMeter('by hand').createHistogram('duration', { unit: 's' })
+  const duration = api.metrics
+    .getMeter('by hand')
+    .createHistogram('duration', { unit: 's', advice: { explicitBucketBoundaries: BUCKETS } })
   const attributes = { 'effectively_once.part': 'transaction', 'effectively_once.name': 'transaction' }
   const labels = { ...attributes, 'effectively_once.result': 'succeeded' }
   const ended = { 'effectively_once.result': 'succeeded', 'effectively_once.id': crypto.randomUUID() }
   return () =>
-    tracer.startActiveSpan('transaction transaction', { attributes }, async (span) => {
+    tracer.startActiveSpan('transaction', { attributes }, async (span) => {
       const beganMs = performance.now()
       await run()
       duration.record((performance.now() - beganMs) / 1_000, labels)
