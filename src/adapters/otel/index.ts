@@ -7,11 +7,20 @@
 import { engineOf } from '../../domain/operation/engine.ts'
 import { loopWrappers } from '../../shared/detached.ts'
 import { describeError } from '../../shared/error-name.ts'
+import { processWide } from '../../shared/process-wide.ts'
 import type { OpenTelemetryApi } from './api.ts'
 import { OtelMetrics } from './metrics.ts'
 import { OtelTracer } from './tracer.ts'
 
 export type { OpenTelemetryApi }
+
+interface Shared {
+  readonly metrics: OtelMetrics
+  users: number
+}
+
+/** Of two observations with the same attributes the SDK keeps only the last, so all `once` count in one table. */
+const tables = /* @__PURE__ */ processWide('otel metrics', () => new WeakMap<object, Shared>())
 
 /**
  * Reports the work of `once` as spans and metrics, and stores the trace context with its jobs and messages. Call it before you start
@@ -33,7 +42,10 @@ export function openTelemetry(once: object, api: OpenTelemetryApi): () => void {
     const message = `The OpenTelemetry SDK threw ${describeError(error)}. The work continues, but spans or metrics are missing`
     reporter.report('telemetry-failed', message, 'otel')
   }
-  const metrics = new OtelMetrics(api)
+  const shared = tables.get(api.metrics) ?? { metrics: new OtelMetrics(api), users: 0 }
+  tables.set(api.metrics, shared)
+  shared.users += 1
+  const { metrics } = shared
   const tracer = new OtelTracer(api, onFailure, (event) => metrics.recordSend(event))
   const unsubscribe = events.subscribe((event) => metrics.record(event), onFailure)
   events.tracer = tracer
@@ -43,6 +55,9 @@ export function openTelemetry(once: object, api: OpenTelemetryApi): () => void {
     events.tracer = undefined
     loopWrappers.splice(loopWrappers.indexOf(tracer), 1)
     unsubscribe()
+    shared.users -= 1
+    if (shared.users > 0) return
+    tables.delete(api.metrics)
     metrics.stop()
   }
 }

@@ -237,6 +237,18 @@ test('any number of topics and types makes a bounded number of series, and no co
   expect(points.reduce((sum, { count }) => sum + count, 0)).toBe(10_000)
 })
 
+test('the counts of several once add up, also after one has ended its reporting', async () => {
+  const sdk = startSdk()
+  const [one, other] = [tracedOnce(memory()), createOnce({ store: memory() })]
+  const stop = openTelemetry(other, api)
+  onTestFinished(stop)
+  for (const once of [one, other, other]) await once.transaction(fresh(), () => 1)
+  expect(await sdk.points('effectively_once.events')).toMatchObject([{ count: 3 }])
+  stop()
+  for (const once of [one, other]) await once.transaction(fresh(), () => 1)
+  expect(await sdk.points('effectively_once.events')).toMatchObject([{ count: 4 }])
+})
+
 describe('a broken SDK stops no work', () => {
   const broken = () => {
     throw new Error('broken')
