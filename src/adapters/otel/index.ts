@@ -33,7 +33,7 @@ const tables = /* @__PURE__ */ processWide('otel metrics', () => new WeakMap<obj
  * openTelemetry(once, api) // after import * as api from '@opentelemetry/api'
  */
 export function openTelemetry(once: object, api: OpenTelemetryApi): () => void {
-  const { reporter } = engineOf('openTelemetry', once)
+  const { reporter, registry } = engineOf('openTelemetry', once)
   const { events } = reporter
   if (!isApi(api))
     throw new TypeError("openTelemetry takes the whole module: import * as api from '@opentelemetry/api'")
@@ -50,10 +50,13 @@ export function openTelemetry(once: object, api: OpenTelemetryApi): () => void {
   const unsubscribe = events.subscribe((event) => metrics.record(event), onFailure)
   events.tracer = tracer
   loopWrappers.push(tracer)
+  const unwrap = () => loopWrappers.includes(tracer) && loopWrappers.splice(loopWrappers.indexOf(tracer), 1)
+  // The list would keep a closed `once` in memory. Its counts stay for the SDK's last export.
+  registry.onClose(unwrap)
   return () => {
     if (events.tracer !== tracer) return
     events.tracer = undefined
-    loopWrappers.splice(loopWrappers.indexOf(tracer), 1)
+    unwrap()
     unsubscribe()
     shared.users -= 1
     if (shared.users > 0) return

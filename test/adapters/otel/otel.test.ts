@@ -9,6 +9,7 @@ import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { TRACED_HEADERS_BYTES_MAX, TRACED_PAYLOAD_BYTES_MAX } from '../../../src/domain/outbox/traced.ts'
 import { Watch } from '../../../src/domain/transaction/watch.ts'
 import { createOnce, type Message, type OnceOptions, unprocessable, type Warning } from '../../../src/index.ts'
+import { loopWrappers } from '../../../src/shared/detached.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -247,6 +248,17 @@ test('the counts of several once add up, also after one has ended its reporting'
   stop()
   for (const once of [one, other]) await once.transaction(fresh(), () => 1)
   expect(await sdk.points('effectively_once.events')).toMatchObject([{ count: 4 }])
+})
+
+test('the process keeps no tracer of a closed once, and the SDK still gets its counts', async () => {
+  const sdk = startSdk()
+  const once = tracedOnce(memory())
+  const { tracer } = engineOf('test', once).reporter.events
+  await once.transaction(fresh(), () => 1)
+  expect(loopWrappers).toContain(tracer)
+  await once.close()
+  expect(loopWrappers).not.toContain(tracer)
+  expect(await sdk.points('effectively_once.events')).toMatchObject([{ count: 1 }])
 })
 
 describe('a broken SDK stops no work', () => {
