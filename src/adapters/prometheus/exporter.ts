@@ -69,6 +69,8 @@ export class Exporter {
       },
     }
     this.#sources.set(engine, source)
+    // Its gauges would keep their last values, and their alerts would never end. Calls after the close still count.
+    engine.registry.onClose(() => this.#sources.delete(engine))
     return source.end
   }
 

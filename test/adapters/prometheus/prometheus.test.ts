@@ -147,6 +147,17 @@ test('counters add up and gauges show the highest value, in one registry and in 
   await vi.waitFor(async () => expect(await scrape(shared)).toMatchObject(rest), UNTIL)
 })
 
+test('a closed once has no gauges, and keeps its counts', async () => {
+  const { once, registry, events } = exported(new Registry(), { cacheMs: 0 })
+  engineOf('test', once).store.operations.overdueMs = async () => 3_000
+  events.emit('job.takenOver', 'pay')
+  const lag = 'purge_lag_seconds{table="operation"}'
+  await vi.waitFor(async () => expect((await scrape(registry))[lag]).toBe(3), UNTIL)
+  await once.close()
+  const scraped = await scrape(registry)
+  expect([scraped[lag], scraped['takeovers_total{name="pay"}']]).toEqual([undefined, 1])
+})
+
 test('wrong arguments are refused by name', () => {
   const { once, registry } = exported()
   expect(() => prometheus({} as never, registry)).toThrow('prometheus takes the object from createOnce()')
