@@ -118,7 +118,9 @@ async function queueOf({ name, queue = name, depth }: RunningPart, stopped: Abor
     const { ready, unacknowledged, consumers, lag, deadLetters } = answer.value ?? {}
     const counts = { ready, unacknowledged, consumers, lag, deadLetters }
     if (Object.values(counts).every((count) => count === undefined)) return []
-    return [{ part: 'consumer', name, queue: { name: shortened(queue), ...counts } }]
+    // Each reader of a log has its own position, so another reader says nothing about this one.
+    const label = lag === undefined ? queue : `${name} on ${queue}`
+    return [{ part: 'consumer', name, queue: { name: shortened(label), ...counts } }]
   } catch {
     return []
   } finally {

@@ -1,5 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { READS } from '../../../src/domain/gauges/reads.ts'
+import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { ROW_MS } from '../../../src/domain/process/timer.ts'
 import type { Warning } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
@@ -83,6 +85,31 @@ test('a broker that refuses to count leaves only the queue out', async () => {
   await sampleNow(once)
   expect((await once.admin.processes())[0]?.parts).toEqual([
     { part: 'consumer', name: 'billing', state: 'running', counts: {} },
+  ])
+})
+
+test('each consumer of one log has its own lag, and is missed while another one reads', async () => {
+  const store = memory()
+  const once = onceOn(store)
+  const broker = memoryBroker()
+  const reader = (name: string, lag: number) => {
+    broker.queue(name, { topics: ['#'] })
+    const own = broker.source(name)
+    const source = { name: 'orders', subscribe: own.subscribe.bind(own), depth: async () => ({ lag, consumers: 1 }) }
+    return once.consumer({ name, source, handle() {} })
+  }
+  const billing = reader('billing', 900)
+  await Promise.all([billing.start(), reader('mail', 0).start()])
+  await sampleNow(once)
+  const ready = (await Promise.all(READS.map((read) => read(engineOf('test', once)))))
+    .flat()
+    .flatMap(({ gauge, labels, value }) => (gauge === 'queue_ready' ? `${labels['queue']}: ${value}` : []))
+  expect(ready.toSorted()).toEqual(['billing on orders: 900', 'mail on orders: 0'])
+  await billing.stop()
+  store.database.advance(4 * ROW_MS)
+  await sampleNow(once)
+  expect((await once.admin.standstills()).findings).toMatchObject([
+    { state: 'queue-unread', name: 'billing on orders' },
   ])
 })
 
