@@ -71,6 +71,7 @@ export class RabbitSource implements Source {
   readonly horizon: Source['horizon']
   readonly advise: typeof advise = advise
   readonly #settings: SourceSettings
+  #latest: RabbitSubscription | undefined
 
   constructor(settings: SourceSettings) {
     this.name = settings.queue
@@ -83,13 +84,19 @@ export class RabbitSource implements Source {
     return new RabbitPublisher('', { ...this.#settings.connect, topology: [] }, options)
   }
 
-  depth(signal: AbortSignal): Promise<Depth> {
+  /** RabbitMQ counts no consumers of a stream, and some versions none of an idle quorum queue (rabbitmq-server#16185). */
+  async depth(signal: AbortSignal): Promise<Depth> {
     const { queue, spec, connect } = this.#settings
-    return depthOf(queue, spec, connect, signal)
+    const depth = await depthOf(queue, spec, connect, signal)
+    return depth.consumers === 0 && this.#latest?.isConsuming ? { ...depth, consumers: undefined } : depth
   }
 
   subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription> {
-    return openedSubscription(() => new RabbitSubscription(this.#settings, options), options, signal)
+    const open = () => {
+      this.#latest = new RabbitSubscription(this.#settings, options)
+      return this.#latest
+    }
+    return openedSubscription(open, options, signal)
   }
 }
 
@@ -141,6 +148,10 @@ class RabbitSubscription implements Subscription {
 
   get state(): ConnectionState {
     return this.#link.state
+  }
+
+  get isConsuming(): boolean {
+    return this.#epoch?.consumerTag !== undefined && !this.#epoch.lost
   }
 
   opened(signal: AbortSignal): Promise<void> {

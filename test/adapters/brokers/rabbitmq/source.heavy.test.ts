@@ -153,6 +153,20 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     await eventually('the connection is closed', () => open === 0)
   })
 
+  test('depth does not report a stream as unread while the source reads it', async () => {
+    const queue = uniqueName('stream')
+    const connection = await connect()
+    cleanups.push(() => connection.close())
+    await (await connection.createChannel()).assertQueue(queue, { arguments: { 'x-queue-type': 'stream' } })
+    const source = rabbitmqQueue(connect, queue, { reconnect })
+    const consumers = async () => (await source.depth?.(within()))?.consumers
+    const subscription = await source.subscribe({ prefetch: 1, onDelivery: () => {} }, within())
+    cleanups.push(() => subscription.close())
+    expect(await consumers()).not.toBe(0)
+    await subscription.stop()
+    await eventually('no consumer is counted', async () => (await consumers()) === 0)
+  })
+
   test('a missing queue is reported as the reason, and is consumed once it is declared', async () => {
     const queue = uniqueName('later')
     const source = rabbitmqQueue(connect, queue, { reconnect })
