@@ -118,6 +118,32 @@ test('a batch links to its messages, and belongs to none of their traces', async
   expect(await sdk.points('messaging.client.consumed.messages')).toMatchObject([{ count: 3 }])
 })
 
+test('once.inbox continues the trace of a message, also after it has waited, and reports each end', async () => {
+  const sdk = startSdk()
+  const store = memory()
+  const once = tracedOnce(store)
+  const events: string[] = []
+  once.subscribe(({ event, id }) => id === 'm-1' && events.push(event))
+  const traces: unknown[] = []
+  const inbox = once.inbox({
+    name: 'billing',
+    whenFailed: 'store',
+    eager: true,
+    backoff: { minMs: 3_600_000, maxMs: 3_600_000 },
+    handle() {
+      if (traces.push(activeTrace()) === 1) throw new Error('not yet')
+    },
+  })
+  const message = { id: 'm-1', body: {}, headers: { traceparent: PARENT } }
+  expect(await inbox.receive(message)).toMatchObject({ outcome: 'waiting' })
+  store.database.advance(7_200_000)
+  await inbox.drain()
+  await inbox.receive(message)
+  expect(traces).toEqual([TRACE, TRACE])
+  expect(events).toEqual(['consumer.waiting', 'consumer.applied', 'consumer.duplicate'])
+  expect(sdk.spans().map((span) => [span.name, traceOf(span)])).toEqual(events.map(() => ['process billing', TRACE]))
+})
+
 test('malformed headers are ignored, and a resend in another trace is a duplicate', async () => {
   const sdk = startSdk()
   const inbox = tracedOnce(memory()).inbox({ name: 'billing', handle() {} })

@@ -1,12 +1,15 @@
 /** A real Debezium reads the outbox into Kafka, with the files that the guide shows. */
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import * as api from '@opentelemetry/api'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { kafka, kafkaTopic } from '../../../src/adapters/brokers/kafka/index.ts'
+import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type ReceivedMessage, type Warning } from '../../../src/index.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
+import { activeTrace, inRequest, startSdk } from '../../adapters/otel/sdk.ts'
 import { eventually } from '../../support/eventually.ts'
 import { createTopic, kafkaClient, kafkaName, sharedKafka, withAdmin } from '../../support/kafka.ts'
 import { debeziumService } from '../../support/services/debezium.ts'
@@ -29,6 +32,8 @@ test.skipIf(program === undefined || sharedKafka === undefined)(
     const codes: string[] = []
     const onEvent = ({ code }: Warning) => codes.push(code)
     const once = createOnce({ store: postgres(pool), outbox: { readBy: 'debezium', slot: 'outbox' }, onEvent })
+    startSdk()
+    onTestFinished(openTelemetry(once, api))
     await once.migrate()
     await pool.query(readFileSync('examples/debezium/publication.sql', 'utf8'))
     await pool.query(`
@@ -59,6 +64,7 @@ test.skipIf(program === undefined || sharedKafka === undefined)(
     await until('the warning has ended', () => once.check().then(() => codes.includes('recovered')))
 
     const received = new Map<number, ReceivedMessage>()
+    const traces = new Map<number, string | undefined>()
     const group = kafkaName('billing')
     const consumer = once.consumer({
       name: 'billing',
@@ -67,6 +73,7 @@ test.skipIf(program === undefined || sharedKafka === undefined)(
       async handle({ tx, message }) {
         const { n } = message.body as { n: number }
         received.set(n, message)
+        traces.set(n, activeTrace())
         await tx.query('insert into applied (n, key) values ($1, $2)', [n, message.orderingKey])
       },
     })
@@ -105,9 +112,10 @@ test.skipIf(program === undefined || sharedKafka === undefined)(
       throw new Error('rolled back')
     })
     await expect(failing).rejects.toThrow('rolled back')
-    await send(once)
+    const trace = await inRequest(() => send(once))
     await applied()
     const beforeKill = ids.length
+    expect([...ids.keys()].slice(twice).map((n) => traces.get(n))).toEqual(ids.slice(twice).map(() => trace))
     await debezium.kill()
     await send(once)
     await debezium.start()

@@ -1,7 +1,9 @@
 import { CompressionTypes } from 'kafkajs'
 import { describe, test } from 'vitest'
+import { kafka } from '../../../../src/adapters/brokers/kafka/index.ts'
 import { sharedKafka } from '../../../support/kafka.ts'
 import { kafkaScene, numbered, upTo } from '../../../support/scenes/kafka.ts'
+import { expectOneTrace, ONE_TRACE } from '../../otel/through-broker.ts'
 import { kafkaClaims } from './claims.ts'
 
 describe.skipIf(sharedKafka === undefined).concurrent('Kafka with kafkajs', () => {
@@ -31,4 +33,9 @@ describe.skipIf(sharedKafka === undefined).concurrent('Kafka with kafkajs', () =
     context.expect(await warningOf()).toMatch(/keeps records for .*30 days.*topicRetentionMs/)
     context.expect(await warningOf(86_400_000)).toBeUndefined()
   })
+})
+
+test.skipIf(sharedKafka === undefined)(ONE_TRACE, async (context) => {
+  const scene = await kafkaScene('kafkajs', context)
+  await expectOneTrace(scene.once, { broker: kafka(scene.client, { topic: scene.topic }), source: scene.source() })
 })

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once as next } from 'node:events'
 import pg from 'pg'
 import { expect, test } from 'vitest'
+import { serviceBus } from '../../../../src/adapters/brokers/service-bus/index.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { isRealNamespace } from '../../../support/azure/namespace.ts'
@@ -11,6 +12,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { runExample } from '../../../support/example.ts'
 import { programOf } from '../../../support/processes/program.ts'
 import { busScene } from '../../../support/scenes/service-bus.ts'
+import { expectOneTrace, ONE_TRACE } from '../../otel/through-broker.ts'
 
 test.skipIf(isRealNamespace)('the program of the Service Bus page prints its invoice, and ends', async (context) => {
   const { namespace } = await busScene(context)
@@ -53,4 +55,13 @@ test('I8: after a kill between a commit and its acknowledgement, each event is a
     'select key, array_agg(number order by position) as numbers from invoices group by 1 order by 1',
   )
   expect(rows).toEqual(keys.map((key) => ({ key, numbers })))
+})
+
+test(ONE_TRACE, async (context) => {
+  const { client, queue, source } = await busScene(context)
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  context.onTestFinished(() => pool.end().then(() => database.drop()))
+  const once = createOnce({ store: postgres(pool), quiet: true })
+  await expectOneTrace(once, { broker: serviceBus(client, { entity: queue }), source })
 })

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { sqs, sqsQueue } from '../../../../src/adapters/brokers/sqs/index.ts'
 import { createDatabase } from '../../../support/database.ts'
 import { programs, runExample } from '../../../support/example.ts'
 import { programOf } from '../../../support/processes/program.ts'
@@ -8,6 +9,7 @@ import { series } from '../../../support/scenes/relay.ts'
 import { sqsScene } from '../../../support/scenes/sqs.ts'
 import { installedServer } from '../../../support/services/installed.ts'
 import { type MotoService, startMoto } from '../../../support/services/moto.ts'
+import { expectOneTrace, ONE_TRACE } from '../../otel/through-broker.ts'
 
 const folder = installedServer('moto')
 
@@ -36,6 +38,12 @@ describe.skipIf(folder === undefined)('on moto', () => {
     await scene.done()
     for (const [key, sent] of ids) expect(await scene.applied(key)).toEqual(sent)
     expect(scene.events.map(({ event }) => event)).toContain('duplicate')
+  })
+
+  test(ONE_TRACE, async () => {
+    const { bench, client, url } = await sqsScene(moto.port)
+    const source = sqsQueue(client, url, { waitMs: 1_000 })
+    await expectOneTrace(bench.once, { broker: sqs(client, { queueUrl: url }), source })
   })
 
   test('examples/sqs.ts prints the output in its last comment', async () => {

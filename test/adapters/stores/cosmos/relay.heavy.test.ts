@@ -7,6 +7,7 @@ import { isRealAccount } from '../../../support/azure/cosmos/account.ts'
 import { type Fault, failure, type Request } from '../../../support/azure/cosmos/stand-in.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { type CosmosOnce, cosmosScene, isCommit, onceOn } from '../../../support/scenes/cosmos.ts'
+import { expectOneTrace, ONE_TRACE } from '../../otel/through-broker.ts'
 
 /** A relay whose polls take longer than `pollMs` does nothing else, and a busy machine is that slow. */
 const FAST = { pollMs: 500, backoff: { minMs: 5, maxMs: 10 } }
@@ -64,6 +65,13 @@ test('I7, I8: the relay sends each message once and in order, also encrypted, on
   expect([sent.length, of('o-1'), of('o-4')]).toEqual([259, range(253), [0, 1]])
   const ids = (await database.documents('o-1', 'ours')).map(({ id }) => String(id))
   expect(ids.filter((id) => id.includes('messages'))).toEqual([])
+})
+
+test(ONE_TRACE, async (context) => {
+  const { once } = await cosmosScene(context, { encryption: { current: 'a', keys: { a: Buffer.alloc(32, 7) } } })
+  const broker = memoryBroker()
+  broker.queue('billing', { topics: ['order.paid'] })
+  await expectOneTrace(once, { broker, source: broker.source('billing'), partition: 'ada' })
 })
 
 test('SC28: a quarantined message stops its key across owners, until an operator in another process redrives it', async (context) => {
