@@ -1,6 +1,6 @@
 /** MongoDB for heavy and release tests: the run's deployments, databases of their own, fail points, and the clock. */
 import { randomBytes } from 'node:crypto'
-import { type Db, type Document, MongoClient, type MongoClientOptions } from 'mongodb'
+import { type Collection, type Db, type Document, MongoClient, type MongoClientOptions } from 'mongodb'
 import { inject, onTestFinished } from 'vitest'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { AUDIT } from '../../src/adapters/stores/mongodb/schema/audit.ts'
@@ -96,6 +96,7 @@ export async function advance(db: Db, ms: number): Promise<void> {
   const names = (await ownCollections(db)).filter((name) => name !== AUDIT.name)
   await Promise.all(
     names.map(async (name) => {
+      if (name === `${PREFIX}process`) return await advanceIds(db.collection(name), ms)
       const collection = db.collection(name)
       const writes = (await collection.find().toArray()).flatMap((document) => {
         const moved = datesIn(document, '').map(([path, date]) => [path, new Date(date.getTime() - ms)])
@@ -105,6 +106,16 @@ export async function advance(db: Db, ms: number): Promise<void> {
       if (writes.length > 0) await collection.bulkWrite(writes, { ordered: false, writeConcern: { w: 'majority' } })
     }),
   )
+}
+
+/** The row of a process has its time at the start of its id, and an id cannot be updated. */
+async function advanceIds(rows: Collection<{ _id: string }>, ms: number): Promise<void> {
+  const found = await rows.find().toArray()
+  if (found.length === 0) return
+  const earlier = (at: string) => new Date(Date.parse(at) - ms).toISOString()
+  await rows.deleteMany({ _id: { $in: found.map(({ _id }) => _id) } })
+  const moved = found.map((row) => ({ ...row, _id: row._id.replace(/^\S+/, earlier) }))
+  await rows.insertMany(moved, { writeConcern: { w: 'majority' } })
 }
 
 function datesIn(value: unknown, path: string): [string, Date][] {

@@ -114,8 +114,6 @@ export function onEveryStore<Tx>(harness: StoreHarness<Tx>, keepsExpired = true)
     await writeRow(opened.store, { parts: [{ part: 'consumer', name: 'billing', counts: {}, queue }] })
     const findings = async () => (await once.admin.standstills()).findings
     expect(await findings()).toMatchObject([{ state: 'dead-letters', name: 'orders', count: 2, process: 'web-1 7' }])
-    // There the time of a row is part of its id, which `advance` does not move.
-    if (opened.store.name === 'mongodb') return
     await opened.advance(4 * MINUTE_MS)
     expect(await findings()).toMatchObject([{ state: 'queue-unread', name: 'orders' }])
     await opened.advance(6 * HOUR_MS)
