@@ -3,8 +3,12 @@ import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, found, type Once, type Op, rejected, unprocessable, type WorkerEvent } from '../../src/index.ts'
+import { memoryBroker } from '../../tools/memory/broker/index.ts'
+import { inRequest, running, startSdk, tracedOnce } from '../adapters/otel/sdk.ts'
+import { purger } from '../domain/admin/rounds.ts'
 import { createDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
+import { sampleNow } from '../support/process-rows.ts'
 import { codeOf, type Release } from '../support/released-code.ts'
 import { advance } from '../support/tables.ts'
 
@@ -201,4 +205,77 @@ test.each([
   await eventually('no event waits', async () => (await column('table effectively_once.inbox_waiting')).length === 0)
   expect(await notes()).toEqual(expected.map(String))
   expect((await today.admin.quarantined()).inbox).toEqual([])
+})
+
+const ENCRYPTION = { current: 'k1', keys: { k1: Buffer.alloc(32, 7) } }
+
+test.for([{}, { encryption: ENCRYPTION }])(
+  'a trace makes no job or message another one for either release (%#)',
+  async (options) => {
+    const { pool, store, column, notes } = await migrated()
+    startSdk()
+    const today = tracedOnce(store, options)
+    const old = release.createOnce({ store: release.postgres(pool), quiet: true, ...options })
+    const broker = memoryBroker()
+    const ends: string[] = []
+    for (const [name, first, second] of [
+      ['old', today, old],
+      ['today', old, today],
+    ] as const) {
+      const kinds = [first, second].map((once) =>
+        once.define(name, { handler: (op, _n: number) => noting(op, `${name}-job`) }),
+      )
+      const job = { ...JOB, key: name }
+      const message = { id: crypto.randomUUID(), topic: name, payload: 1 }
+      broker.queue(name, { topics: [name] })
+      const parts = (once: Once<Tx>) => [
+        once.relay({ broker, pollMs: 50 }),
+        once.consumer({
+          name,
+          source: broker.source(name),
+          handle: ({ tx }) => note(tx, `${name}-message`),
+          onEvent: ({ event }) => void (/applied|duplicate|quarantined/.test(event) && ends.push(event)),
+        }),
+      ]
+      // The release that has not stored them runs them. Then the other one gets the repeats.
+      for (const [turn, writer, reader] of [
+        [0, first, second],
+        [1, second, first],
+        [0, first, first],
+      ] as const) {
+        const seen = ends.length
+        await inRequest(async () => {
+          expect(await kinds[turn]?.start(job)).toBe(seen % 3 === 0 ? 'started' : 'exists')
+          await writer.transaction({ scope: name, key: `${seen}`, payload: null }, ({ outbox }) => outbox.add(message))
+        })
+        await work(reader, kinds[reader === first ? 0 : 1] as (typeof kinds)[number])
+        const started = await Promise.all(parts(reader).map(running))
+        await eventually('the message has ended', () => ends.length > seen)
+        for (const part of started) await part.stop()
+      }
+    }
+    expect(await column(`select kind from effectively_once.operation where trace is not null`)).toEqual(['old'])
+    expect(ends.join(' ')).toBe('applied duplicate duplicate applied duplicate duplicate')
+    expect(await notes()).toEqual(['old-job', 'old-message', 'today-job', 'today-message'])
+  },
+)
+
+test('today’s purge and rows of processes leave its waiting work, its commands and its own purge alone', async () => {
+  const { pool, store, old, column, notes } = await migrated()
+  const { once: today, round, removed, add } = purger(store)
+  const kind = old.define('note', { handler: (op, n: number) => noting(op, `job-${n}`) })
+  await kind.start(JOB)
+  await send(old, 1)
+  await add(2)
+  await advance(pool, HOUR_MS / 2)
+  await running(today.worker({ kinds: [today.define('other', { handler() {} })] }))
+  await Promise.all([round(), sampleNow(today)])
+  expect([removed, await column('select count(*)::int from effectively_once.process')]).toEqual([{ records: 2 }, [1]])
+  await old.check()
+  await old.admin.purge()
+  expect((await old.admin.standstills()).standstills.map(({ of }) => of).sort()).toEqual(['operations', 'outbox'])
+  await work(old, kind)
+  await listening(old)
+  await eventually('the event is applied', async () => (await notes()).length === 2)
+  expect(await notes()).toEqual(['job-1', '1'])
 })
