@@ -6,6 +6,7 @@
 import { withMark } from '../../../contracts/store/cancel.ts'
 import type { JobEvent, JobRecord, JobSummary } from '../../../contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
+import { isOnceError } from '../../../shared/errors.ts'
 import { loggable } from '../../../shared/loggable.ts'
 import { integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import { compensatingReason, isCompensating } from '../../job/step/rejection-row.ts'
@@ -55,7 +56,11 @@ export async function unfinished<Tx>(
 /** An owner that gives an operation back says in the reason that it compensates. After a crash, only the steps show that. */
 async function reasonOf<Tx>({ store }: Engine<Tx>, job: JobSummary): Promise<string | null> {
   if (job.claims === 0 || job.leaseLeftMs !== null) return job.reason
-  const steps = await store.jobs.steps(job.id, { mayBeStale: true })
+  const steps = await store.jobs.steps(job.id, { mayBeStale: true }).catch((error: unknown) => {
+    // A read-only role may list operations, but not read the results of their steps.
+    if (isOnceError(error, 'SCHEMA_MISSING')) return []
+    throw error
+  })
   return isCompensating(steps) ? compensatingReason(job.reason) : job.reason
 }
 

@@ -5,6 +5,8 @@ import { sqlFiles } from '../../../../scripts/build/sql-modules.ts'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { createLedger, transfer } from '../../../../src/adapters/ledger/index.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { READS } from '../../../../src/domain/gauges/reads.ts'
+import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { createOnce, found, notApplied, type Once } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
@@ -14,8 +16,10 @@ import { blockOf } from '../../../support/pages.ts'
 import { drained, post } from '../../../support/scenes/encrypted-shop.ts'
 
 const PAGE = 'docs/operate/database.md'
-/** Stands in every payload, key, scope and error text. */
+/** Stands in every payload, result, idempotency key and error text. */
 const MARKER = 'Zebra4711'
+/** Stands in scopes, ordering keys, ids of messages and the position of a stream. */
+const NAME = 'shop'
 const ACT = { actor: 'ann', reason: MARKER }
 const DENIED = { code: '42501' }
 
@@ -32,13 +36,19 @@ async function command(role: string, words: string, out = (_line: string) => {})
   return await run(words.split(' '), '0.0.0', { ...io, signal: new AbortController().signal })
 }
 
+async function printed(role: string, words: string): Promise<{ code: number; out: string }> {
+  const lines: string[] = []
+  const code = await command(role, words, (line) => void lines.push(line))
+  return { code, out: lines.join('\n') }
+}
+
 const fail = () => Promise.reject(Object.assign(new Error(MARKER), { code: MARKER }))
-const named = (key: string) => ({ scope: MARKER, key: `${MARKER}-${key}`, payload: MARKER })
+const named = (key: string) => ({ scope: NAME, key: `${MARKER}-${key}`, payload: MARKER })
 
 async function useOperations(once: Once<pg.PoolClient>): Promise<void> {
-  const route = idempotency(once, { scope: () => MARKER, operation: 'POST /payments' }, () => Response.json(MARKER))
+  const route = idempotency(once, { scope: () => NAME, operation: 'POST /payments' }, () => Response.json(MARKER))
   expect((await route(post(MARKER, MARKER))).status).toBe(200)
-  await once.chunk({ scope: MARKER, name: MARKER }, () => MARKER)
+  await once.chunk({ scope: NAME, name: NAME }, () => NAME)
   await createLedger(pools.app).post({ id: MARKER, movements: transfer('gifts', MARKER, 5n, 'EUR') })
 
   const pay = once.define('pay', {
@@ -54,18 +64,20 @@ async function useOperations(once: Once<pg.PoolClient>): Promise<void> {
   await schedule.start()
   await schedule.stop()
   await drained(once.worker({ kinds: [pay], onEvent() {} }))
-  const call = { scope: MARKER, key: named('resolved').key, effect: 'charge' }
+  const call = { scope: NAME, key: named('resolved').key, effect: 'charge' }
   await once.admin.resolve(call, notApplied(), ACT)
   await once.admin.undo({ resolve: call }, ACT)
   await once.admin.resolve(call, found(MARKER), ACT)
   await pay.start(named('cancelled'))
   await pay.cancel(named('cancelled'))
+  // As after a crash, when `list` looks at the steps.
+  await pools.root.query(`update effectively_once.operation set claims = 1 where state = 'parked'`)
 }
 
 async function useMessages(once: Once<pg.PoolClient>): Promise<void> {
   const add = (key: string, topic: string, payload = MARKER) =>
     once.transaction(named(key), async ({ outbox }) => {
-      await outbox.add({ topic, payload, orderingKey: named(key).key, headers: { customer: MARKER } })
+      await outbox.add({ topic, payload, orderingKey: key, headers: { customer: MARKER } })
       return MARKER
     })
 
@@ -88,7 +100,7 @@ async function useMessages(once: Once<pg.PoolClient>): Promise<void> {
   })) {
     await once
       .inbox({ name, whenFailed: 'store', handle() {}, onEvent() {}, ...options })
-      .receive({ id: MARKER, type: 'order', body: MARKER })
+      .receive({ id: NAME, type: 'order', body: MARKER })
   }
   const { inbox } = await once.admin.quarantined()
   await once.admin.discardMessages({ inbox: inbox.slice(0, 1).map(({ id }) => id) }, ACT)
@@ -122,6 +134,7 @@ beforeAll(async () => {
   await once.admin.erase({ scope: 'other' }, ACT)
   await once.admin.adopt(ACT)
   await once.admin.purge()
+  await once.close()
   refusedFeatures = [...refusals]
 }, 120_000)
 
@@ -147,18 +160,13 @@ test("the application has the rights for every statement of the package, except 
   expect(refused).toEqual(['migrate.record'])
 })
 
-test('the read-only role cannot read any column that holds a payload, a key, a scope or an error text', async () => {
+test('the read-only role cannot read any column that holds a payload, an idempotency key or an error text', async () => {
   const columns = await columnsWith(pools.root, MARKER)
-  const filled = `audit inbox inbox_quarantine inbox_waiting job_event ledger_entry operation outbox outbox_history outbox_parked
-    outbox_quarantine progress step undo`
+  const filled = `audit inbox_quarantine inbox_waiting job_event ledger_entry operation outbox outbox_history outbox_parked
+    outbox_quarantine step undo`
   expect(columns.map((column) => column.split('.')[0])).toEqual(expect.arrayContaining(filled.split(/\s+/)))
-  for (const column of [
-    ...columns,
-    'secret.value',
-    'step.provider_key',
-    'unaccounted.provider_key',
-    'unaccounted.scope',
-  ]) {
+  const hashes = ['operation.fingerprint', 'operation.member_digests', 'step.request_hash', 'inbox.fingerprint']
+  for (const column of [...columns, ...hashes, 'inbox.result', 'operation.token', 'secret.value']) {
     const [table, name] = column.split('.')
     await expect(pools.read.query(`select "${name}" from effectively_once.${table}`), column).rejects.toMatchObject(
       DENIED,
@@ -192,32 +200,58 @@ test("the read-only role can write no table, and call no function that writes wi
   expect(rows).toEqual([{ name: 'has_sequence_behind' }])
 })
 
-test('of the commands, the read-only role can run only list --only transactions', async () => {
-  const codes = async (role: string) => {
-    const found: Record<string, number> = {}
-    const lists = ['transactions', 'operations', 'effects', 'outbox', 'inbox'].map((place) => `list --only ${place}`)
-    for (const words of [
-      ...lists,
-      `show --scope ${MARKER} --key ${named('fails').key}`,
-      'migrate --dry-run',
-      'purge',
-    ]) {
-      found[words] = await command(role, words.startsWith('list') ? `${words} --still-ms 0` : words)
-    }
-    return Object.keys(found).filter((words) => found[words] === 0)
+test('list shows the read-only role the same work as the application, without keys and error texts', async () => {
+  // A retry that became due between the two commands would change its state.
+  await pools.root.query(`update effectively_once.inbox_waiting set due_at = now() + interval '1 day'`)
+  const closed = /^(key|reason|lastError|history)$/
+  const listed = async (role: string) => {
+    const { code, out } = await printed(role, 'list --json --still-ms 0')
+    expect(code, out).toBe(0)
+    const isLeftOut = (name: string) => closed.test(name) || name.endsWith('Ms') || name === 'processes'
+    return { out, work: JSON.parse(out, (name, value) => (isLeftOut(name) ? undefined : value)) }
   }
-  expect(await codes('read')).toEqual(['list --only transactions'])
-  expect(await codes('app')).toHaveLength(8)
+  const [app, read] = [await listed('app'), await listed('read')]
+  expect(read.work).toEqual(app.work)
+  for (const list of ['operations', 'outbox', 'inbox', 'standstills']) expect(read.work[list], list).not.toEqual([])
+  expect(app.out).toContain(MARKER)
+  expect(read.out).not.toContain(MARKER)
+  expect(await printed('read', 'list')).toEqual({ code: 0, out: expect.stringContaining('Unfinished operations') })
 })
 
-test('doctor finds the rights of the application complete, and those of the read-only role not', async () => {
-  const checked = async (role: string) => {
-    const lines: string[] = []
-    await command(role, 'doctor --json', (line) => void lines.push(line))
-    return JSON.parse(lines.join('')).passed
+test('the read-only role can neither show an operation nor purge', async () => {
+  for (const words of [`show --scope ${NAME} --key ${named('fails').key}`, 'purge']) {
+    expect([await command('read', words), await command('app', words)], words).toEqual([1, 0])
   }
-  expect(await checked('app')).toContain('rights')
-  expect(await checked('read')).not.toContain('rights')
+})
+
+test('the read-only role feeds the same gauges as the application', async () => {
+  const gauges = async (pool: pg.Pool) => {
+    const once = createOnce({ store: postgres(pool, { environment: 'production' }), quiet: true })
+    const engine = engineOf<unknown>('test', once)
+    // As the sampler does, which would hide an error and stop waiting on a slow machine.
+    await engine.store.check()
+    const readings = (await Promise.all(READS.map((read) => read(engine)))).flat()
+    return readings.map(({ gauge, labels, value }) => ({
+      gauge,
+      labels,
+      isZero: gauge === 'standstills' && value === 0,
+    }))
+  }
+  const read = await gauges(pools.read)
+  expect(read).toEqual(await gauges(pools.app))
+  expect(read).toContainEqual({ gauge: 'standstills', labels: { place: 'operations', state: 'parked' }, isZero: false })
+  expect(read.map(({ gauge }) => gauge)).toContain('schedule_late_seconds')
+})
+
+test('doctor makes the same checks for the read-only role, and finds only that it cannot write', async () => {
+  const report = async (role: string, words: string) => JSON.parse((await printed(role, `doctor --json${words}`)).out)
+  // The server of this test does not wait for the disk.
+  const accept = ' --accept fsync full-page-writes synchronous-commit'
+  const [app, read] = [await report('app', accept), await report('read', `${accept} rights`)]
+  expect([app.ok, read.ok]).toEqual([true, true])
+  expect(app.passed).toContain('rights')
+  expect(read.passed).toEqual(app.passed.filter((check: string) => check !== 'rights'))
+  expect(read.unchecked).toEqual(app.unchecked)
 })
 
 test('tables and columns of a later migration are open to the application, and closed to the read-only role', async () => {

@@ -94,7 +94,7 @@ select id::text as id from discarded;
 -- name: inbox.list_quarantine
 -- prepared: no
 select id, mark_id, consumer, source, message_id, type, topic, ordering_key, reason, attempts,
-  last_error, history,
+  /* data */ last_error, /* data */ history,
   extract(epoch from received_at) * 1000 as received_at_ms, extract(epoch from quarantined_at) * 1000 as quarantined_at_ms
 from :schema.inbox_quarantine
 where (:consumer::text is null or consumer = :consumer::text) and id > :after::bigint

@@ -54,7 +54,7 @@ export function toQuarantineEntry(row: Row): InboxQuarantineEntry {
     reason: row['reason'] as InboxQuarantineEntry['reason'],
     attempts: Number(row['attempts']),
     lastError: optionalText(row['last_error']),
-    history: row['history'] as readonly unknown[],
+    history: (row['history'] ?? []) as readonly unknown[],
     receivedAt: new Date(Number(row['received_at_ms'])),
     quarantinedAt: new Date(Number(row['quarantined_at_ms'])),
   }

@@ -29,6 +29,7 @@ import type {
 import { asLegacyInbox } from '../../../../contracts/store/legacy.ts'
 import type { WorkFailure } from '../../../../contracts/store/operation.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { Connections } from '../connection/connections.ts'
 import { actError, readOnly, toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
@@ -298,7 +299,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   }): Promise<readonly InboxQuarantineEntry[]> {
     const { consumer = null, limit, ids = null } = page
     const statement = this.#quarantine.listQuarantine({ consumer, limit, after: page.after ?? '0', ids })
-    const { rows } = await this.#ask(statement, 'listing quarantined messages')
+    const { rows } = await withDataIfAllowed(statement, (one) => this.#ask(one, 'listing quarantined messages'))
     return rows.map(toQuarantineEntry)
   }
 

@@ -1,6 +1,6 @@
 -- Work that stands still, in groups. Each statement sums up its table, and then looks up the first row of each group that it
 -- returns. A standstill fills a table faster than its statistics follow, so no statement leaves the join of two large sets
--- to the planner.
+-- to the planner. ../connection/closed-data.ts explains the columns that are marked as data.
 
 -- name: inspection.operations
 -- prepared: no
@@ -8,7 +8,7 @@
 -- holds while a kind that runs has older due jobs. A job may run for hours, so it counts as hanging only while others wait,
 -- or if it has stored no step since a call took effect.
 with unfinished as (
-  select id, state, kind, kind_version, created_at, due_at, failures, claims, reason,
+  select id, state, kind, kind_version, created_at, due_at, failures, claims, /* data */ reason,
     coalesce(lease_until > pg_catalog.now(), false) as held,
     (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still
   from :schema.operation
@@ -65,10 +65,10 @@ select ranked.state, ranked.kind as name, ranked.kind_version as version, count,
   extract(epoch from pg_catalog.now() - coalesce(first_attempt_at, since)) * 1000 as oldest_ms
 from ranked
 cross join lateral (
-  select * from :schema.operation
+  select id, scope, failures, claims, lease_until, due_at, /* data */ payload, /* data */ reason from :schema.operation
   where ranked.state = 'no-worker' and kind = ranked.kind and kind_version = ranked.kind_version and due_at = since
   union all
-  select * from :schema.operation
+  select id, scope, failures, claims, lease_until, due_at, /* data */ payload, /* data */ reason from :schema.operation
   where expires_at = 'infinity' and state = stored_state and created_at = since and kind is not distinct from ranked.kind
   limit 1
 ) job
@@ -140,11 +140,12 @@ with by_lane as (
 select state, count, groups, extract(epoch from pg_catalog.now() - since) * 1000 as oldest_ms, message.*
 from shown
 cross join lateral (
-  select id, topic as name, ordering_key, attempts, last_error,
+  select id, topic as name, ordering_key, attempts, /* data */ last_error,
     extract(epoch from next_at - pg_catalog.now()) * 1000 as due_in_ms
   from :schema.outbox_parked where lane = shown.lane and seq = shown.seq
   union all
-  select id, topic, ordering_key, attempts, last_error, null from :schema.outbox_quarantine where lane = shown.lane and seq = shown.seq
+  select id, topic, ordering_key, attempts, /* data */ last_error, null
+  from :schema.outbox_quarantine where lane = shown.lane and seq = shown.seq
   union all
   select id, topic, ordering_key, null, null, null from :schema.outbox where lane = shown.lane and seq = shown.seq
   limit 1
@@ -198,7 +199,7 @@ with waiting as not materialized (
 select state, count, groups, extract(epoch from pg_catalog.now() - since) * 1000 as oldest_ms, message.*
 from shown
 cross join lateral (
-  select message_id as id, consumer, coalesce(type, topic) as name, ordering_key, attempts, last_error,
+  select message_id as id, consumer, coalesce(type, topic) as name, ordering_key, attempts, /* data */ last_error,
     case when owner is null and reason = 'failed' then extract(epoch from due_at - pg_catalog.now()) * 1000 end as due_in_ms
   from :schema.inbox_waiting where consumer = shown.consumer and seq = shown.seq and seq > 0 limit 1
 ) message

@@ -13,6 +13,7 @@ import {
   type StandstillPlace,
 } from '../../../../contracts/store/inspector.ts'
 import { keyInPayload } from '../../../../contracts/store/job.ts'
+import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
@@ -30,7 +31,7 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
   return {
     async standstills(of, question) {
       const values = { ...question, callFailsMs: CALL_FAILS_MS }
-      const { rows } = await runner.ask(sql[of](values), `inspecting the ${of}`)
+      const { rows } = await withDataIfAllowed(sql[of](values), (one) => runner.ask(one, `inspecting the ${of}`))
       return rows.map((row) => toStandstill(of, row)).sort((one, other) => other.oldestMs - one.oldestMs)
     },
     async backlogs(countMax) {

@@ -4,8 +4,7 @@
 -- prepared: no
 -- Reads each wanted state from the index separately and merges them. `unknown` also lists abandoned closures: they are half
 -- done, have no owner, and no worker will take them.
-select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode, job.fingerprint_key, job.fingerprint,
-  job.kind, job.kind_version, job.payload,
+select job.id, job.scope, job.state, job.fence, job.kind, job.kind_version, job.payload,
   extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000 as lease_left_ms,
   extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000 as due_in_ms,
   job.claims, job.failures, job.reason, job.behind,
@@ -28,7 +27,8 @@ from (
   where 'unknown' = any(:states:: :schema.operation_state[]) and 'processing' <> all(:states:: :schema.operation_state[])
 ) wanted
 cross join lateral (
-  select *
+  select id, scope, state, fence, kind, kind_version, lease_until, due_at, claims, failures, behind, created_at,
+    /* data */ payload, /* data */ reason
   from :schema.operation
   where expires_at = 'infinity' and state = wanted.state
     and (not wanted.only_abandoned or due_at is null and coalesce(lease_until <= pg_catalog.clock_timestamp(), true) and (

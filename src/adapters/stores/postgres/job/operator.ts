@@ -27,6 +27,7 @@ import type {
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import type { Overdue, OverdueKind } from '../../../../contracts/store/overdue.ts'
 import type { Unaccounted, UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { PgClient } from '../connection/handle.ts'
 import type { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
@@ -97,10 +98,8 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
   }
 
   async list({ states, limit, after }: ListFilter): Promise<readonly JobSummary[]> {
-    const { rows } = await this.#runner.ask(
-      this.#sql.list({ states, limit, after: after ?? null }),
-      'listing operations',
-    )
+    const statement = this.#sql.list({ states, limit, after: after ?? null })
+    const { rows } = await withDataIfAllowed(statement, (one) => this.#runner.ask(one, 'listing operations'))
     return rows.map(toSummary)
   }
 

@@ -28,7 +28,7 @@ select pg_catalog.floor(pg_catalog.date_part('epoch', pg_catalog.clock_timestamp
 from ages;
 
 -- name: outbox.quarantined
-select lane, seq::text as seq, id::text as id, topic, attempts, reason, last_error, stops_key, history,
+select lane, seq::text as seq, id::text as id, topic, attempts, reason, stops_key, /* data */ last_error, /* data */ history,
   pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
   pg_catalog.floor(pg_catalog.date_part('epoch', quarantined_at) * 1000)::bigint::text as quarantined_at_ms
 from :schema.outbox_quarantine

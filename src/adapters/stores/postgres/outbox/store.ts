@@ -29,6 +29,7 @@ import type {
 } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
+import { withDataIfAllowed } from '../connection/closed-data.ts'
 import { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
 import { unlessBusy } from '../connection/lock-limit.ts'
@@ -319,7 +320,7 @@ export class PostgresOutbox implements OutboxStore {
 
   async quarantined(limit: number, ids?: readonly string[]): Promise<readonly QuarantinedView[]> {
     const statement = this.#sql.quarantined({ limit, ids: ids ?? null })
-    const { rows } = await this.#runner.ask(statement, 'listing quarantined messages')
+    const { rows } = await withDataIfAllowed(statement, (one) => this.#runner.ask(one, 'listing quarantined messages'))
     return rows.map((row) => ({
       lane: Number(row['lane']),
       seq: Number(row['seq']),
@@ -329,7 +330,7 @@ export class PostgresOutbox implements OutboxStore {
       reason: row['reason'] as QuarantineReason,
       lastError: row['last_error'] as string | null,
       stopsKey: row['stops_key'] === true,
-      history: String(row['history']),
+      history: String(row['history'] ?? '{}'),
       createdAtMs: Number(row['created_at_ms']),
       quarantinedAtMs: Number(row['quarantined_at_ms']),
     }))
