@@ -330,7 +330,7 @@ export class PostgresOutbox implements OutboxStore {
       reason: row['reason'] as QuarantineReason,
       lastError: row['last_error'] as string | null,
       stopsKey: row['stops_key'] === true,
-      history: String(row['history'] ?? '{}'),
+      history: (row['history'] as string | null) ?? '{}',
       createdAtMs: Number(row['created_at_ms']),
       quarantinedAtMs: Number(row['quarantined_at_ms']),
     }))
