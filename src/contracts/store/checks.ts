@@ -20,7 +20,7 @@ export interface Check {
   readonly name: string
   /** The name of an earlier check. This one is left out if that one has found an error, or was left out. */
   readonly needs?: string | undefined
-  /** `unchecked` says why there is no answer. A rejection counts as that too. */
+  /** `unchecked` says why the check does not apply. A rejection is an error, because the check may have missed one. */
   run(): Promise<readonly Finding[] | { readonly unchecked: string }>
 }
 

@@ -121,15 +121,41 @@ test.for([
   await reloaded(`alter system reset ${setting}`, [])
 })
 
-test('synchronous_commit = off fails, and its cure ends that', async () => {
+test.for([
+  ['database', 'alter database DB set synchronous_commit = off'],
+  ['database user', 'alter role app in database DB set synchronous_commit = off'],
+  // The server applies the settings of the role that logs in, not of the one that it changes to.
+  [
+    'database',
+    `alter database DB set synchronous_commit = off; alter role app in database DB set role = 'pg_read_all_stats'`,
+  ],
+] as const)('synchronous_commit = off fails, and its cure ends that: %s, %s', async ([source, statement]) => {
   const { name, url, root } = await scene()
-  await root.query(`alter database ${name} set synchronous_commit = off`)
-  expect(await found(url)).toEqual(['error synchronous-commit'])
+  await root.query(statement.replaceAll('DB', name))
+  expect(await found(url)).toContain('error synchronous-commit')
   const { out } = await doctor(url)
-  expect(out).toContain('(source: database)')
+  expect(out).toContain(`(source: ${source})`)
   await root.query(/ALTER ROLE.*/.exec(out)?.[0] ?? '')
-  onTestFinished(async () => void (await admin.query('alter role app reset synchronous_commit')))
-  expect(await found(url)).toEqual([])
+  expect(await found(url)).not.toContain('error synchronous-commit')
+})
+
+test('the cure for a synchronous_commit that the connection sets names that place, which no ALTER ROLE overrides', async () => {
+  const { url } = await scene()
+  const { code, out } = await doctor(`${url}?options=-c%20synchronous_commit%3Doff`)
+  expect(out).toMatch(/^error synchronous-commit: .*client.*\n.*\n {2}Cure: Remove it from .*connection string/)
+  expect(code).toBe(1)
+  const pool = poolAt(url).on('connect', (client) => void client.query('set synchronous_commit = off'))
+  expect((await doctor(await configOf(createOnce({ store: postgres(pool) })))).out).toMatch(
+    /^error synchronous-commit: .*session.*\n.*\n {2}Cure: Remove the SET/,
+  )
+})
+
+test('a check that fails to run is an error, unlike one that does not apply', async () => {
+  const { url, root } = await scene()
+  await root.query('revoke execute on function pg_catalog.format(text, variadic "any") from public')
+  const { code, out } = await doctor(url)
+  expect(out).toMatch(/^error check-failed: The check "durability" could not run: .*permission denied/m)
+  expect(code).toBe(1)
 })
 
 test('an unlogged table of the package fails, and one of the application warns', async () => {
@@ -181,7 +207,8 @@ test('an outbox of another cluster fails', async () => {
 describe.skipIf(!canStartPgBouncer)('PgBouncer', () => {
   test.for([
     ['transaction', ['warning pooler']],
-    ['statement', ['error statement-pooler']],
+    // The check of the purge needs a transaction.
+    ['statement', ['error statement-pooler', 'error check-failed']],
   ] as const)('in %s mode is found', async ([mode, expected]) => {
     const { url } = await scene()
     const pooler = await startPgBouncer(url, { mode })

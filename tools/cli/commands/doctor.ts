@@ -7,9 +7,8 @@
 
 import type { Command } from 'commander'
 import type { Check, Finding } from '../../../src/contracts/store/checks.ts'
-import { causeOf } from '../../../src/shared/cause.ts'
 import { findConfig } from '../config.ts'
-import { checksOf } from '../doctor/checks.ts'
+import { checksOf, failureOf } from '../doctor/checks.ts'
 import { type CliIo, ToldError } from '../io.ts'
 import { flattened, jsonLine, paragraphs } from '../table.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
@@ -59,7 +58,7 @@ async function examine(
     const cause = failed.get(one.needs)
     const answer =
       cause === undefined
-        ? await one.run().catch((error: unknown) => ({ unchecked: causeOf(error) }))
+        ? await one.run().catch((error: unknown) => [failureOf(check, error)])
         : { unchecked: `The check "${cause}" must pass first.` }
     if ('unchecked' in answer) unchecked.push({ check, cause: answer.unchecked })
     else if (answer.length === 0) passed.push(check)

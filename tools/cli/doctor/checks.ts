@@ -9,6 +9,7 @@ import type { Store } from '../../../src/contracts/store/store.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../../../src/domain/admin/purge/lag.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import type { Once } from '../../../src/once.ts'
+import { causeOf } from '../../../src/shared/cause.ts'
 import { age } from '../table.ts'
 
 const CLOCK_MS_MAX = 5_000
@@ -42,6 +43,16 @@ export async function checksOf(once: Once<unknown>, hasProgram: boolean): Promis
     { name: 'horizons', run: () => horizons(once, hasProgram) },
     { name: 'brokers and free disk space', run: async () => ({ unchecked: 'doctor cannot see them.' }) },
   ]
+}
+
+export function failureOf(check: string, error: unknown): Finding {
+  return {
+    code: 'check-failed',
+    level: 'error',
+    fact: `The check "${check}" could not run: ${causeOf(error)}`,
+    consequence: 'It may have missed an error.',
+    cure: 'Correct this, and run doctor again.',
+  }
 }
 
 async function capture(store: Store<unknown>, slot: string | undefined): Promise<Finding[]> {

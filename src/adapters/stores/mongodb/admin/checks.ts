@@ -5,6 +5,7 @@
  */
 
 import { type Check, refusalOf } from '../../../../contracts/store/checks.ts'
+import { isOnceError } from '../../../../shared/errors.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { Document } from '../driver.ts'
 import { checkSchema } from '../schema/check.ts'
@@ -33,7 +34,9 @@ export function mongoChecks(database: MongoDatabase, collections: readonly Colle
 
   /** The store writes with `w: 'majority'`, which waits for the journal unless the replica set says otherwise. */
   const durability: Check['run'] = async () => {
-    const answer = await ask({ replSetGetConfig: 1 }).catch(() => undefined)
+    const answer = await ask({ replSetGetConfig: 1 }).catch((error: unknown) => {
+      if (isOnceError(error, 'STORE_UNAVAILABLE')) throw error
+    })
     if (answer === undefined)
       return { unchecked: 'It needs the role clusterMonitor, and a replica set without mongos.' }
     if ((answer['config'] as Document)['writeConcernMajorityJournalDefault'] !== false) return []

@@ -13,7 +13,9 @@ select pg_catalog.pg_backend_pid()::text as pid,
   pg_catalog.current_setting('synchronous_standby_names') as standby_names,
   exists (select from pg_catalog.pg_stat_replication join pg_catalog.pg_stat_activity using (pid) where datid is null) as has_standby,
   pg_catalog.pg_has_role('pg_read_all_stats', 'usage') as sees_sessions,
-  pg_catalog.quote_ident(current_user) as role;
+  pg_catalog.quote_ident(current_user) as role,
+  pg_catalog.quote_ident(session_user) as login,
+  pg_catalog.quote_ident(pg_catalog.current_database()) as database;
 
 -- name: checks.unlogged
 -- prepared: no

@@ -51,6 +51,12 @@ export const FOUND: Readonly<
   },
 }
 
+/** By `pg_settings.source`. A setting of the role in its database overrides every source but these. */
+const SET_BY_APPLICATION: Readonly<Record<string, string>> = {
+  client: 'Remove it from the options of the connection string or the pool, and from the variable PGOPTIONS.',
+  session: 'Remove the SET that the application or its pooler sends on each connection.',
+}
+
 /** See "Write Ahead Log" and "Non-Durable Settings" in PostgreSQL's manual. */
 export function settingsOf(server: Row): Finding[] {
   const found: Finding[] = []
@@ -82,7 +88,9 @@ export function settingsOf(server: Row): Finding[] {
       fact: `synchronous_commit is off (source: ${String(server['synchronous_commit_source'])}).`,
       consequence:
         'A crash of the server loses the last confirmed commits. Callers then hold outcomes that do not exist, and calls can be repeated.',
-      cure: `Turn it on at that source, or run: ALTER ROLE ${String(server['role'])} SET synchronous_commit = on;`,
+      cure:
+        SET_BY_APPLICATION[String(server['synchronous_commit_source'])] ??
+        `Run this, then reconnect the application: ALTER ROLE ${String(server['login'])} IN DATABASE ${String(server['database'])} SET synchronous_commit = on;`,
     })
   } else if (
     server['has_standby'] === true &&
