@@ -46,12 +46,14 @@ groups:
           summary: An event has been {{ $labels.state }} for {{ $value | humanizeDuration }}.
           runbook: docs/operate/prometheus.md#onceeventswait
 
+      # While the loss goes on, a process never repeats `listeners-only`, and repeats `not-captured` only once an hour.
       - alert: OnceEventsLost
         expr: |
           sum without (instance, pod) (
-            increase(effectively_once_warnings_total{code=~"listeners-only|not-captured"}[15m]) > 0
-            or effectively_once_warnings_total{code=~"listeners-only|not-captured"} > 0
-              unless last_over_time(effectively_once_warnings_total[1h] offset 15m)
+            effectively_once_warnings_total{code="listeners-only"} > 0
+            or increase(effectively_once_warnings_total{code="not-captured"}[70m]) > 0
+            or effectively_once_warnings_total{code="not-captured"} > 0
+              unless last_over_time(effectively_once_warnings_total[1h] offset 70m)
           )
         labels: { severity: warning }
         annotations:
@@ -65,12 +67,12 @@ groups:
           summary: A message has waited for {{ $value | humanizeDuration }} in the inbox.
           runbook: docs/operate/prometheus.md#oncemessageswait
 
-      # Only consumers report a queue, so its series ends with the last of them.
+      # Only consumers report a queue, so its series ends three minutes after their last report.
       - alert: OnceQueueUnread
         expr: |
           max without (instance, pod) (last_over_time(effectively_once_queue_consumers[6h]))
           unless max without (instance, pod) (effectively_once_queue_consumers) > 0
-        for: 5m
+        for: 2m
         labels: { severity: warning }
         annotations:
           summary: The queue {{ $labels.queue }} has no consumer.

@@ -64,8 +64,19 @@ describe.skipIf(!canStartPrometheus)('promtool', () => {
   })
 
   test('a queue is unread after its last consumer, not during a restart', async () => {
-    const series = { 'queue_consumers{queue="billing"}': '1x5 stale _ _ 2x10 stale _x20 1x5' }
-    expect(await testRules(series, { 8: [], 15: [], 35: ['OnceQueueUnread'], 43: [] })).toBe('')
+    const series = { 'queue_consumers{queue="billing"}': '1x5 stale _ 2x11 stale _x20 1x5' }
+    expect(await testRules(series, { 7: [], 15: [], 22: ['OnceQueueUnread'], 43: [] })).toBe('')
+  })
+
+  test('events that only listeners get keep their alert until the process restarts', async () => {
+    const series = { 'warnings_total{code="listeners-only"}': '0x4 1x195 0x5' }
+    expect(await testRules(series, { 4: [], 5: ['OnceEventsLost'], 200: ['OnceEventsLost'], 201: [] })).toBe('')
+  })
+
+  test('events that are not captured keep their alert between the hourly summaries of the warning', async () => {
+    const series = { 'warnings_total{code="not-captured"}': '_x5 1 3x9 23x59 143x80' }
+    const lost = ['OnceEventsLost']
+    expect(await testRules(series, { 4: [], 5: lost, 75: lost, 135: lost, 150: [] })).toBe('')
   })
 
   test('work that moves, and an outage of one scrape, fire nothing', async () => {
