@@ -1,5 +1,5 @@
 /**
- * Admin: `once.admin`, the functions for operators. Their code is loaded at the first call.
+ * Admin: `once.admin`, the functions for operators.
  *
  * @module
  */
@@ -34,13 +34,10 @@ import type {
 import type { RetireReference } from './domain/admin/repair/retire.ts'
 import type { UndoReference } from './domain/admin/repair/undo.ts'
 import type { Reconciled } from './domain/effect/options.ts'
-import type { Engine } from './domain/operation/engine.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
 import type { ProcessFilter } from './domain/process/read.ts'
 import type { Horizon } from './domain/retention/horizon.ts'
 import type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
-import { FirstUse } from './shared/first-use.ts'
-import type * as Upkeep from './upkeep.ts'
 
 /** Functions for operators. */
 export interface OnceAdmin {
@@ -168,66 +165,4 @@ export interface OnceAdmin {
   processes(filter?: ProcessFilter): Promise<readonly ProcessRow[]>
   /** Requests to each guarded route in this process since it started: all, without a key, replayed and refused. */
   routeCounts(): RouteCounts[]
-}
-
-const upkeep = new FirstUse(() => import('./upkeep.ts'))
-
-export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): OnceAdmin {
-  const { store } = engine
-  const relays = { ring: () => store.outbox.bell.ring() }
-  // An empty answer must mean that nothing is there.
-  const reading = async () => {
-    await store.moves?.requireAllRows()
-    return await upkeep.get()
-  }
-  const listing = async <Listed>(list: (code: typeof Upkeep) => Promise<Listed>) => {
-    const code = await reading()
-    return code.withReadableErrors(await list(code), engine.ring)
-  }
-  const acting = async <Result>(
-    name: string,
-    given: readonly unknown[],
-    act: (code: typeof Upkeep) => Promise<Result>,
-  ) => {
-    const code = await upkeep.get()
-    return await code.asAct(engine.reporter.events, name, given, () => act(code))
-  }
-  return {
-    standstills: (filter) => listing((code) => code.standstillsAndFindings(store, filter)),
-    show: (...given) => listing((code) => code.show(engine, ...given)),
-    unfinished: (filter) => listing((code) => code.unfinished(engine, filter)),
-    history: (reference) => listing((code) => code.history(engine, reference)),
-    resolve: async (...given) =>
-      waking(workers, await acting('resolve', given, (code) => code.resolve(engine, ...given))),
-    redrive: async (...given) =>
-      waking(workers, await acting('redrive', given, (code) => code.redrive(engine, ...given))),
-    finish: async (...given) => waking(workers, await acting('finish', given, (code) => code.finish(engine, ...given))),
-    cancel: async (...given) => waking(workers, await acting('cancel', given, (code) => code.cancel(engine, ...given))),
-    unaccounted: async (filter) => await (await reading()).unaccounted(engine, filter),
-    accountFor: (...given) => acting('accountFor', given, (code) => code.accountFor(engine, ...given)),
-    quarantined: (filter) => listing((code) => code.quarantined(store, filter)),
-    redriveMessages: async (...given) =>
-      waking(relays, await acting('redriveMessages', given, (code) => code.redriveMessages(engine, ...given))),
-    discardMessages: async (...given) =>
-      waking(relays, await acting('discardMessages', given, (code) => code.discardMessages(engine, ...given))),
-    undo: async (...given) => waking(workers, await acting('undo', given, (code) => code.undo(engine, ...given))),
-    purge: async (options) => await (await reading()).purge(engine, options),
-    retire: async (reference) => await (await reading()).retire(engine, reference),
-    erase: (...given) => acting('erase', given, async () => await (await reading()).erase(engine, ...given)),
-    adopt: async (options) => waking(relays, await acting('adopt', [options], (code) => code.adopt(store, options))),
-    resetCopy: (options) => acting('resetCopy', [options], (code) => code.resetCopy(store, options)),
-    horizons: async () => await (await upkeep.get()).listHorizons(engine),
-    processes: async (filter) => await (await upkeep.get()).processes(store, filter),
-    routeCounts: () =>
-      Array.from(engine.routeCounts.values(), (counts) => {
-        const { route, observing, requests, withoutKey, replayed, refused } = counts
-        return { route, observing, requests, withoutKey, replayed, refused: { ...refused } }
-      }),
-  }
-}
-
-/** A repair may have made work due, which should not wait for the next poll. */
-function waking<Result>(sleepers: { ring(): void }, result: Result): Result {
-  sleepers.ring()
-  return result
 }

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { createAdmin } from './admin.ts'
 import type { PartialStore } from './contracts/store/partial.ts'
 import type { Store } from './contracts/store/store.ts'
+import { createAdmin } from './create-admin.ts'
 import { deprecatedMembers } from './deprecated.ts'
 import type { AutoPurgeOptions } from './domain/admin/purge/auto-options.ts'
 import { purgeWhileRunning } from './domain/admin/purge/timer.ts'

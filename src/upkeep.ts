@@ -4,19 +4,65 @@
  * @module
  */
 
-export { asAct } from './domain/admin/act-event.ts'
-export { erase } from './domain/admin/erasure/erase.ts'
-export { standstillsAndFindings } from './domain/admin/inspection/findings.ts'
-export { listHorizons } from './domain/admin/inspection/horizons.ts'
-export { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
-export { show } from './domain/admin/inspection/show.ts'
-export { purge } from './domain/admin/purge/purge.ts'
-export { cancel } from './domain/admin/repair/cancel.ts'
-export { finish } from './domain/admin/repair/hand-over.ts'
-export { adopt, resetCopy } from './domain/admin/repair/move.ts'
-export { discardMessages, quarantined, redriveMessages } from './domain/admin/repair/quarantine.ts'
-export { accountFor, redrive, resolve } from './domain/admin/repair/resolve.ts'
-export { retire } from './domain/admin/repair/retire.ts'
-export { undo } from './domain/admin/repair/undo.ts'
-export { withReadableErrors } from './domain/encrypted/error-text.ts'
-export { processes } from './domain/process/read.ts'
+import type { OnceAdmin } from './admin.ts'
+import { asAct } from './domain/admin/act-event.ts'
+import { erase } from './domain/admin/erasure/erase.ts'
+import { standstillsAndFindings } from './domain/admin/inspection/findings.ts'
+import { listHorizons } from './domain/admin/inspection/horizons.ts'
+import { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
+import { show } from './domain/admin/inspection/show.ts'
+import { purge } from './domain/admin/purge/purge.ts'
+import { cancel } from './domain/admin/repair/cancel.ts'
+import { finish } from './domain/admin/repair/hand-over.ts'
+import { adopt, resetCopy } from './domain/admin/repair/move.ts'
+import { discardMessages, quarantined, redriveMessages } from './domain/admin/repair/quarantine.ts'
+import { accountFor, redrive, resolve } from './domain/admin/repair/resolve.ts'
+import { retire } from './domain/admin/repair/retire.ts'
+import { undo } from './domain/admin/repair/undo.ts'
+import { withReadableErrors } from './domain/encrypted/error-text.ts'
+import type { Engine } from './domain/operation/engine.ts'
+import { processes } from './domain/process/read.ts'
+
+export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }): Omit<OnceAdmin, 'routeCounts'> {
+  const { store } = engine
+  const relays = { ring: () => store.outbox.bell.ring() }
+  // An empty answer must mean that nothing is there.
+  const reading = async <Read>(read: () => Promise<Read>) => {
+    await store.moves?.requireAllRows()
+    return await read()
+  }
+  const listing = async <Listed>(list: () => Promise<Listed>) => withReadableErrors(await reading(list), engine.ring)
+  const acting = <Result>(name: string, given: readonly unknown[], act: () => Promise<Result>) =>
+    asAct(engine.reporter.events, name, given, act)
+  return {
+    standstills: (filter) => listing(() => standstillsAndFindings(store, filter)),
+    show: (...given) => listing(() => show(engine, ...given)),
+    unfinished: (filter) => listing(() => unfinished(engine, filter)),
+    history: (reference) => listing(() => history(engine, reference)),
+    resolve: async (...given) => waking(workers, await acting('resolve', given, () => resolve(engine, ...given))),
+    redrive: async (...given) => waking(workers, await acting('redrive', given, () => redrive(engine, ...given))),
+    finish: async (...given) => waking(workers, await acting('finish', given, () => finish(engine, ...given))),
+    cancel: async (...given) => waking(workers, await acting('cancel', given, () => cancel(engine, ...given))),
+    unaccounted: (filter) => reading(() => unaccounted(engine, filter)),
+    accountFor: (...given) => acting('accountFor', given, () => accountFor(engine, ...given)),
+    quarantined: (filter) => listing(() => quarantined(store, filter)),
+    redriveMessages: async (...given) =>
+      waking(relays, await acting('redriveMessages', given, () => redriveMessages(engine, ...given))),
+    discardMessages: async (...given) =>
+      waking(relays, await acting('discardMessages', given, () => discardMessages(engine, ...given))),
+    undo: async (...given) => waking(workers, await acting('undo', given, () => undo(engine, ...given))),
+    purge: (options) => reading(() => purge(engine, options)),
+    retire: (reference) => reading(() => retire(engine, reference)),
+    erase: (...given) => acting('erase', given, () => reading(() => erase(engine, ...given))),
+    adopt: async (options) => waking(relays, await acting('adopt', [options], () => adopt(store, options))),
+    resetCopy: (options) => acting('resetCopy', [options], () => resetCopy(store, options)),
+    horizons: async () => await listHorizons(engine),
+    processes: async (filter) => await processes(store, filter),
+  }
+}
+
+/** A repair may have made work due, which should not wait for the next poll. */
+function waking<Result>(sleepers: { ring(): void }, result: Result): Result {
+  sleepers.ring()
+  return result
+}

@@ -16,7 +16,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
-import { rolldown } from 'rolldown'
+import { type Plugin, rolldown } from 'rolldown'
 import { writeDeclarations } from './declarations.ts'
 import { doors, manifest, sourceOf } from './doors.ts'
 import { migrations } from './migrations.ts'
@@ -33,12 +33,20 @@ const CHILDREN = [
 ]
 /** Its chunk also holds the static imports of the main door. Modules loaded at first use get chunks of their own. */
 const CORE = /\/src\/index\.ts$/
+/** The doors for HTTP import all of these, and a further file costs more time than its code. */
+const SMALL = /\/src\/(shared\/command|domain\/effect\/suspended|domain\/transaction\/watching)\.ts$/
 /**
  * The parts of the testing door that have side effects on import. Without them the door holds only functions, so a
  * drill file bundles only those that it uses (tools/drill/file/compile.ts).
  */
 const SUITES = /\/tools\/conformance\//
 const PROVIDER = /\/tools\/testing\/provider\//
+
+/** The bundler marks each new error as pure. An error is thrown or passed on, so the mark never lets a bundler remove it. */
+const plainErrors: Plugin = {
+  name: 'plain-errors',
+  renderChunk: (code) => code.replaceAll(/\/\* @__PURE__ \*\/ (?=new (?:Type|Range)?Error\()/g, ''),
+}
 
 async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks: string): Promise<void> {
   const extension = format === 'esm' ? 'js' : 'cjs'
@@ -61,11 +69,15 @@ async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks:
     codeSplitting: {
       groups: [
         { name: 'core', test: CORE },
+        { name: 'small', test: SMALL },
         { name: 'conformance', test: SUITES },
         { name: 'provider', test: PROVIDER },
       ],
     },
     minify: false,
+    // Without minifying, an alias only makes each list of imports and exports longer.
+    minifyInternalExports: false,
+    plugins: [plainErrors],
     // The declarations have them; here they would only be read and skipped by each process.
     comments: { legal: true, annotation: format === 'esm', jsdoc: false },
   })

@@ -377,7 +377,7 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11, SC20: the answer to a call says nothing about another request, nor about a later life of its key'),
     ],
   }),
-  ...inFile('src/domain/job/run.ts', {
+  ...inFile('src/domain/job/owner/settle.ts', {
     'handler-begins-behind-stop': [
       'if (engine.runs.isStopping) throw new Stopping()',
       '',

@@ -15,7 +15,7 @@ import {
 import { isAcceptedJob } from '../domain/job/accepted.ts'
 import { type Engine, engineOf } from '../domain/operation/engine.ts'
 import { scopePart } from '../domain/operation/identity.ts'
-import { watched } from '../domain/transaction/watch.ts'
+import { watched } from '../domain/transaction/watching.ts'
 import type { Once } from '../once.ts'
 import { isOnceError } from '../shared/errors.ts'
 import { losesDigits } from '../shared/exact-json.ts'

@@ -7,7 +7,7 @@
 import type { Command } from 'commander'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
-import { watched } from '../../src/domain/transaction/watch.ts'
+import { watched } from '../../src/domain/transaction/watching.ts'
 import type { Once } from '../../src/once.ts'
 import { type Config, findConfig, loadConfig } from './config.ts'
 import { addressOf, withStore } from './database.ts'

@@ -15,7 +15,7 @@ import { downstreamKey } from '../transaction/downstream-key.ts'
 import { askReconcile, attemptCall, type CallEnd } from './call.ts'
 import { judgeNotApplied, nextAct } from './decide.ts'
 import { emitUnknown } from './events.ts'
-import { EffectRefused, Suspended } from './failure.ts'
+import { EffectRefused } from './failure.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
 import { keyAfterFailure } from './own-key.ts'
 import { askAgainInMs, failureReason, Patience } from './patience.ts'
@@ -24,6 +24,7 @@ import { changeEffect, type EffectPort, readAgain, readStep, submitAnswer, submi
 import { repeatEffect } from './repeat.ts'
 import { findResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
+import { Suspended } from './suspended.ts'
 import { reportKeyChanged, reportRefusalInDoubt } from './trouble.ts'
 
 const NOT_APPLIED = { state: 'notApplied' } as const

@@ -8,12 +8,13 @@
 import type { NewStep } from '../../contracts/store/job.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { attemptCall } from './call.ts'
-import { EffectRefused, Suspended } from './failure.ts'
+import { EffectRefused } from './failure.ts'
 import { failureReason, Patience } from './patience.ts'
 import type { AnswerKind } from './provider/index.ts'
 import { type EffectPort, readAgain, writeStep } from './record.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
+import { Suspended } from './suspended.ts'
 
 const SPOILS_KEY: ReadonlySet<AnswerKind> = new Set(['storedFailure', 'mismatch'])
 

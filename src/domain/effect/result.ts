@@ -10,14 +10,16 @@
  */
 
 import { NO_RESULT, type StepRecord } from '../../contracts/store/job.ts'
-import { decodeOutcome, type EncodedOutcome, encodeDone, encodeOutcome } from '../operation/outcome.ts'
+import { encodeDone } from '../operation/done-outcome.ts'
+import { decodeOutcome, type EncodedOutcome, encodeOutcome } from '../operation/outcome.ts'
 import { askReconcile } from './call.ts'
-import { EffectRefused, type Refusal, Suspended } from './failure.ts'
+import { EffectRefused, type Refusal } from './failure.ts'
 import { isFetched } from './fetched.ts'
 import { askAgainInMs } from './patience.ts'
 import type { Classified } from './provider/index.ts'
 import type { EffectPort } from './record.ts'
 import type { EffectSettings } from './settings.ts'
+import { Suspended } from './suspended.ts'
 
 /** A result on its way into the store. */
 export interface Result {

@@ -9,7 +9,6 @@ import type { CancelAnswer } from '../../contracts/store/cancel.ts'
 import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
 import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
-import { OnceError } from '../../shared/errors.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import { AS_GIVEN, backoff, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
@@ -310,15 +309,6 @@ export function defineKind<Tx, Payload, Result>(
   }
   kinds.set(kind, { name, settings, handlers, concurrency: checked.concurrency } as DefinedKind<unknown>)
   return kind
-}
-
-/** Reads a job's stored payload. It includes the key, which the handler needs and the row has only as a hash. */
-export function jobOf(payload: string | null): { readonly key: string; readonly payload: unknown } {
-  const stored: unknown = payload === null ? null : JSON.parse(payload)
-  if (typeof stored !== 'object' || stored === null || !('key' in stored) || typeof stored.key !== 'string') {
-    throw new OnceError('RESULT_UNAVAILABLE', 'The stored job cannot be read')
-  }
-  return { key: stored.key, payload: 'payload' in stored ? stored.payload : undefined }
 }
 
 function handlersOf<Tx, Payload, Result>(

@@ -10,7 +10,7 @@
 import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
-import { type Call, fromWork } from '../operation/call.ts'
+import type { Call } from '../operation/call.ts'
 import type { StoredCaller } from '../operation/caller.ts'
 import type { Engine } from '../operation/engine.ts'
 import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
@@ -20,9 +20,7 @@ import type { Rejected } from '../operation/rejected.ts'
 import type { Wanted } from '../operation/wanted.ts'
 import { screenKey } from '../operation/weak-key.ts'
 import { refuseNesting } from '../transaction/running.ts'
-import type { Attempted } from './owner/attempt.ts'
 import type * as Owner from './owner/owner.ts'
-import { Stopping } from './owner/stopping.ts'
 import { type RunOptions, type RunSettings, runSettings } from './settings.ts'
 import type { Op } from './step/op.ts'
 
@@ -88,51 +86,12 @@ export async function settleWanted<Tx>(
   engine.runs.enter()
   try {
     const expired = expiredOf(engine, wanted.attempt, settings)
-    const run = () => settle(engine, wanted, handler, settings, call)
+    const settle = (code: typeof Owner) => code.settle(engine, wanted, handler, settings, call)
+    const run = () => (owner.value === undefined ? owner.get().then(settle) : settle(owner.value))
     return await (expired === undefined
       ? run()
       : (await expiredKeys.get()).runExpired(expired, wanted, settings.version, run))
   } finally {
     engine.runs.leave()
   }
-}
-
-async function settle<Tx>(
-  engine: Engine<Tx>,
-  wanted: Wanted,
-  handler: (op: Required<Op<Tx>>) => unknown,
-  settings: RunSettings,
-  call: Call | undefined,
-): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
-  const { claim, followsEndedLease, keeperOf, runClaimed } = owner.value ?? (await owner.get())
-  const result = await claim(engine, wanted, settings)
-  if (result.kind === 'found') return { record: result.record, replayed: true }
-  // The attempt of a defined kind reports its own takeover.
-  if (call !== undefined && result.claimed.job !== undefined && settings.eventName === undefined) {
-    void followsEndedLease(engine.store.jobs, result.claimed).then((isTakenOver) => isTakenOver && call.tookOver())
-  }
-  const begin = (op: Required<Op<Tx>>) => {
-    if (engine.runs.isStopping) throw new Stopping()
-    return handler(op)
-  }
-  const leave = engine.inFlight.enter(wanted.attempt)
-  let ended: Attempted | undefined
-  try {
-    ended = await runClaimed(engine, keeperOf(engine), result.claimed, begin, settings)
-  } finally {
-    const { record, saving } = ended?.kind === 'completed' ? ended : {}
-    if (saving === undefined) leave?.(record)
-    else {
-      const running = engine.inFlight.get(wanted.attempt.id)
-      if (running !== undefined) running.saving = true
-      void saving.then(leave)
-    }
-  }
-  if (ended.kind === 'completed') return { record: ended.record, replayed: false }
-  raise(fromWork(ended.error))
-}
-
-/** Rethrows the handler's error unchanged. */
-function raise(error: unknown): never {
-  throw error
 }

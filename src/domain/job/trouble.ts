@@ -7,8 +7,9 @@
 import type { ClaimableKind, Release } from '../../contracts/store/job.ts'
 import { commandOf, LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { type RefusedEffect, Suspended } from '../effect/failure.ts'
+import type { RefusedEffect } from '../effect/failure.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/words.ts'
+import { Suspended } from '../effect/suspended.ts'
 import { finisherOf, LeftToCaller } from '../operation/caller.ts'
 import { factsOf, named, type Subject } from '../operation/subject.ts'
 

@@ -7,8 +7,9 @@
  * @module
  */
 
-import { integerOption, refuseBound, shown, waitOptions } from '../../shared/options.ts'
+import { integerOption, shown } from '../../shared/options.ts'
 import type { PartFacts } from '../../shared/registry.ts'
+import { refuseBound, waitOptions } from '../../shared/wait-options.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { DrainOptions } from '../job/worker/options.ts'

@@ -11,7 +11,7 @@
 import { ERASED } from '../../contracts/store/eraser.ts'
 import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job.ts'
 import type { OperationRecord } from '../../contracts/store/operation.ts'
-import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { OnceError } from '../../shared/errors.ts'
 import { parseExactly } from '../../shared/exact-json.ts'
 import { JSON_DEPTH_MAX, type JsonKey, JsonWalk, refusePart } from '../../shared/json-walk.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -21,9 +21,6 @@ export const OUTCOME_VERSION = 1
 
 /** Readers by format. */
 const READERS: ReadonlyMap<number, (text: string) => unknown> = new Map([[1, parseExactly]])
-
-/** Largest result that is still returned to the first caller if it cannot be stored, UTF-8 bytes. */
-const TOLD_BYTES_MAX = 67_108_864
 
 /** Default of `outcomeBytesMax`: largest encoded outcome, UTF-8 bytes. */
 export const OUTCOME_BYTES_MAX = 262_144
@@ -65,35 +62,6 @@ export function encodeOutcome(
 
 /** An outcome as it is stored. */
 export type EncodedOutcome = Pick<OperationRecord, 'outcome' | 'outcomeVersion'>
-
-/** The result of something that cannot be undone any more. */
-export interface DoneOutcome {
-  readonly stored: EncodedOutcome
-  /** For the first caller: complete, even if it is too large to be stored. */
-  readonly told: EncodedOutcome
-}
-
-/**
- * Encodes the result of work that is already done, outside the database or in committed steps. It is too late to refuse it
- * for its size: one above `bytesMax` is returned once and not stored.
- *
- * @throws {OnceError} OUTCOME_NOT_REPRESENTABLE.
- */
-export function encodeDone(value: unknown, bytesMax: number): DoneOutcome {
-  const kept = encodeWithin(value, bytesMax)
-  if (kept !== undefined) return { stored: kept, told: kept }
-  const stored = { outcome: null, outcomeVersion: NO_RESULT }
-  return { stored, told: encodeWithin(value, TOLD_BYTES_MAX) ?? stored }
-}
-
-function encodeWithin(value: unknown, bytesMax: number): EncodedOutcome | undefined {
-  try {
-    return { outcome: encodeOutcome(value, bytesMax), outcomeVersion: OUTCOME_VERSION }
-  } catch (error) {
-    if (isOnceError(error, 'OUTCOME_TOO_LARGE')) return undefined
-    throw error
-  }
-}
 
 const notKept = /* @__PURE__ */ processWide('notKept', () => new WeakSet<object>())
 

@@ -19,7 +19,8 @@ import type { TransactionOptions } from '../operation/options.ts'
 import { encodeOutcome } from '../operation/outcome.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { refuseNesting } from '../transaction/running.ts'
-import { advance, progressOf } from './progress.ts'
+import { advance } from './advance.ts'
+import { progressOf } from './progress.ts'
 
 /** Names a stream. */
 export interface StreamReference {

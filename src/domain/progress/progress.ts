@@ -1,86 +1,15 @@
 /**
- * Progress: one step of a stream or a schedule, as an operation whose key is the step's number.
- *
- * The operation's gate separates two processes that start from the same number, and settles a lost answer to COMMIT. If
- * the number that was read is stale, the advance itself is fenced.
+ * Progress: the names of a stream or a schedule and of its steps (./advance.ts).
  *
  * @module
  */
 
-import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
-import type { Engine } from '../operation/engine.ts'
+import type { ProgressIdentity } from '../../contracts/store/progress.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
-import type { TransactionOptions } from '../operation/options.ts'
-import { runTransaction } from '../operation/transaction.ts'
-import type { WorkContext } from '../transaction/context.ts'
-import { workInTransaction } from '../transaction/running.ts'
 
-/** The result of a step's work. */
-export interface Advance {
-  /** JSON text of the next position; undefined = there is nothing to do, and the work's writes are rolled back. */
-  readonly position: string | undefined
-}
-
-/**
- * - `advanced`: the work and the next position have committed.
- * - `idle`: the work found nothing to do; rolled back.
- * - `overtaken`: another process was faster; nothing of the work is there. Read again.
- */
-export type Advanced = 'advanced' | 'idle' | 'overtaken'
-
-/** The number fences a step for ever. Its record is only needed by a caller that missed the commit. */
-const RECORD_MS = 3_600_000
-
-/** First part of the scope of those records. */
+/** First part of the scope of a step's record. */
 export const PROGRESS_SCOPE = 'effectively-once.progress'
 
 export function progressOf(kind: string, scope: ScopeInput, name: string): ProgressIdentity {
   return { ...identify([kind, ...[scope].flat()], name), name }
 }
-
-/** @throws The errors of `once.transaction`. */
-export async function advance<Tx>(
-  engine: Engine<Tx>,
-  identity: ProgressIdentity,
-  { number }: Pick<ProgressRecord, 'number'>,
-  work: (context: Required<WorkContext<Tx>>) => Promise<Advance>,
-  options: Omit<TransactionOptions, 'retentionMs' | 'optimistic'> = {},
-): Promise<Advanced> {
-  const operation = { scope: [PROGRESS_SCOPE, identity.id], key: String(number + 1), payload: null }
-  let ended: Advanced = 'advanced'
-  const step = async (context: Required<WorkContext<Tx>>): Promise<null> => {
-    const { position } = await work(context)
-    ended = position === undefined ? 'idle' : 'advanced'
-    if (position === undefined) {
-      const running = workInTransaction()
-      if (running !== undefined) running.isRefusal = true
-      throw new Undone()
-    }
-    const answer = await engine.store.progress.advanceIn(context.tx, identity, number, position)
-    if (answer === 'fenced') {
-      ended = 'overtaken'
-      throw new Undone()
-    }
-    return null
-  }
-  try {
-    const { replayed } = await runTransaction(
-      engine,
-      operation,
-      step,
-      {
-        ...options,
-        retentionMs: RECORD_MS,
-        horizonMs: 0,
-      },
-      true,
-    )
-    return replayed ? 'overtaken' : 'advanced'
-  } catch (error) {
-    if (error instanceof Undone) return ended
-    throw error
-  }
-}
-
-/** Rolls the step back without reporting a failure. */
-class Undone extends Error {}

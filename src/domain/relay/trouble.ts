@@ -9,7 +9,7 @@ import type { OutboxAdvice } from '../../contracts/store/outbox.ts'
 import { LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { ConnectionTrouble, type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'
-import { keepLooking, watchOldest } from '../transaction/watch.ts'
+import { keepLooking, watchOldest } from '../transaction/watching.ts'
 import type { RelayReport } from './events.ts'
 import type { Flight } from './flight.ts'
 

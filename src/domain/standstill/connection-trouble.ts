@@ -8,7 +8,8 @@ import type { Broker } from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, Watch, watchOldest } from '../transaction/watch.ts'
+import { WARN_AFTER_MS, Watch } from '../transaction/watch.ts'
+import { watchOldest } from '../transaction/watching.ts'
 
 export interface Reporters {
   /** For trouble that the part's `onEvent` does not get. */

@@ -10,7 +10,8 @@ import { causeOf } from '../../shared/cause.ts'
 import { nameOfError } from '../../shared/error-name.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, watched } from '../transaction/watch.ts'
+import { WARN_AFTER_MS } from '../transaction/watch.ts'
+import { watched } from '../transaction/watching.ts'
 
 const CODES = { Jobs: 'jobs-unavailable', Schedules: 'schedules-unavailable' } as const
 

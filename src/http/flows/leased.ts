@@ -5,7 +5,8 @@
  */
 
 import type { Attempt } from '../../contracts/store/operation.ts'
-import { EffectRefused, isFailedCall, providerPending, Suspended } from '../../domain/effect/failure.ts'
+import { EffectRefused } from '../../domain/effect/failure.ts'
+import { isFailedCall, providerPending, Suspended } from '../../domain/effect/suspended.ts'
 import { refusedResponse } from '../../domain/job/finish/response.ts'
 import { reportRefusedCall } from '../../domain/job/finish/trouble.ts'
 import { rememberRing } from '../../domain/job/known-rings.ts'

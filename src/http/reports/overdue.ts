@@ -6,7 +6,8 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { workInTransaction } from '../../domain/transaction/running.ts'
-import { WARN_AFTER_MS, Watch, watched } from '../../domain/transaction/watch.ts'
+import { WARN_AFTER_MS, Watch } from '../../domain/transaction/watch.ts'
+import { watched } from '../../domain/transaction/watching.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isFailedCall } from '../../domain/effect/failure.ts'
+import { isFailedCall } from '../../domain/effect/suspended.ts'
 import type { Difference } from '../../fingerprint/difference.ts'
 import { causeOf, wordsOf } from '../../shared/cause.ts'
 import { hasReason } from '../../shared/error-reason.ts'

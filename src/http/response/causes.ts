@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Suspended } from '../../domain/effect/failure.ts'
+import { Suspended } from '../../domain/effect/suspended.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { ERRORS, type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
 import { OUTAGE_CODES } from '../reports/outage.ts'

@@ -6,7 +6,7 @@
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { Suspended } from '../../../domain/effect/failure.ts'
+import { Suspended } from '../../../domain/effect/suspended.ts'
 import { lentContext } from '../../../http/handler/context.ts'
 import { layersOf, type Mounted } from './template.ts'
 

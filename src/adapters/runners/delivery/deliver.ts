@@ -8,7 +8,7 @@
  * @module
  */
 
-import { Suspended } from '../../../domain/effect/failure.ts'
+import { Suspended } from '../../../domain/effect/suspended.ts'
 import { PutBack, Stopping } from '../../../domain/job/owner/stopping.ts'
 import type { Op } from '../../../domain/job/step/op.ts'
 import { EVENT_NAME } from '../../../domain/operation/call.ts'

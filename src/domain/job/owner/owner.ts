@@ -7,6 +7,4 @@
 export { keeperOf } from '../../lease/lease.ts'
 export { encodeCaller } from '../../operation/caller.ts'
 export { decryptedRecord, encryptedPayload } from '../encrypted.ts'
-export { runClaimed } from './attempt.ts'
-export { claim } from './claim.ts'
-export { followsEndedLease } from './taken-over.ts'
+export { settle } from './settle.ts'

@@ -10,8 +10,8 @@
 
 import type { StepRecord } from '../../../contracts/store/job.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import { encodeDone } from '../../operation/done-outcome.ts'
 import type { Ending } from '../../operation/ending.ts'
-import { encodeDone } from '../../operation/outcome.ts'
 import { StepHistory } from '../step/history.ts'
 import type { Op } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'

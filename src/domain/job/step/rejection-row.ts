@@ -10,8 +10,9 @@
 import { type NewStep, REJECTION_STEP, REJECTION_VERSION, type StepRecord } from '../../../contracts/store/job.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import type { DoneOutcome } from '../../operation/done-outcome.ts'
 import { Ending, type KeptResponse } from '../../operation/ending.ts'
-import type { DoneOutcome, EncodedOutcome } from '../../operation/outcome.ts'
+import type { EncodedOutcome } from '../../operation/outcome.ts'
 
 /** No step of a handler has this position, or a later one (STEPS_MAX). */
 export const REJECTION_POSITION = 1_000

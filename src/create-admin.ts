@@ -1,0 +1,44 @@
+/**
+ * Creates `once.admin`. Its code is loaded at the first call.
+ *
+ * @module
+ */
+
+import type { OnceAdmin } from './admin.ts'
+import type { Engine } from './domain/operation/engine.ts'
+import { FirstUse } from './shared/first-use.ts'
+
+export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): OnceAdmin {
+  const upkeep = new FirstUse(async () => (await import('./upkeep.ts')).createUpkeep(engine, workers))
+  const later = <Name extends Exclude<keyof OnceAdmin, 'routeCounts'>>(name: Name) =>
+    (async (...given: unknown[]): Promise<unknown> =>
+      await Reflect.apply((await upkeep.get())[name], undefined, given)) as OnceAdmin[Name]
+  return {
+    standstills: later('standstills'),
+    show: later('show'),
+    unfinished: later('unfinished'),
+    history: later('history'),
+    resolve: later('resolve'),
+    redrive: later('redrive'),
+    finish: later('finish'),
+    cancel: later('cancel'),
+    unaccounted: later('unaccounted'),
+    accountFor: later('accountFor'),
+    quarantined: later('quarantined'),
+    redriveMessages: later('redriveMessages'),
+    discardMessages: later('discardMessages'),
+    undo: later('undo'),
+    purge: later('purge'),
+    retire: later('retire'),
+    erase: later('erase'),
+    adopt: later('adopt'),
+    resetCopy: later('resetCopy'),
+    horizons: later('horizons'),
+    processes: later('processes'),
+    routeCounts: () =>
+      Array.from(engine.routeCounts.values(), (counts) => {
+        const { route, observing, requests, withoutKey, replayed, refused } = counts
+        return { route, observing, requests, withoutKey, replayed, refused: { ...refused } }
+      }),
+  }
+}
