@@ -31,7 +31,7 @@ export interface WarningFacts {
   readonly error?: unknown
   /** Logged only with `identify`. */
   readonly identity?: Identity | undefined
-  /** Text of the message that may name a tenant. Logged only with `identify`. */
+  /** Text of the message that may name a tenant. The logger and the console get it only with `identify`. */
   readonly quotes?: string | undefined
 }
 
@@ -82,11 +82,15 @@ export function lineOf(code: string, message: string): string {
   return `${oneLine(`effectively-once: ${message}`)} [${code}]`
 }
 
+export function loggedText(message: string, quotes: string | undefined, identifies: boolean): string {
+  return identifies || quotes === undefined ? message : message.replaceAll(quotes, '(shown with identify: true)')
+}
+
 /** Returns the result of the logger's method, which may be a promise that rejects. */
 export function log(logger: Logger, identifies: boolean, { code, message, count, facts = {} }: LogEntry): unknown {
   const { error, identity, quotes, ...ids } = facts
   const level = code === 'recovered' ? 'info' : NEEDS_PERSON.includes(code) ? 'error' : 'warn'
-  const text = identifies || quotes === undefined ? message : message.replaceAll(quotes, '(shown with identify: true)')
+  const text = loggedText(message, quotes, identifies)
   const all = { code, count, ...ids, ...(identifies && identity), err: error === undefined ? error : harmless(error) }
   const fields = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined))
   if (!('groupCollapsed' in logger)) return logger[level](fields, oneLine(text))

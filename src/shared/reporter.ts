@@ -10,7 +10,7 @@
 import { isOnceError } from './errors.ts'
 import { EventStream } from './events/stream.ts'
 import { failureOf, tell } from './listener.ts'
-import { type LogEntry, lineOf, type WarningFacts } from './logger.ts'
+import { type LogEntry, lineOf, loggedText, type WarningFacts } from './logger.ts'
 import { Troubles } from './troubles.ts'
 
 /** A mistake or failure that no caller gets as an error, or the end of such a failure (code `recovered`). */
@@ -137,13 +137,13 @@ export class Reporter {
 
   #write(code: string, message: string, count?: number, facts?: WarningFacts): void {
     if (this.#onEvent === undefined && this.#log === undefined) {
-      if (!this.#quiet) console.error(lineOf(code, message))
+      if (!this.#quiet) console.error(lineOf(code, loggedText(message, facts?.quotes, this.events.identifies)))
       return
     }
     const toConsole = (name: string) => (error: unknown) => {
       this.#console ??= new Reporter({ quiet: this.#quiet, events: this.events })
       failureOf(name, this.#console)(error)
-      this.#console.#write(code, message)
+      this.#console.#write(code, message, count, facts)
     }
     const warning = { event: 'warning', kind: 'warning', code, message } as const
     tell(this.#log, { code, message, count, facts }, toConsole('logger of createOnce'))

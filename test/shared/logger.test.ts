@@ -107,6 +107,12 @@ test.for([false, true])('with identify %s, keys, correlation ids and scopes foll
   expect(lines.join()).not.toContain(identify ? 'SECRET-payload' : 'SECRET')
 })
 
+test.for([false, true])('with identify %s, scopes on stderr follow that option', async (identify) => {
+  const once = createOnce({ store: memory(), identify })
+  await once.transaction({ scope: ['SECRET-tenant', 'undefined'], key: '1', payload: null }, () => 1)
+  expect(stderr.map((line) => line.includes('SECRET'))).toEqual([identify, identify])
+})
+
 test.for(['handle', 'job'])('a failing %s of a listener is logged, although it has onError', async (form) => {
   const { stream, entry } = output()
   const once = createOnce({ store: memory(), logger: pino(stream) })

@@ -46,7 +46,7 @@ describe('createOnce', () => {
     ['an object', '[object Object]'],
     ['not a number', 'NaN'],
   ])('a scope made of %s is reported', async (_what, part) => {
-    const once = createOnce({ store: memory() })
+    const once = createOnce({ store: memory(), identify: true })
     await once.transaction({ scope: ['shop', part], key: 'k', payload: null }, () => 1)
     await once.transaction({ scope: ['shop', part], key: 'l', payload: null }, () => 1)
     expect(lines).toHaveLength(1)
