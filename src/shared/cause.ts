@@ -5,7 +5,7 @@
  * @module
  */
 
-import { describeError } from './error-name.ts'
+import { describeError, withoutData } from './error-name.ts'
 import { isOnceError } from './errors.ts'
 
 const CAUSES_DEPTH_MAX = 4
@@ -29,7 +29,7 @@ const STEPS: ReadonlyMap<unknown, string> = new Map([
 /** For example `error 42P01: relation "orders" does not exist`. Never throws. */
 export function causeOf(error: unknown): string {
   try {
-    if (isOnceError(error)) return error.message
+    if (isOnceError(error)) return withoutData(error.message)
     const words = wordsOf(error)
     const cause = describeError(error) + (words === undefined ? wrappedCode(error) : `: ${words}`)
     const step = stepOf(error)

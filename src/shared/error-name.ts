@@ -18,6 +18,17 @@ const ABOUT = ['constraint', 'table', 'column'] as const
 const OWN_WORDS = Symbol.for('effectively-once.own-words')
 const OWN_ERROR = Symbol.for('effectively-once.own-error')
 
+/** Where our messages quote a caller's value: the path in a payload or a result, an unknown option, a number. */
+const QUOTED =
+  /(?<= at )(\$([\w$.[\]]|"([^"\\]|\\.)*")+|.*(?=, which JSON cannot keep))|(?<=unknown option )"([^"\\]|\\.)*"|(?<=got )-?\d+(\.\d+)?/gs
+/** An e-mail address, a card number or an id. The names of a program have neither other characters nor five digits. */
+const LIKE_DATA = /[^\w$.[\]"-]|(\d\D*){5}/
+
+/** A message of this package as it may be logged or stored. The thrown error keeps the whole one. */
+export function withoutData(message: string): string {
+  return message.replace(QUOTED, (quoted) => (LIKE_DATA.test(quoted) ? '(hidden)' : quoted))
+}
+
 /** Marks an error whose message is this package's alone and quotes nothing: it is stored too. */
 export function inOwnWords<E extends Error>(error: E): E {
   return Object.defineProperty(error, OWN_WORDS, { value: true })
@@ -47,8 +58,8 @@ export function nameOfError(error: unknown): string {
 /** A description for developers: `error 23505, constraint orders_pkey at src/orders.ts:12:5`. */
 export function describeError(error: unknown): string {
   if (isOnceError(error) || !(error instanceof Error)) return nameOfError(error)
-  if (OWN_WORDS in error) return stored(`${error.name}: ${error.message}`)
-  if (OWN_ERROR in error) return stored(`${nameOfError(error)}${placeOf(error)}: ${error.message}`)
+  if (OWN_WORDS in error) return stored(`${error.name}: ${withoutData(error.message)}`)
+  if (OWN_ERROR in error) return stored(`${nameOfError(error)}${placeOf(error)}: ${withoutData(error.message)}`)
   const about = ABOUT.map((part) => [part, memberText(error, part)]).filter(([, name]) => name !== '')
   return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + placeOf(error))
 }

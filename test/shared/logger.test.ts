@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../src/index.ts'
+import { describeError, ownError, withoutData } from '../../src/shared/error-name.ts'
 import { log, NEEDS_PERSON } from '../../src/shared/logger.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
 import { memory, memoryBroker } from '../../tools/testing/index.ts'
@@ -170,4 +171,53 @@ test('a logger without its methods is refused', () => {
 test('each code that is logged as an error exists', () => {
   const page = readFileSync('docs/reference/warnings.md', 'utf8')
   expect(NEEDS_PERSON.filter((code) => !page.includes(`\`${code}\``))).toEqual([])
+})
+
+const CARD = 4111111111111111
+const EMAIL = 'SECRET@example.com'
+
+test.for<[string, (once: Once<unknown>) => unknown, string]>([
+  ['a key of a map in a payload', (once) => add(once, { topic: 't', payload: { [EMAIL]: 1n } }), 'at (hidden) is a'],
+  ['a number in a path', (once) => add(once, { topic: 't', payload: { [`c${CARD}`]: [1n] } }), 'at (hidden) is a'],
+  ['an unknown option', (once) => add(once, { [EMAIL]: 1 }), 'unknown option (hidden)'],
+  [
+    'a key of a map in a result',
+    (once) => once.transaction(JOB, () => ({ [EMAIL]: new Map() }) as never),
+    'at (hidden),',
+  ],
+  ['a numeric key', (once) => once.transaction({ ...JOB, key: CARD as never }, () => 1), 'got (hidden)'],
+  ['a numeric scope', (once) => once.transaction({ ...JOB, scope: CARD * 100 }, () => 1), 'got (hidden)'],
+])('%s stays in the error for its caller, and is not logged or stored', async ([, mistake, words]) => {
+  const { lines, stream } = output()
+  const once = createOnce({ store: memory(), logger: pino(stream) })
+  const error = await (mistake(once) as Promise<unknown>).catch((thrown: unknown) => thrown)
+  expect((error as Error).message).toMatch(/SECRET|41111/)
+  // As the build does.
+  await park(once, () => Promise.reject(ownError(error as Error)))
+  expect(lines.join()).toContain(words)
+  expect(lines.join() + describeError(error)).not.toMatch(/SECRET|4111111111/)
+})
+
+function add(once: Once<unknown>, message: object): Promise<unknown> {
+  return once.transaction(JOB, ({ outbox }) => outbox.add(message as never))
+}
+
+test('the names and small numbers of a program stay in a message', () => {
+  const message = 'payload at $.items[2]["unit-price"] is a BigInt, unknown option "topik", got -1.5'
+  expect(withoutData(message)).toBe(message)
+})
+
+test('the message of a TypeError from a toJSON reaches onError of a route, and no log', async () => {
+  const { lines, stream, entry } = output()
+  const once = createOnce({ store: memory(), logger: pino(stream) })
+  const errors: unknown[] = []
+  const toJSON = () => {
+    throw new TypeError('SECRET')
+  }
+  const options = { operation: 'POST /orders', scope: () => 'acme', fingerprint: () => ({ fields: { toJSON } }) }
+  const route = idempotency(once, { ...options, onError: (error) => errors.push(error) }, () => new Response())
+  await route(new Request('http://shop.test/', { method: 'POST', headers: { 'idempotency-key': 'SECRET-route' } }))
+  expect(errors).toMatchObject([{ message: expect.stringContaining('SECRET') }])
+  expect(entry('route-error')).toMatchObject({ msg: expect.stringContaining('TypeError at shared/logger.test.ts') })
+  expect(lines.join()).not.toContain('SECRET')
 })

@@ -7,6 +7,7 @@
 import { isFailedCall } from '../../domain/effect/suspended.ts'
 import type { Difference } from '../../fingerprint/difference.ts'
 import { causeOf, wordsOf } from '../../shared/cause.ts'
+import { isOwnError, withoutData } from '../../shared/error-name.ts'
 import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
@@ -73,7 +74,7 @@ export class RouteTrouble<Req> {
     } else if (isOnceError(error) && OUTAGE_CODES.includes(error.code)) {
       this.outage.failed(error, this.#unlessHeard)
     } else {
-      const cause = this.#causeOf(error)
+      const cause = withoutData(this.#causeOf(error))
       // Limits and commits concern all routes, and the numbers in their messages vary.
       const about =
         isOnceError(error) && error.retryable ? cause.replaceAll(/\d+/g, '') : `${this.#place ?? route} ${cause}`
@@ -216,6 +217,9 @@ export class RouteTrouble<Req> {
   }
 
   #causeOf(error: unknown): string {
+    // A getter or `toJSON` of the application may have thrown the TypeError that a SetupError repeats.
+    if (error instanceof SetupError && error.cause instanceof Error && !isOwnError(error.cause))
+      return this.#causeOf(error.cause)
     if (error instanceof SetupError) return error.message.replace(`${this.#where}: `, '')
     if (!isOnceError(error)) return `${causeOf(error)}. The route's option onError gets the whole error.`
     const words = wordsOf(error.cause)

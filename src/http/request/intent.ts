@@ -100,9 +100,10 @@ export function fingerprintOfRequest<Req>(
     const whole = plain ?? requestFingerprint(request, options)
     return needsMembers ? withMembers(policy, received, request, whole) : whole
   } catch (error) {
+    if (!(error instanceof TypeError)) throw error
     // A parser has kept less of the body than was sent.
     const hint = body.bytes === undefined ? '; put idempotency in front of the body parser, or keep rawBody' : ''
-    throw asSetupError(policy.where, error, hint)
+    throw new SetupError(`${policy.where}: ${error.message}${hint}`, { cause: error })
   }
 }
 
@@ -125,8 +126,8 @@ export function reportHashedSecret<Req>(
 }
 
 /** A TypeError about a value that the application gave is a mistake of its set-up. */
-export function asSetupError(where: string, error: unknown, hint = ''): unknown {
-  return error instanceof TypeError ? new SetupError(`${where}: ${error.message}${hint}`) : error
+export function asSetupError(where: string, error: unknown): unknown {
+  return error instanceof TypeError ? new SetupError(`${where}: ${error.message}`) : error
 }
 
 /** The fields that the route compares instead of the body. Without `fields` all bodies would be equal. */

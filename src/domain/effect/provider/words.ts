@@ -8,6 +8,7 @@
  */
 
 import { causeOf, wordsOf } from '../../../shared/cause.ts'
+import { withoutData } from '../../../shared/error-name.ts'
 import { ERRORS, isOnceError, type OnceError } from '../../../shared/errors.ts'
 import { codesIn, readBody } from './body.ts'
 import { answerOf } from './failure.ts'
@@ -43,7 +44,8 @@ export function failureWords(profile: ProviderProfile, error: unknown): string {
 export function thrownWords(error: unknown): string {
   const cause = causeOf(error)
   try {
-    if (!(error instanceof Error) || cause.includes(error.message) || wordsOf(error) !== undefined) return cause
+    if (!(error instanceof Error) || cause.includes(withoutData(error.message)) || wordsOf(error) !== undefined)
+      return cause
     const words = harmlessStart(error.message)
     return words === '' ? `${cause} (its message is left out, because it may quote data)` : `${cause}, "${words}"`
   } catch {
