@@ -17,7 +17,7 @@ import type { Horizons } from '../retention/horizon.ts'
 import type { FollowUp } from '../standstill/follow-up.ts'
 import type { FlowHost } from '../transaction/flow.ts'
 import type { InFlight } from './in-flight.ts'
-import type { RouteCounts } from './route-counts.ts'
+import type { NamedCounts } from './route-counts.ts'
 import type { Runs } from './runs.ts'
 import type { Parts } from './store-parts.ts'
 
@@ -42,7 +42,7 @@ export interface Engine<Tx> {
   readonly followUp: { readonly jobs: FollowUp; readonly outbox: FollowUp }
   readonly horizons: Horizons
   /** `name` is the route without the values of a mount path, which may name a tenant. */
-  readonly routeCounts: Map<string, RouteCounts & { readonly name: string }>
+  readonly routeCounts: Map<string, NamedCounts>
   readonly rows: RowTimer
   /** `checked`: a `migrate` or `check` has begun, so routes need not check the tables at their start. */
   readonly tables: { checked: boolean }

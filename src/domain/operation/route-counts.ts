@@ -18,3 +18,8 @@ export interface RouteCounts {
   /** Refused requests by the code of the refusal. */
   refused: Record<string, number>
 }
+
+export interface NamedCounts extends RouteCounts {
+  /** For warnings and the row of the process: `route` without the values that may name a tenant. */
+  readonly name: string
+}

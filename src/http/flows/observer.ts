@@ -9,7 +9,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
-import type { RouteCounts } from '../../domain/operation/route-counts.ts'
+import type { NamedCounts } from '../../domain/operation/route-counts.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Exchange, GuardAnswer } from '../exchange.ts'
 import { awaitHook } from '../hooks.ts'
@@ -54,7 +54,7 @@ export class Observer<Req> {
   /** Always lets the handler run. */
   async observe(
     exchange: Exchange<unknown, Req>,
-    counts: RouteCounts,
+    counts: NamedCounts,
     { key, error }: ParsedKey,
   ): Promise<GuardAnswer> {
     try {
@@ -68,7 +68,7 @@ export class Observer<Req> {
     }
   }
 
-  async #withKey(exchange: Exchange<unknown, Req>, counts: RouteCounts, key: string): Promise<GuardAnswer> {
+  async #withKey(exchange: Exchange<unknown, Req>, counts: NamedCounts, key: string): Promise<GuardAnswer> {
     const policy = this.#policy
     if ((policy.weakKeys ?? this.#engine.weakKeys) === 'refuse' && weaknessOfSent(key) !== undefined) {
       return this.#wouldRefuse(counts, 'IDEMPOTENCY_KEY_INVALID')
@@ -84,7 +84,7 @@ export class Observer<Req> {
     })
   }
 
-  async #withoutKey(exchange: Exchange<unknown, Req>, counts: RouteCounts): Promise<GuardAnswer> {
+  async #withoutKey(exchange: Exchange<unknown, Req>, counts: NamedCounts): Promise<GuardAnswer> {
     const { doubleSubmitMs } = this.#policy
     if (doubleSubmitMs === undefined) return this.#unrecorded(counts)
     const policy = doubleSubmitPolicy(this.#policy, doubleSubmitMs)
@@ -93,7 +93,7 @@ export class Observer<Req> {
   }
 
   /** The time limit also applies to a request that would leave no record. */
-  #unrecorded(counts: RouteCounts): GuardAnswer {
+  #unrecorded(counts: NamedCounts): GuardAnswer {
     const untilMs = performance.now() + this.#policy.transaction.timeoutMs
     const ended = (_status: number, headers: HeaderList): void => {
       if (isLate(untilMs, headers)) this.#wouldRefuse(counts, 'TOO_BUSY')
@@ -101,7 +101,7 @@ export class Observer<Req> {
     return { kind: 'unguarded', ended }
   }
 
-  #compare(policy: Policy<Req>, exchange: Exchange<unknown, Req>, counts: RouteCounts, intent: Intent): GuardAnswer {
+  #compare(policy: Policy<Req>, exchange: Exchange<unknown, Req>, counts: NamedCounts, intent: Intent): GuardAnswer {
     const { tenant, key, fingerprint } = intent
     const { id } = identify(policy.uniqueWithin === 'tenant' ? tenant : [...tenant, operationOf(policy, exchange)], key)
     const payload = Buffer.from(fingerprint.value).toString('base64')
@@ -138,13 +138,13 @@ export class Observer<Req> {
     }
   }
 
-  #wouldRefuse(counts: RouteCounts, code: string): GuardAnswer {
+  #wouldRefuse(counts: NamedCounts, code: string): GuardAnswer {
     const text = `would have been refused with ${code}. They ran, because the route has observe: true.`
     reportCount(this.#engine, counts, { code: 'would-refuse', count: countRefusal(counts, code), text })
     return PASS
   }
 
-  #wouldReplay(counts: RouteCounts): GuardAnswer {
+  #wouldReplay(counts: NamedCounts): GuardAnswer {
     counts.replayed += 1
     const text = 'were repeats and ran again. Remove observe: true to give them the first response instead.'
     reportCount(this.#engine, counts, { code: 'would-replay', count: counts.replayed, text })

@@ -171,7 +171,7 @@ const COMPARE_AFTER_MS = 20
  */
 function withMembers<Req>(
   { ignoreMembers, fingerprintHeaders, showDifferences, trouble }: Policy<Req>,
-  { method, template }: Pick<Exchange<unknown, Req>, 'method' | 'template'>,
+  { method, template, pattern }: Exchange<unknown, Req>,
   request: FingerprintRequest,
   whole: Fingerprint,
 ): AskedFingerprint {
@@ -180,7 +180,7 @@ function withMembers<Req>(
   const kept = ignoreMembers === undefined ? undefined : read.without(ignored.patterns)
   const members = new Members(() => read.content(), ignored, kept === undefined ? [] : [whole])
   const reported = (difference: Difference): Difference => {
-    if (difference.paths !== undefined) trouble.keyReused({ method, template }, difference)
+    if (difference.paths !== undefined) trouble.keyReused({ method, template, pattern }, difference)
     return difference
   }
   return {

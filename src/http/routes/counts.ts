@@ -5,8 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import type { RouteCounts } from '../../domain/operation/route-counts.ts'
-import type { Exchange } from '../exchange.ts'
+import type { NamedCounts, RouteCounts } from '../../domain/operation/route-counts.ts'
 import type { Policy } from '../policy.ts'
 import { type Matched, routeOf } from '../reports/route-name.ts'
 import { ROUTES_MAX } from './names.ts'
@@ -15,9 +14,9 @@ import { ROUTES_MAX } from './names.ts'
 export function countRequest<Req>(
   engine: Engine<unknown>,
   policy: Policy<Req>,
-  exchange: Pick<Exchange<unknown, Req>, 'method' | 'template'>,
+  exchange: Matched,
   hasKey: boolean,
-): RouteCounts {
+): NamedCounts {
   const counts = countsOf(engine, policy, exchange)
   counts.requests += 1
   engine.rows.start()
@@ -29,20 +28,23 @@ export function countRequest<Req>(
   return counts
 }
 
-function countsOf<Req>({ routeCounts }: Engine<unknown>, policy: Policy<Req>, matched: Matched): RouteCounts {
+function countsOf<Req>({ routeCounts }: Engine<unknown>, policy: Policy<Req>, matched: Matched): NamedCounts {
   const route = policy.operation ?? `${matched.method} ${matched.template ?? 'route'}`
   const known = routeCounts.get(route)
   if (known !== undefined) return known
-  const counts = {
-    route,
-    name: routeOf(policy, matched),
+  const name = routeOf(policy, matched)
+  // The values in a mount path must leave room for the application's other routes.
+  const key = routeCounts.size < ROUTES_MAX / 2 ? route : name
+  const counts = routeCounts.get(key) ?? {
+    route: key,
+    name,
     observing: policy.observe,
     requests: 0,
     withoutKey: 0,
     replayed: 0,
     refused: {},
   }
-  if (routeCounts.size < ROUTES_MAX) routeCounts.set(route, counts)
+  if (routeCounts.size < ROUTES_MAX) routeCounts.set(key, counts)
   return counts
 }
 
@@ -55,9 +57,9 @@ export function countRefusal({ refused }: RouteCounts, code: string): number {
 /** Reports the 1st, 10th, 100th ... case, so that the log shows how a count grows without a line for each request. */
 export function reportCount(
   { reporter }: Engine<unknown>,
-  { route, requests }: RouteCounts,
+  { name, requests }: NamedCounts,
   { code, count, text }: { readonly code: string; readonly count: number; readonly text: string },
 ): void {
   if (!Number.isInteger(Math.log10(count))) return
-  reporter.report(code, `${route}: ${count} of ${requests} requests to this process ${text}`)
+  reporter.report(code, `${name}: ${count} of ${requests} requests to this process ${text}`)
 }

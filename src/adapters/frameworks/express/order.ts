@@ -9,7 +9,15 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { ServerResponse } from 'node:http'
 import { lentContext } from '../../../http/handler/context.ts'
 import type { Policy } from '../../../http/policy.ts'
-import { type Layer, layersOf, type MatchedRequest, type Mounted, matchOf, templateOf } from './template.ts'
+import {
+  type Layer,
+  layersOf,
+  type MatchedRequest,
+  type Mounted,
+  matchOf,
+  patternWithoutMount,
+  templateOf,
+} from './template.ts'
 
 interface Finished {
   readonly request: MatchedRequest & { readonly method: string; readonly path: string }
@@ -49,7 +57,7 @@ function check({ request, response }: Finished): void {
     : afterAllRoutes(request.app as Mounted).filter((layer) => matchOf(layer, baseUrl + request.path))
   const policy = late.map(policyOf).find((one) => one?.methods.has(method))
   if (policy === undefined || policy.observe || response.hasHeader(policy.replayHeader)) return
-  policy.trouble.comesAfterHandler({ method, template: templateOf(request) })
+  policy.trouble.comesAfterHandler({ method, template: templateOf(request), pattern: patternWithoutMount(request) })
 }
 
 /** A guard between routes may be meant for the later ones only. */
