@@ -8,11 +8,13 @@ export interface Matched {
   readonly method: string
   readonly template: string | undefined
   readonly pattern?: string | undefined
+  /** Replaces the `operation` of a webhook, which has its scope. */
+  readonly name?: string
 }
 
 export function routeOf(
   { operation }: { readonly operation: string | undefined },
-  { method, template, pattern }: Matched,
+  { method, template, pattern, name }: Matched,
 ): string {
-  return operation ?? `${method} ${pattern ?? template ?? 'route'}`
+  return name ?? operation ?? `${method} ${pattern ?? template ?? 'route'}`
 }

@@ -8,6 +8,7 @@
 
 import { promisify } from 'node:util'
 import { brotliDecompress, unzip } from 'node:zlib'
+import { withoutScope } from '../../domain/job/kind.ts'
 import { Call } from '../../domain/operation/call.ts'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once.ts'
@@ -75,8 +76,8 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
 
   /** Never rejects: the error handler of an application might answer 200, and the event would be lost. */
   async answer(exchange: WebhookExchange): Promise<WholeResponse> {
-    const { policy } = this.#setup
-    const counts = countRequest(this.#engine, policy, COUNTED, true)
+    const { shownName, policy } = this.#setup
+    const counts = countRequest(this.#engine, policy, { ...COUNTED, name: shownName }, true)
     const call = this.#beginCall()
     const response = await this.#receive(exchange, call).catch((error: unknown) =>
       this.#failure(error, undefined, call),
@@ -200,7 +201,7 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
       if (!this.#isFaultOfEvent(error) || !(await this.#parking.failed(scoped, error))) throw error
       this.#failure(error, scoped.event)
       const next = 'Run "effectively-once list", correct the cause, and redrive the job'
-      const message = `${label} parked an event as a job of ${this.#parking.kind.name} after ${failuresMax} failures. ${next}.`
+      const message = `${label} parked an event as a job of ${withoutScope(this.#parking.kind.name)} after ${failuresMax} failures. ${next}.`
       this.#engine.reporter.trouble('webhook-parked', message, label)
       return from.acknowledge(202, scoped.event)
     }
@@ -216,8 +217,8 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
   #failure(error: unknown, event: WebhookEvent | undefined, call?: WebhookCall): WholeResponse {
     endByError(call, error)
     if (error instanceof Declined) return error.response
-    const { policy } = this.#setup
-    const routed = { ...COUNTED, request: event }
+    const { shownName, policy } = this.#setup
+    const routed = { ...COUNTED, name: shownName, request: event }
     if (isOnceError(error, 'OPERATION_IN_PROGRESS')) return problemOf(error, policy.problems, { status: 503 })
     try {
       const problem = problemOrRethrow(this.#engine, policy, routed, error)

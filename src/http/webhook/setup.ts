@@ -26,7 +26,9 @@ export interface Setup<Tx>
   extends Pick<WebhookSettings, 'from' | 'scope' | 'partition' | 'failuresMax' | 'encryption'> {
   /** For example `webhook stripe`. */
   readonly name: string
-  /** The name with the line that made the route. */
+  /** For warnings and the row of the process. It has the scope, which may name a tenant, only with `identify`. */
+  readonly shownName: string
+  /** `shownName` with the line that made the route. */
   readonly label: string
   readonly policy: Policy<WebhookEvent | undefined>
   readonly hasHandlersByType: boolean
@@ -49,6 +51,7 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
   if (whenExpired === 'keep') requirePart(engine.parts, "webhook: whenExpired: 'keep'", 'jobs')
   const fixedScope = scope === undefined || typeof scope === 'function' ? [] : scopeParts(scope)
   const name = ['webhook', from.name, ...fixedScope].join(' ').slice(0, 80)
+  const shownName = engine.reporter.events.identifies ? name : `webhook ${from.name}`
   const retentionMs = retentionOf(settings)
   const place = placeOfCaller()
   const setup = {
@@ -58,7 +61,8 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
     failuresMax: failuresMax ?? (from.hasBatches && !engine.parts.missing.includes('jobs') ? 8 : undefined),
     encryption: settings.encryption,
     name,
-    label: place === undefined ? name : `${name} (at ${place})`,
+    shownName,
+    label: place === undefined ? shownName : `${shownName} (at ${place})`,
     policy: readPolicy<WebhookEvent | undefined>(
       'webhook',
       {

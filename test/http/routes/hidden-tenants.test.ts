@@ -4,6 +4,8 @@ import http from 'node:http'
 import express, { type RequestHandler, type Router } from 'express'
 import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/express/index.ts'
+import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { stripe } from '../../../src/adapters/webhooks/index.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { countRequest } from '../../../src/http/routes/counts.ts'
 import { ROUTES_MAX } from '../../../src/http/routes/names.ts'
@@ -12,6 +14,8 @@ import { memory } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { listen } from '../../support/http/adapters/node.ts'
 import { send } from '../../support/http/client.ts'
+import { SECRET, stripePost } from '../../support/http/signers.ts'
+import { sampleNow } from '../../support/process-rows.ts'
 
 const TENANT = 'zebra'
 const OPTIONS = { scope: () => 'acme', writes: 'none' } as const
@@ -58,3 +62,28 @@ test('the values of a hidden mount path leave room for the counts of other route
   expect(counts.at(-1)).toMatchObject({ route: 'POST /refunds', requests: 1 })
   expect(counts.reduce((sum, { requests }) => sum + requests, 0)).toBe(ROUTES_MAX + 2)
 })
+
+test.for([false, true])(
+  "with identify %s, a webhook's scope in warnings and rows follows that option",
+  async (identify) => {
+    const { once, lines, logged } = setUp(identify)
+    const options = { from: stripe({ secrets: SECRET }), scope: TENANT, writes: 'none', failuresMax: 1 } as const
+    const route = webhook(once, options, () => Promise.reject(new RangeError('broken')))
+    for (const secret of [SECRET, 'whsec_other']) {
+      const { headers, body } = stripePost({ id: 'evt_1', type: 'paid' }, { secret })
+      await route(new Request('http://127.0.0.1/', { method: 'POST', headers, body } as RequestInit))
+    }
+    for (const { id } of await once.admin.unfinished())
+      await once.admin.redrive({ id }, { actor: 'ada', reason: 'retry' })
+    const worker = once.worker({ kinds: [route.parked] })
+    await worker.start()
+    await worker.drain()
+    expect(lines.join()).toContain('Job "webhook.stripe"')
+    await sampleNow(once)
+    const rows = JSON.stringify(await once.admin.processes())
+    const texts = [rows, ...['route-error', 'webhook-parked', 'webhook-signature'].map(logged)]
+    expect(texts.map((text) => text?.includes(TENANT))).toEqual(texts.map(() => identify))
+    expect(rows).toContain('"webhook.stripe"')
+    expect(lines.join().includes(TENANT)).toBe(identify)
+  },
+)

@@ -156,7 +156,11 @@ class JobAttempt<Tx> {
   }
 
   get #subject(): Subject {
-    return { id: this.#claimed.lease.id, kind: this.#claimed.job?.kind ?? null, key: this.#claimed.key }
+    const { lease, job, key } = this.#claimed
+    const { eventName } = this.#settings
+    // Only the kind of a webhook is longer than its name in events: it ends with the scope.
+    const hasScope = eventName !== undefined && job?.kind?.startsWith(`${eventName}.`) === true
+    return { id: lease.id, kind: hasScope ? eventName : (job?.kind ?? null), key }
   }
 
   async run(handler: Handler<Tx>): Promise<Attempted> {
@@ -217,10 +221,10 @@ class JobAttempt<Tx> {
 
   #open(history: StepHistory): OpRun<Tx> {
     const { attempt, job, lease, key } = this.#claimed
-    const { version, warnAfterMs, retentionMs, noticed } = this.#settings
+    const { version, warnAfterMs, retentionMs, noticed, eventName } = this.#settings
     const watch: Watch = new Watch(warnAfterMs, () => {
       if (this.#claimed.workerReporter !== undefined && typeof job?.kind === 'string')
-        watch.onEnd = this.#engine.reporter.events.tally.hangs('worker', job.kind, warnAfterMs)
+        watch.onEnd = this.#engine.reporter.events.tally.hangs('worker', eventName ?? job.kind, warnAfterMs)
       // An effect reports its own provider, and a route its own requests.
       const isReported = run.isInEffect || this.#settings.saveLater === true
       if (!isReported) reportSlow(this.#engine.reporter, this.#subject, history.lastStarted, this.#settings)

@@ -41,6 +41,6 @@ export function createWorker<Tx>(
     health: () => worker.value?.health() ?? IDLE,
   }
   const ownState = () => (part.health().reason === undefined ? undefined : 'storeUnavailable')
-  const name = [...kinds.keys()].join()
+  const name = [...new Set(Array.from(kinds.values(), (kind) => kind.settings.eventName))].join()
   return registry?.follow(part, { kind: 'worker', name, stopTimeoutMs: settings.stopTimeoutMs, ownState }) ?? part
 }

@@ -306,7 +306,7 @@ export class JobWorker<Tx> implements Worker {
   }
 
   #emit(event: WorkerReport): void {
-    if ('id' in event) this.#engine.reporter.events.tally.add('worker', definedName(event.kind), event.event)
+    if ('id' in event) this.#engine.reporter.events.tally.add('worker', this.#eventName(event.kind), event.event)
     const { onEvent } = this.#settings
     if (onEvent !== undefined) tell(onEvent, workerEvent(event), this.#onEventFailed)
     const { reporter } = this.#engine
