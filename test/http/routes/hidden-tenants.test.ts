@@ -71,7 +71,7 @@ test.for([false, true])(
     const route = webhook(once, options, () => Promise.reject(new RangeError('broken')))
     for (const secret of [SECRET, 'whsec_other']) {
       const { headers, body } = stripePost({ id: 'evt_1', type: 'paid' }, { secret })
-      await route(new Request('http://127.0.0.1/', { method: 'POST', headers, body } as RequestInit))
+      await route(new Request('http://127.0.0.1/', { method: 'POST', headers, body }))
     }
     for (const { id } of await once.admin.unfinished())
       await once.admin.redrive({ id }, { actor: 'ada', reason: 'retry' })
