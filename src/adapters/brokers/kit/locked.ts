@@ -124,8 +124,11 @@ export class LockedSubscription<Connection, Handle> implements Subscription {
   }
 
   /** The consumer gets the delivery when it is not paused and has less than its prefetch. */
-  hold({ delivery, handle, lockMs = Number.POSITIVE_INFINITY }: Received<Handle>): void {
-    const holding = { delivery, handle, lockMs, lockedAt: performance.now() }
+  hold(
+    { delivery, handle, lockMs = Number.POSITIVE_INFINITY }: Received<Handle>,
+    lockedAt: number = performance.now(),
+  ): void {
+    const holding = { delivery, handle, lockMs, lockedAt }
     this.#locks.watch(holding)
     this.held.add(delivery, holding)
   }

@@ -95,7 +95,9 @@ class Puller<Connection, Handle> implements Intake<Connection, Handle> {
       const limitMs = RECEIVE_TIMEOUT_MS + ANSWER_TIMEOUT_MS
       const received = await within('no end of a receive', receiving(), limitMs, session.signal)
       this.#hasBacklog = received?.length === count
-      for (const one of received ?? []) if (!session.signal.aborted) subscription.hold(one)
+      // With one instant they are renewed in one call, so an adapter can give up the followers of a refused one. (I8)
+      const lockedAt = performance.now()
+      for (const one of received ?? []) if (!session.signal.aborted) subscription.hold(one, lockedAt)
       // The last receive can get a message that this subscription has just released for another one.
       if (subscription.held.flow === 'stopped') subscription.release((received ?? []).map(({ delivery }) => delivery))
       if (received?.length === 0 && !session.signal.aborted) {

@@ -1,7 +1,7 @@
 /** The real SDK against a server that gives chosen answers. Tests that need stored messages are heavy. */
 import { SNS } from '@aws-sdk/client-sns'
 import { SQS, SQSClient, type SQSClientConfig } from '@aws-sdk/client-sqs'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type SqsQueueOptions, sns, sqs, sqsQueue } from '../../../../src/adapters/brokers/sqs/index.ts'
 import type { Broker, ConnectionState, Delivery } from '../../../../src/contracts/broker/contract.ts'
 import { kindsOf, message, publish } from '../../../../tools/conformance/broker/scene.ts'
@@ -35,12 +35,15 @@ async function aws(name = 'orders', config: SQSClientConfig = {}) {
       await publisher.ready(signal())
       return publisher
     },
-    read: async (prefetch: number, options: SqsQueueOptions = {}) => {
+    read: async (prefetch: number, options: SqsQueueOptions = {}, onDelivery = () => {}) => {
       const [deliveries, lost, states]: [Delivery[], Delivery[], ConnectionState[]] = [[], [], []]
       const subscription = await sqsQueue(client, url, options).subscribe(
         {
           prefetch,
-          onDelivery: (one) => void deliveries.push(one),
+          onDelivery: (one) => {
+            deliveries.push(one)
+            onDelivery()
+          },
           onLost: (gone) => void lost.push(...gone),
           onState: (state) => void states.push(state),
         },
@@ -190,7 +193,12 @@ describe('the source of SQS', () => {
       HIDE,
       failEntries(({ ReceiptHandle }) => ReceiptHandle === '0', 'MessageNotInflight', true),
     )
-    const { deliveries, lost } = await read(3, { visibilityMs: 3_000 })
+    // The consumer takes a third of the lock's time for the first message, before it gets the others.
+    const now = performance.now.bind(performance)
+    const clock = vi.spyOn(performance, 'now')
+    onTestFinished(() => clock.mockRestore())
+    const slowly = () => void clock.mockImplementation(() => now() + 1_000)
+    const { deliveries, lost } = await read(3, { visibilityMs: 3_000 }, slowly)
     await eventually('the refusal', () => lost.length > 0)
     expect(deliveries).toHaveLength(3)
     expect(bodiesOf(lost)).toEqual(expect.arrayContaining(['0', '2']))
