@@ -1,0 +1,34 @@
+/**
+ * The entries of a timeline.
+ *
+ * @module
+ */
+
+/** One thing that happened, or that happens next. */
+export interface TimelineEntry {
+  /** By the store's clock. Absent if the time is not stored, or cannot be known. */
+  readonly atMs?: number | undefined
+  /** What the entry is about. Later releases may add parts. */
+  readonly part: 'request' | 'run' | 'job' | 'call' | 'event' | 'delivery' | 'act'
+  /** A code for programs, such as `repeated`, `crashed`, `inDoubt` or `quarantined`. Later releases may add codes. */
+  readonly event: string
+  /** The id of the operation or message. */
+  readonly id: string
+  /** The route, kind of job, effect, topic or consumer. */
+  readonly name?: string | undefined
+  /** The entry stands for this many occurrences. */
+  readonly count?: number | undefined
+  readonly providerKey?: string | undefined
+  /** A sentence for people. It quotes stored names and errors, but no payload; escape it before it is shown. */
+  readonly text: string
+  /** Of an entry that waits for a person: the words after `effectively-once`. They hold no text of users. */
+  readonly commands?: readonly string[] | undefined
+}
+
+/** What has happened, oldest first, and what happens next. */
+export interface Entries {
+  readonly entries: readonly TimelineEntry[]
+  readonly next: readonly TimelineEntry[]
+  /** Sentences that name what this store or this set-up does not record. */
+  readonly unrecorded: readonly string[]
+}

@@ -1,0 +1,41 @@
+/**
+ * The flags `--from` and `--to`.
+ *
+ * @module
+ */
+
+import { type Command, InvalidArgumentError } from 'commander'
+
+/** Milliseconds since 1970. */
+export interface PeriodFlags {
+  readonly from?: number
+  readonly to?: number
+}
+
+const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const DAYS_BACK = new Map([
+  ['today', 0],
+  ['yesterday', 1],
+])
+const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)(Z|[+-]\d\d:\d\d)?)?$/
+const FORMS = '2026-03-01, 2026-03-01T09:30+01:00, yesterday, today, or an age such as 90m, 6h or 7d'
+
+export function periodOptions(command: Command): Command {
+  return command
+    .option('--from <time>', `the start of the period, in UTC unless it has an offset: ${FORMS}`, (text) =>
+      instant(text),
+    )
+    .option('--to <time>', 'the first instant after the period', (text) => instant(text))
+}
+
+export function instant(text: string, nowMs: number = Date.now()): number {
+  const daysBack = DAYS_BACK.get(text)
+  if (daysBack !== undefined) return nowMs - (nowMs % UNIT_MS.d) - daysBack * UNIT_MS.d
+  const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? []
+  if (unit !== undefined) return Math.max(0, nowMs - Number(count) * UNIT_MS[unit as keyof typeof UNIT_MS])
+  const [, day, time = '00:00', offset = 'Z'] = ISO.exec(text) ?? []
+  const atMs = Date.parse(`${day}T${time}${offset}`)
+  // Date.parse takes 30 February as a day in March.
+  if (atMs >= 0 && new Date(`${day}T00:00Z`).toJSON().startsWith(`${day}`)) return atMs
+  throw new InvalidArgumentError(`Write it as ${FORMS}.`)
+}
