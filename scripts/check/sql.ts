@@ -10,7 +10,7 @@ function filesUnder(folder: string, end: string): string[] {
     .sort()
 }
 
-const migrations = filesUnder('sql', '.sql')
+const migrations = filesUnder('sql', '.sql').filter((path) => !path.includes('/indexes/'))
 const problems = [
   ...['src', 'tools']
     .flatMap((folder) => filesUnder(folder, '.ts'))

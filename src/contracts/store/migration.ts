@@ -10,6 +10,7 @@
  */
 
 import { createHash } from '../../shared/crypto.ts'
+import { choiceOption } from '../../shared/options.ts'
 
 /** One numbered SQL file as shipped. */
 export interface MigrationFile {
@@ -43,6 +44,17 @@ export interface MigrationStep {
   readonly sql: string
 }
 
+/** An index that `migrate` builds after the migrations, without blocking writers. The tables work without it. */
+export interface IndexStep {
+  readonly name: string
+  readonly sql: string
+  /** If it was not built: the reason and the next step. */
+  readonly lacking?: string | undefined
+}
+
+/** An index that costs each write something, and is built only on request. */
+export type OptionalIndex = 'scope'
+
 /** The result of `migrate`, or its plan with `dryRun`. */
 export interface MigrationReport {
   readonly schema: string
@@ -53,14 +65,22 @@ export interface MigrationReport {
   readonly after: number | null
   /** The migrations that ran, in order; with `dryRun`, those that would run. Empty if the tables are up to date. */
   readonly steps: readonly MigrationStep[]
+  /** On PostgreSQL: the indexes that were missing or invalid. Absent if there were none. */
+  readonly indexes?: readonly IndexStep[] | undefined
 }
 
 /** Options of `migrate`. */
 export interface MigrateOptions {
   /** Change nothing, and report the migrations that would run. Default false. */
   readonly dryRun?: boolean | undefined
+  /** Also build this optional index, which then stays. `scope` lets `find` list the operations of one customer. Default none. */
+  readonly index?: OptionalIndex | undefined
   /** Stops between two statements. Committed migrations stay. */
   readonly signal?: AbortSignal | undefined
+}
+
+export function askedIndexes({ index }: MigrateOptions): OptionalIndex[] {
+  return index === undefined ? [] : [choiceOption('index', index, ['scope'], 'scope')]
 }
 
 /**

@@ -4,30 +4,39 @@
  * @module
  */
 
-import type { Command } from 'commander'
-import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
+import { type Command, Option } from 'commander'
+import type { MigrationReport, OptionalIndex } from '../../../src/contracts/store/migration.ts'
 import type { Once } from '../../../src/once.ts'
-import type { CliIo } from '../io.ts'
+import { type CliIo, ToldError } from '../io.ts'
 import { isOnMongo, type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface MigrateFlags extends OnceFlags {
   readonly dryRun?: boolean
+  readonly index?: OptionalIndex
 }
 
 export function migrate(program: Command, io: CliIo): void {
   const what = 'create or update the tables or collections; safe to run on several machines at once'
   onceOptions(program.command('migrate').description(what))
     .option('--dry-run', 'print the statements that would run, change nothing')
+    .addOption(
+      new Option('--index <name>', 'also build the index that lists one customer with show').choices(['scope']),
+    )
     .action(async (flags: MigrateFlags) => {
-      const options = { dryRun: flags.dryRun === true, signal: io.signal }
-      const print = async (once: Once<unknown>) =>
-        printMigration(await once.migrate(options), isOnMongo(once) ? 'database' : 'schema', flags, io)
+      const options = { dryRun: flags.dryRun === true, signal: io.signal, ...(flags.index && { index: flags.index }) }
+      const print = async (once: Once<unknown>) => {
+        const report = await once.migrate(options)
+        printMigration(report, isOnMongo(once) ? 'database' : 'schema', flags, io)
+        const unbuilt = report.indexes?.filter(({ lacking }) => lacking !== undefined) ?? []
+        for (const { name, lacking } of unbuilt) io.err(`The tables work, but index ${name} was not built. ${lacking}`)
+        if (unbuilt.length > 0) throw new ToldError()
+      }
       await withOnce(flags, io, print, { isLong: true })
     })
 }
 
 function printMigration(report: MigrationReport, noun: string, flags: MigrateFlags, io: CliIo): void {
-  const { schema, before, after, steps } = report
+  const { schema, before, after, steps, indexes = [] } = report
   if (flags.json === true) {
     const shown =
       flags.dryRun === true ? steps : steps.map(({ version, name, breaking }) => ({ version, name, breaking }))
@@ -35,7 +44,7 @@ function printMigration(report: MigrationReport, noun: string, flags: MigrateFla
     return
   }
   if (flags.dryRun === true) {
-    for (const step of steps) io.out(step.sql)
+    for (const step of [...steps, ...indexes]) io.out(step.sql)
     io.err(
       `${noun} ${schema}: ${steps.length} migrations would run (version ${at(before)} to ${at(after)}); nothing was changed`,
     )
@@ -45,7 +54,8 @@ function printMigration(report: MigrationReport, noun: string, flags: MigrateFla
     io.out(
       `applied ${step.name}${step.breaking ? ' (older releases of effectively-once cannot use these tables any more)' : ''}`,
     )
-  io.out(`${noun} ${schema} is at version ${at(after)}${steps.length === 0 ? ', nothing to do' : ''}`)
+  for (const { name, lacking } of indexes) if (lacking === undefined) io.out(`built index ${name}`)
+  io.out(`${noun} ${schema} is at version ${at(after)}${steps.length + indexes.length === 0 ? ', nothing to do' : ''}`)
 }
 
 const at = (version: number | null): string => (version === null ? 'none' : String(version))

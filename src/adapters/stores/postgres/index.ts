@@ -95,7 +95,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     moves,
     migrate: async (migrateOptions = {}) => {
       // Before they are spread, which would drop a signal given in their place.
-      refuseUnknownOptions('migrate', migrateOptions, ['dryRun', 'signal', 'lockTimeoutMs', 'waitMs'])
+      refuseUnknownOptions('migrate', migrateOptions, ['dryRun', 'index', 'signal', 'lockTimeoutMs', 'waitMs'])
       const report = await migrate(pool, { ...migrateOptions, schema })
       // Many applications start with this instead of `check`. A copy needs its tables before `reset-copy`, in any environment.
       if (!report.dryRun) await moves.prepare('%')

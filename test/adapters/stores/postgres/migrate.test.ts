@@ -378,7 +378,8 @@ describe('migrate', () => {
 describe('migration files', () => {
   test('every shipped file has a number of its own and a header that says why, lock and compatible', async () => {
     const folder = new URL('../../../../sql/postgres/', import.meta.url)
-    for (const name of await readdir(folder)) parseMigration(name, await readFile(new URL(name, folder), 'utf8'))
+    for (const name of (await readdir(folder)).filter((entry) => entry !== 'indexes'))
+      parseMigration(name, await readFile(new URL(name, folder), 'utf8'))
     const versions = (await shippedMigrations()).map(({ version }) => version)
     expect(versions).toEqual([...new Set(versions)].sort((a, b) => a - b))
   })

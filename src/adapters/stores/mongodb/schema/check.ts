@@ -12,7 +12,7 @@ import { type Document, VERSIONS } from '../driver.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
 
 /** Raise it with each new collection or index. */
-export const SCHEMA_VERSION = 1
+export const SCHEMA_VERSION = 2
 /** The oldest `SCHEMA_VERSION` whose release can work with this one's documents. */
 export const COMPATIBLE_FROM = 1
 
@@ -53,7 +53,8 @@ export async function checkSchema(
   for (const collection of collections) {
     const missing = await missingIndexes(database, collection)
     if (missing === undefined) throw notMigrated(database, `lack ${collection.name}`)
-    if (missing[0] !== undefined) throw notMigrated(database, `lack the index ${missing[0].name} of ${collection.name}`)
+    const needed = missing.find(({ optional }) => optional === undefined)
+    if (needed !== undefined) throw notMigrated(database, `lack the index ${needed.name} of ${collection.name}`)
   }
 }
 

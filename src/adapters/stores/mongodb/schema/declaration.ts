@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { OptionalIndex } from '../../../../contracts/store/migration.ts'
 import type { Document } from '../driver.ts'
 
 /** Starts the name of every collection of this package. */
@@ -35,6 +36,8 @@ export interface IndexDeclaration {
   readonly unique?: true
   readonly sparse?: true
   readonly partialFilterExpression?: Document
+  /** Built only if `migrate` is asked for it. */
+  readonly optional?: OptionalIndex
 }
 
 export const BY_ID = { _id: 'hashed' } as const

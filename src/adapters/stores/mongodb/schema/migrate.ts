@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { MigrateOptions, MigrationReport } from '../../../../contracts/store/migration.ts'
+import { askedIndexes, type MigrateOptions, type MigrationReport } from '../../../../contracts/store/migration.ts'
 import { booleanOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { codeOf } from '../connection/classify.ts'
@@ -28,7 +28,8 @@ export async function migrate(
   collections: readonly CollectionDeclaration[],
   options: MigrateOptions,
 ): Promise<MigrationReport> {
-  refuseUnknownOptions('migrate', options, ['dryRun', 'signal'])
+  refuseUnknownOptions('migrate', options, ['dryRun', 'index', 'signal'])
+  const asked = askedIndexes(options)
   const dryRun = booleanOption('dryRun', options.dryRun, false)
   const signal = signalOption('signal', options.signal)
   const { databaseName } = await database.connected()
@@ -46,7 +47,9 @@ export async function migrate(
       if (missing !== undefined) commands.push({ createIndexes: name, indexes: [indexOf(shardKey)] })
       commands.push({ shardCollection: `${databaseName}.${name}`, key: shardKey })
     }
-    const indexes = missing ?? collection.indexes
+    const indexes = (missing ?? collection.indexes).flatMap(({ optional, ...index }) =>
+      optional === undefined || asked.includes(optional) ? [index] : [],
+    )
     if (indexes.length > 0) commands.push({ createIndexes: name, indexes })
   }
   if (!isCurrent) {

@@ -14,9 +14,10 @@ import { isEmbedded } from '../connection/place.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { statements as moveStatements } from '../move/move.sql.ts'
+import { lackingIndexes } from '../schema/indexes.ts'
 import { checkSchema, shippedMigrations, withClient } from '../schema/schema.ts'
 import { statements } from './checks.sql.ts'
-import { FOUND, type Row, rightsOf, settingsOf, unloggedOf } from './findings.ts'
+import { FOUND, indexesOf, type Row, rightsOf, settingsOf, unloggedOf } from './findings.ts'
 
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 15_000, waitersMax: 1 }
 const STOPS = 'The application cannot start or store anything.'
@@ -75,6 +76,12 @@ export function postgresChecks(
       run: async () => (server['read_only'] === 'on' ? [findingOf('read-only', STOPS, readOnly(place))] : []),
     },
     { name: 'schema', needs: 'primary', run: () => tables().catch((error) => [findingOf('schema', STOPS, error)]) },
+    {
+      name: 'indexes',
+      needs: 'schema',
+      run: async () =>
+        indexesOf(await lackingIndexes((statement) => runner.ask(statement, 'checking the database'), schemaName)),
+    },
     { name: 'environment', needs: 'schema', run: ownEnvironment },
     {
       name: 'cluster',

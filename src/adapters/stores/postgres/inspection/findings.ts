@@ -51,6 +51,14 @@ export const FOUND: Readonly<
   },
 }
 
+export function indexesOf(lacking: readonly { readonly name: string }[]): Finding[] {
+  if (lacking.length === 0) return []
+  const fact = `These indexes are missing or invalid: ${lacking.map(({ name }) => name).join(', ')}.`
+  const consequence = 'Searches and comparisons of operators read whole tables.'
+  const cure = 'Run `effectively-once migrate` as the owner of the tables.'
+  return [{ code: 'index-missing', level: 'warning', fact, consequence, cure }]
+}
+
 /** By `pg_settings.source`. A setting of the role in its database overrides every source but these. */
 const SET_BY_APPLICATION: Readonly<Record<string, string>> = {
   client: 'Remove it from the options of the connection string or the pool, and from the variable PGOPTIONS.',

@@ -10,12 +10,13 @@
  * @module
  */
 
-import type {
-  AppliedMigration,
-  MigrateOptions,
-  MigrationFile,
-  MigrationReport,
-  MigrationStep,
+import {
+  type AppliedMigration,
+  askedIndexes,
+  type MigrateOptions,
+  type MigrationFile,
+  type MigrationReport,
+  type MigrationStep,
 } from '../../../../contracts/store/migration.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
@@ -52,7 +53,7 @@ const BETWEEN = { minMs: 100, maxMs: 2_000 }
 const CONNECTION_LOSSES_MAX = 5
 
 /**
- * Applies the SQL files of this release that the schema does not have yet.
+ * Applies the SQL files of this release that the schema does not have yet, and then builds the indexes that it lacks.
  *
  * Safe to call from every node at start: with nothing to do it is a few reads, and needs no right but to read
  * the version table.
@@ -63,22 +64,33 @@ const CONNECTION_LOSSES_MAX = 5
  * @throws {TypeError} An unknown option, or `schema` is not a plain lower-case identifier. (T9)
  */
 export async function migrate(pool: PgPool, options: PostgresMigrateOptions = {}): Promise<MigrationReport> {
-  return runMigrations(pool, await shippedMigrations(), options)
+  const report = await runMigrations(pool, await shippedMigrations(), options)
+  const { schema, lockTimeoutMs, ...plan } = settingsOf(options)
+  const begin = (client: PgClient) => beginLocked(client, schema, lockTimeoutMs)
+  const { buildIndexes } = await import('./build-indexes.ts')
+  const indexes = await buildIndexes({ pool, schema }, { ...plan, begin })
+  return indexes.length === 0 ? report : { ...report, indexes }
 }
 
-/** {@link migrate} with the files given. */
+function settingsOf(options: PostgresMigrateOptions) {
+  refuseUnknownOptions('migrate', options, ['schema', 'dryRun', 'index', 'signal', 'lockTimeoutMs', 'waitMs'])
+  return {
+    schema: schemaName('schema', options.schema ?? SCHEMA_DEFAULT),
+    lockTimeoutMs: integerOption('lockTimeoutMs', options.lockTimeoutMs, { min: 10, max: 10_000, default: 1_000 }),
+    waitMs: integerOption('waitMs', options.waitMs, { min: 100, max: 3_600_000, default: 60_000 }),
+    signal: signalOption('signal', options.signal),
+    dryRun: booleanOption('dryRun', options.dryRun, false),
+    asked: askedIndexes(options),
+  }
+}
+
+/** The migrations of {@link migrate}, with the files given. */
 export async function runMigrations(
   pool: PgPool,
   files: readonly MigrationFile[],
   options: PostgresMigrateOptions = {},
 ): Promise<MigrationReport> {
-  refuseUnknownOptions('migrate', options, ['schema', 'dryRun', 'signal', 'lockTimeoutMs', 'waitMs'])
-  const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
-  const lockTimeoutMs = integerOption('lockTimeoutMs', options.lockTimeoutMs, { min: 10, max: 10_000, default: 1_000 })
-  const waitMs = integerOption('waitMs', options.waitMs, { min: 100, max: 3_600_000, default: 60_000 })
-  const signal = signalOption('signal', options.signal)
-  const dryRun = booleanOption('dryRun', options.dryRun, false)
-
+  const { schema, lockTimeoutMs, waitMs, signal, dryRun } = settingsOf(options)
   const place = { pool, schema }
   const first = await firstLook(place, files, signal)
   const before = newest(first.applied)
@@ -133,13 +145,7 @@ async function applyNext(
 ): Promise<Turn> {
   const { schema } = place
   const sql = statements(quoted(schema))
-  const limits = { lockMs: String(lockTimeoutMs), statementMs: String(STATEMENT_MS), idleMs: String(IDLE_MS) }
-  await client.query({ text: 'begin isolation level read committed' })
-  const { rows } = await client.query(owned(sql.lock({ schemaName: schema, ...limits })))
-  if (rows[0]?.['locked'] !== true) {
-    await client.query({ text: 'rollback' })
-    return { kind: 'busy', why: 'another process is migrating' }
-  }
+  if (!(await beginLocked(client, schema, lockTimeoutMs))) return { kind: 'busy', why: 'another process is migrating' }
   const look = await lookAtSchema(client, place, files)
   refuseSchema(look, place)
   const { plan, applied, schemaExists } = look
@@ -157,6 +163,16 @@ async function applyNext(
   // PostgreSQL answers COMMIT of a failed transaction with this tag and no error.
   if (command !== 'COMMIT') return { kind: 'busy', why: `COMMIT of ${file.name} was answered with ${command}` }
   return { kind: 'applied', step }
+}
+
+/** False, and outside a transaction, if another process has the lock. */
+async function beginLocked(client: PgClient, schema: string, lockTimeoutMs: number): Promise<boolean> {
+  const limits = { lockMs: String(lockTimeoutMs), statementMs: String(STATEMENT_MS), idleMs: String(IDLE_MS) }
+  await client.query({ text: 'begin isolation level read committed' })
+  const { rows } = await client.query(owned(statements(quoted(schema)).lock({ schemaName: schema, ...limits })))
+  if (rows[0]?.['locked'] === true) return true
+  await client.query({ text: 'rollback' })
+  return false
 }
 
 function stepOf(file: MigrationFile, schema: string): MigrationStep {

@@ -169,15 +169,19 @@ export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaPlace): v
 export async function withClient<T>(
   place: SchemaPlace,
   signal: AbortSignal | undefined,
-  use: (client: PgClient) => Promise<T>,
+  use: (client: PgClient, closeAfterUse: () => void) => Promise<T>,
 ): Promise<T> {
   signal?.throwIfAborted()
   const connections = new Connections(place.pool, { limit: 1, waitersMax: 1, acquireTimeoutMs: ACQUIRE_TIMEOUT_MS })
   const client = await connections.acquire()
   const over = new AbortController()
   try {
-    const result = await Promise.race([use(client), rejection(signal, over.signal)])
-    connections.release(client)
+    let spent: Error | undefined
+    const closeAfterUse = () => {
+      spent = new Error('the settings of the session have changed')
+    }
+    const result = await Promise.race([use(client, closeAfterUse), rejection(signal, over.signal)])
+    connections.release(client, spent)
     return result
   } catch (error) {
     if (isOnceError(error, 'REPLICA_REFUSED')) connections.refusesWrites(client)
