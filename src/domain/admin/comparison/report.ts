@@ -1,0 +1,97 @@
+/**
+ * The options and the report of `once.admin.compare`.
+ *
+ * @module
+ */
+
+import type { Period } from '../period.ts'
+import type { StatementRow } from './row.ts'
+
+/** The period is the one that the statement covers. */
+export interface CompareOptions extends Period {
+  /** The name in `op.effect`, or the names of all effects whose calls the statement lists. */
+  readonly effect: string | readonly string[]
+  /** The field of the stored result that holds the `id` of a row, with points for a path: `charge.id`. Default `id`. */
+  readonly resultField?: string | undefined
+  /** Which rows are compared: `negative` for refunds that the statement shows with a minus. Default `positive`. */
+  readonly sign?: 'positive' | 'negative' | undefined
+  /** How far the provider's time of a call can be from ours, milliseconds. Default 600_000; 0 to 30 days. */
+  readonly edgeMs?: number | undefined
+  /** Gets every difference. The comparison waits for a returned promise, and fails if the callback does. */
+  readonly onDifference?: ((difference: Difference) => unknown) | undefined
+  /** Called after every few thousand calls or rows. */
+  readonly onProgress?: ((progress: CompareProgress) => void) | undefined
+  /** Stops the comparison, which then throws the signal's reason. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The numbers so far. All calls are read before the first row. */
+export interface CompareProgress {
+  readonly calls: number
+  readonly rows: number
+  readonly differences: number
+}
+
+/**
+ * - `missing`: a call is recorded as done, and has no row.
+ * - `unknown`: a row has no call.
+ * - `twice`: a further row for one call, key or reference.
+ * - `amount`: a row has another amount or currency than the `facts` of its call.
+ * - `failed-but-charged`: a call is recorded as refused or not applied, or was open when its operation was rejected, and has a row.
+ * - `in-doubt`: a call has no known result, and the statement decides it.
+ */
+export type DifferenceKind = 'missing' | 'unknown' | 'twice' | 'amount' | 'failed-but-charged' | 'in-doubt'
+
+export interface Difference {
+  readonly kind: DifferenceKind
+  /** Null for `unknown`. */
+  readonly call: ComparedCall | null
+  /** Null if the statement has no row for the call. Its text comes from the statement, so escape it for display. */
+  readonly row: StatementRow | null
+  /** What differs, and what to do before the command. It quotes no text of the statement. */
+  readonly sentence: string
+  /** The command that mends it. Words in capitals are to be replaced. */
+  readonly command: string
+}
+
+export interface ComparedCall {
+  /** Id of the operation. */
+  readonly id: string
+  readonly effect: string
+  /** Start of the last attempt, to the second. */
+  readonly atMs: number
+  /** From `facts`, as a decimal like that of a row. */
+  readonly amount?: string | undefined
+  readonly currency?: string | undefined
+  /** The number of its rows up to this difference, for `once.admin.accountForRows`. */
+  readonly rows: number
+}
+
+/** It can be passed to `JSON.stringify`. */
+export interface CompareReport {
+  /** Our calls in the period. */
+  readonly calls: number
+  readonly rows: number
+  /** Rows that agree with their call. */
+  readonly matched: number
+  /** The number of all differences, and of each kind. */
+  readonly total: number
+  readonly counts: Readonly<Record<DifferenceKind, number>>
+  /** The first 1,000. `onDifference` gets all. */
+  readonly differences: readonly Difference[]
+  /** Rows and calls that are neither matched nor a difference. */
+  readonly apart: Readonly<Record<ApartReason, number>>
+  /** The statement has rows, and none could be compared. A `total` of 0 then proves nothing. */
+  readonly isInconclusive: boolean
+  /** A sentence for each number of `apart` that is not 0, and for an inconclusive comparison. */
+  readonly notes: readonly string[]
+}
+
+/**
+ * - `edgeRows`, `edgeCalls`: without a partner, but within `edgeMs` of an end of the period. Also rows outside of the period.
+ * - `expiredRows`: without a call, but so old that its record may have expired.
+ * - `otherSignRows`: see `sign`.
+ * - `unmatchableCalls`: without a row, but the statement has nothing by which it could name them.
+ * - `accounted`: differences that a person has accounted for.
+ */
+export type ApartReason = 'edgeRows' | 'edgeCalls' | 'expiredRows' | 'otherSignRows' | 'unmatchableCalls' | 'accounted'
