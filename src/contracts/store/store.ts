@@ -6,6 +6,7 @@
 
 import type { Check } from './checks.ts'
 import type { Eraser } from './eraser.ts'
+import type { Finder } from './finder.ts'
 import type { InboxStore } from './inbox.ts'
 import type { Inspector } from './inspector.ts'
 import type { JobStore } from './job.ts'
@@ -38,6 +39,8 @@ export interface Store<Tx> {
   readonly routes?: RouteStore | undefined
   /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
   inspector?(): Promise<Inspector>
+  /** Loads the searches of `once.admin.find`. Without it, an operation is found only by its exact name. */
+  finder?(): Promise<Finder>
   /** Loads the checks of `doctor`, of which one must have the name `schema`. Without it, `doctor` calls `check`. */
   checks?(): Promise<readonly Check[]>
   /** Loads the rows of processes. Without it, processes write none. */

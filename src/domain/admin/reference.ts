@@ -61,8 +61,10 @@ export function checkReference(reference: unknown): void {
   throw new TypeError(`an operation is named by { scope, key } or { id }, got ${describe(reference)}`)
 }
 
+export const UUID: RegExp = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
+
 export function checkId(id: string): string {
-  if (typeof id !== 'string' || !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(id)) {
+  if (typeof id !== 'string' || !UUID.test(id)) {
     throw new TypeError(
       `an operation's id is a UUID in lower case, got ${describe(id)}. Take the column ID of \`list\`, not its key`,
     )

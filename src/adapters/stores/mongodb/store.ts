@@ -90,6 +90,7 @@ export function storeOn(
     outbox: mongoOutbox(outbox),
     repairs: mongoRepairs(host, inbox),
     inspector: async () => (await import('./admin/inspection/inspector.ts')).mongoInspector(database),
+    finder: async () => (await import('./admin/search/finder.ts')).mongoFinder(database),
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),

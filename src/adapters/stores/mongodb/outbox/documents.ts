@@ -85,6 +85,7 @@ export const BY = {
   id: 'id',
   quarantined: 'quarantined',
   published: 'published',
+  publishedId: 'published_id',
 } as const
 /** The filter of the index `id`. */
 export const IS_ASIDE = { reason: { $exists: true } } as const
@@ -103,6 +104,7 @@ export const MESSAGES: CollectionDeclaration<MessageDocument> = {
       partialFilterExpression: { state: 'quarantined' },
     },
     { name: BY.published, key: { publishedAt: 1 }, partialFilterExpression: { state: 'published' } },
+    { name: BY.publishedId, key: { id: 1, publishedAt: 1 }, partialFilterExpression: { state: 'published' } },
   ],
   shardKey: { lane: 'hashed' },
   validator: SEQ_FITS,

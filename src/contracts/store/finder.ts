@@ -1,0 +1,63 @@
+/**
+ * Finder: the searches of operators. Each reads by an index, or at most a given number of rows.
+ *
+ * Operations and marks have hashes as ids. So the first rows by id are a random sample, whose names can be hashed with a key.
+ *
+ * @module
+ */
+
+/** `unsendable` is the quarantine of the outbox, and `published` its history. */
+export type OutboxPlace = 'pending' | 'parked' | 'unsendable' | 'published'
+export type InboxPlace = 'waiting' | 'quarantined' | 'applied'
+
+/** A message in one place, without its content. */
+export interface MessageRow {
+  /** In the outbox the id of the message, in the inbox that of its mark. */
+  readonly id: string
+  /** When it came to this place; for `parked`, when it was added to the outbox. */
+  readonly atMs: number
+  /** When it was added to the outbox, or received. */
+  readonly createdAtMs?: number | undefined
+  readonly topic?: string | undefined
+  readonly reason?: string | undefined
+  readonly attempts?: number | undefined
+  readonly lastError?: string | undefined
+  /** The next attempt, or the end of a claim. */
+  readonly dueAtMs?: number | undefined
+  readonly isClaimed?: boolean | undefined
+  /** Of the entry in the quarantine of the inbox. */
+  readonly entryId?: string | undefined
+}
+
+/** The parts of a mark's id besides the id of the message. */
+export interface Recipient {
+  readonly consumer: string
+  readonly source: string
+}
+
+export interface Sample<Value> {
+  readonly values: readonly Value[]
+  /** No row has another value. */
+  readonly isWhole: boolean
+}
+
+export interface MessageAct {
+  readonly act: string
+  readonly subject: string
+  readonly actor: string
+  readonly reason: string
+  readonly atMs: number
+  /** JSON text. */
+  readonly detail: string
+}
+
+/** Each method throws SCHEMA_MISSING if the role may not read its table. */
+export interface Finder {
+  /** Pending messages have no index of ids, so only the first `pendingMax` are read. */
+  messages(place: OutboxPlace | InboxPlace, ids: readonly string[], pendingMax: number): Promise<readonly MessageRow[]>
+  hasMorePending(pendingMax: number): Promise<boolean>
+  /** Those of `rows` rows, and others that an index yields: of the newest marks, and each consumer that holds a message. */
+  recipients(place: InboxPlace, rows: number): Promise<Sample<Recipient>>
+  /** The newest `limit` acts with these subjects. */
+  acts(subjects: readonly string[], limit: number): Promise<readonly MessageAct[]>
+}
