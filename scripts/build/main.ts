@@ -14,7 +14,7 @@
  * npm runs `prepack` before it packs, and `postprepare` where the package is installed from git. A script `prepare` would
  * do for both, but npm then warns users of the tarball that the package wants to run it.
  */
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { writeDeclarations } from './declarations.ts'
@@ -48,6 +48,16 @@ const plainErrors: Plugin = {
   renderChunk: (code) => code.replaceAll(/\/\* @__PURE__ \*\/ (?=new (?:Type|Range)?Error\()/g, ''),
 }
 
+/** Only `compare` needs this package, so it is copied into that command's chunk instead of being installed by every user. */
+const BUNDLED = /^csv-parse(\/|$)/
+const licence: Plugin = {
+  name: 'licence',
+  banner: ({ moduleIds }) =>
+    moduleIds.some((id) => /node_modules[/\\]csv-parse[/\\]/.test(id))
+      ? `/*! This file contains csv-parse.\n\n${readFileSync('node_modules/csv-parse/LICENSE', 'utf8')}*/`
+      : '',
+}
+
 async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks: string): Promise<void> {
   const extension = format === 'esm' ? 'js' : 'cjs'
   const build = await rolldown({
@@ -55,7 +65,7 @@ async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks:
       sources.map((source) => [source.replace(/^(src\/adapters|src|tools)\/|\.ts$/g, ''), source]),
     ),
     // Packages and Node's own modules are the user's.
-    external: (id) => !/^[./]/.test(id),
+    external: (id) => !/^[./]/.test(id) && !BUNDLED.test(id),
     platform: 'node',
     plugins: [migrations, ownErrors],
     experimental: { attachDebugInfo: 'none' },
@@ -77,7 +87,7 @@ async function bundle(format: 'esm' | 'cjs', sources: readonly string[], chunks:
     minify: false,
     // Without minifying, an alias only makes each list of imports and exports longer.
     minifyInternalExports: false,
-    plugins: [plainErrors],
+    plugins: [plainErrors, licence],
     // The declarations have them; here they would only be read and skipped by each process.
     comments: { legal: true, annotation: format === 'esm', jsdoc: false },
   })

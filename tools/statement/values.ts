@@ -1,0 +1,160 @@
+/**
+ * From the cells of a payment to a `StatementRow`.
+ *
+ * A column has one decimal separator and one order of day and month. Each cell rules out those in which it cannot be read.
+ * A cell to which the remaining ones give different values is an open question, until a later row settles it.
+ *
+ * @module
+ */
+
+import type { StatementRow } from '../../src/domain/admin/comparison/row.ts'
+import { currencyOf, exponentOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
+import type { Cells } from './cells.ts'
+import { type Columns, plain } from './columns.ts'
+import { dayOf, writtenDate } from './date.ts'
+import { DATE_ORDERS, DECIMALS, quoted, type Role, StatementError, type StatementOptions } from './options.ts'
+import { type Zone, zoneOf } from './zone.ts'
+
+/** Makes the error only if no row settles it. */
+export type Question = () => StatementError
+
+const ZONES_KEPT_MAX = 100
+const ASKED = {
+  decimal: ['an amount', 'the decimal separator', '--decimal point or --decimal comma'],
+  dateOrder: ['a date', 'the order of day, month and year', '--date-order dmy, mdy or ymd'],
+} as const
+
+export class Values {
+  /** Assumptions that the reader should know of. */
+  readonly notes: Set<string> = new Set()
+  columns: Columns
+  readonly #header: readonly string[]
+  readonly #options: StatementOptions
+  readonly #decimals: Set<(typeof DECIMALS)[number]>
+  readonly #orders: Set<(typeof DATE_ORDERS)[number]>
+  readonly #zones = new Map<string, Zone | undefined>()
+
+  constructor(header: readonly string[], columns: Columns, options: StatementOptions) {
+    const { decimal, dateOrder, zone, currency } = options
+    this.#header = header
+    this.columns = columns
+    this.#options = options
+    this.#decimals = new Set(decimal === undefined ? DECIMALS : [decimal])
+    this.#orders = new Set(dateOrder === undefined ? DATE_ORDERS : [dateOrder])
+    if (zone !== undefined && zoneOf(zone) === undefined) {
+      throw new StatementError('--zone takes a name such as Europe/Berlin, or an offset such as +01:00', {
+        option: 'zone',
+      })
+    }
+    if (currency !== undefined && currencyOf(currency) === undefined) {
+      throw new StatementError('--currency takes a code such as EUR', { option: 'currency' })
+    }
+  }
+
+  rowOf(row: Cells): StatementRow | Question {
+    const [money, time] = [this.#money(row), this.#time(row)]
+    const [id, providerKey, reference] = [this.#id(row, 'id'), this.#id(row, 'key'), this.#id(row, 'reference')]
+    if (typeof money === 'function') return money
+    if (typeof time === 'function') return time
+    const [{ amount, currency }, { atMs, isDay }] = [money, time]
+    return { id, providerKey, reference, amount, currency, atMs, isDay, line: row.line }
+  }
+
+  cell({ cells }: Cells, role: Role): string {
+    const text = cells[this.columns.at[role] ?? -1]?.trim() ?? ''
+    // Exports write ="007" so that a spreadsheet keeps the text.
+    return text.startsWith('="') && text.endsWith('"') ? text.slice(2, -1) : text
+  }
+
+  name(role: Role): string {
+    return this.#header[this.columns.at[role] ?? -1] ?? ''
+  }
+
+  #id(row: Cells, role: Role): string | undefined {
+    const text = this.cell(row, role)
+    if (!/^\d(?:[.,]\d+E\+?|E\+)\d+$/i.test(text)) return text.replace(/^'(?=\d+$)/, '') || undefined
+    throw this.#error(row, role, 'has lost digits in a spreadsheet. Use the file as it was downloaded')
+  }
+
+  #money(row: Cells): Pick<StatementRow, 'amount' | 'currency'> | Question {
+    const [text, stated] = [this.cell(row, 'amount'), this.cell(row, 'currency')]
+    const isJson = row.numbers?.includes(this.columns.at.amount ?? -1) === true
+    const written = isJson ? { isNegative: text.startsWith('-'), digits: text, sign: '' } : writtenAmount(text)
+    const signed = currencyOf(written?.sign ?? '')
+    const currency = currencyOf(stated) ?? signed ?? currencyOf(this.#options.currency ?? '')
+    if (currency === undefined && stated !== '') {
+      throw this.#error(row, 'currency', 'is not the code of a currency. Give one with --currency', 'currency')
+    }
+    if (text === '') return { currency }
+    if (written === undefined) throw this.#error(row, 'amount', 'is not an amount')
+    if (signed !== undefined && signed !== currency) throw this.#error(row, 'amount', `is not in ${currency}`)
+    const number = isJson
+      ? jsonNumber(text)
+      : this.#settled(row, 'decimal', this.#decimals, (decimal) => numberOf(written.digits, decimal, currency))
+    if (number === undefined) throw this.#error(row, 'amount', 'is not an amount')
+    if (typeof number === 'function') return number
+    const isMinor = this.#options.minorUnits ?? /(?:cents|minor|minorunits)$/.test(plain(this.name('amount')))
+    if (isMinor && number.includes('.')) throw this.#error(row, 'amount', 'is not in minor units', 'minorUnits')
+    if (isMinor && currency === undefined)
+      throw this.#error(row, 'amount', 'in minor units needs --currency', 'currency')
+    const exponent = currency === undefined ? 0 : exponentOf(currency)
+    const sign = written.isNegative && number !== '0' ? '-' : ''
+    return { amount: sign + shifted(number, isMinor ? -exponent : 0, exponent), currency }
+  }
+
+  #time(row: Cells): Pick<StatementRow, 'atMs' | 'isDay'> | Question {
+    const [date, time] = [this.cell(row, 'date'), this.cell(row, 'time')]
+    if (date === '') return {}
+    const written = writtenDate(time === '' || date.includes(':') ? date : `${date} ${time}`)
+    if (written === undefined)
+      throw this.#error(row, 'date', `is not a date${time === '' ? '' : ` at ${quoted(time)}`}`)
+    const { parts, timeMs } = written
+    // Where dates have points, the day comes first.
+    const order = written.order ?? (/^\d+\./.test(date) ? (this.#options.dateOrder ?? 'dmy') : undefined)
+    const dayMs =
+      order === undefined
+        ? this.#settled(row, 'dateOrder', this.#orders, (one) => dayOf(parts, one))
+        : dayOf(parts, order)
+    if (dayMs === undefined) throw this.#error(row, 'date', 'is not a date. Check --date-order', 'dateOrder')
+    if (typeof dayMs === 'function') return dayMs
+    return { atMs: this.#zone(row, written.zone)(dayMs + (timeMs ?? 0)), isDay: timeMs === undefined || undefined }
+  }
+
+  #zone(row: Cells, written: string): Zone {
+    const stated =
+      written || this.cell(row, 'zone') || (/utc\W*$/i.test(this.name('date') + this.name('time')) ? 'UTC' : '')
+    const { zone: given } = this.#options
+    if (stated === '' && given === undefined)
+      this.notes.add('Times without a zone are read as UTC. --zone names another.')
+    if (this.#zones.size > ZONES_KEPT_MAX) this.#zones.clear()
+    const zone = this.#zones.get(stated) ?? zoneOf(stated) ?? zoneOf(given ?? (stated || 'UTC'))
+    this.#zones.set(stated, zone)
+    if (zone !== undefined) return zone
+    throw this.#error(row, written === '' ? 'zone' : 'date', 'does not name one time zone. Give it with --zone', 'zone')
+  }
+
+  #settled<Way, Value extends string | number>(
+    row: Cells,
+    option: keyof typeof ASKED,
+    ways: Set<Way>,
+    read: (way: Way) => Value | undefined,
+  ): Value | Question {
+    const [role, [thing, doubt, flags]] = [option === 'decimal' ? 'amount' : 'date', ASKED[option]] as const
+    const values = new Set<Value>()
+    for (const way of ways) {
+      const value = read(way)
+      if (value === undefined) ways.delete(way)
+      else values.add(value)
+    }
+    const [value] = values
+    if (value === undefined) {
+      throw this.#error(row, role, `is not ${thing}, or ${doubt} differs from other rows or from ${flags}`, option)
+    }
+    return values.size === 1 ? value : () => this.#error(row, role, `leaves ${doubt} open. Give ${flags}`, option)
+  }
+
+  #error(row: Cells, role: Role, problem: string, option?: keyof StatementOptions): StatementError {
+    const place = { line: row.line, column: this.name(role), option }
+    return new StatementError(`${quoted(this.cell(row, role))} ${problem}`, place)
+  }
+}

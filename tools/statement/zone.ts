@@ -1,0 +1,56 @@
+/**
+ * Time zones: offsets, abbreviations and names such as Europe/Berlin.
+ *
+ * @module
+ */
+
+import { DAY_MS } from './date.ts'
+
+/** From the time on a zone's clocks, counted as if it were UTC, to the instant. */
+export type Zone = (clockMs: number) => number
+
+/** Hours ahead of UTC. CST and IST are left out, because each names several zones. */
+const ABBREVIATIONS = new Map(
+  Object.entries({
+    ...{ Z: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, BST: 1, CET: 1, CEST: 2, MEZ: 1, MESZ: 2, EET: 2, EEST: 3 },
+    ...{ EST: -5, EDT: -4, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7, BRT: -3 },
+    ...{ HKT: 8, SGT: 8, JST: 9, AEST: 10, AEDT: 11, NZST: 12, NZDT: 13 },
+  }),
+)
+const OFFSET = /^(?:GMT|UTC)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?(?: [A-Z]+)?$/
+const DAYS_KEPT_MAX = 1_000
+
+export function zoneOf(name: string): Zone | undefined {
+  const offsetMs = fixedOffsetMs(name)
+  if (offsetMs !== undefined) return (clockMs) => clockMs - offsetMs
+  try {
+    // Intl takes some abbreviations too, and reads BST as Bangladesh.
+    return name.includes('/')
+      ? ruled(new Intl.DateTimeFormat('en', { timeZone: name, timeZoneName: 'longOffset' }))
+      : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function fixedOffsetMs(name: string): number | undefined {
+  const [, sign, hours, minutes = 0] = OFFSET.exec(name) ?? []
+  if (sign !== undefined) return (sign === '-' ? -60_000 : 60_000) * (Number(hours) * 60 + Number(minutes))
+  const ahead = ABBREVIATIONS.get(name.toUpperCase())
+  return ahead === undefined ? undefined : ahead * 3_600_000
+}
+
+/** An hour that the clocks show twice is read as the first. */
+function ruled(format: Intl.DateTimeFormat): Zone {
+  const offsetAt = (atMs: number) => fixedOffsetMs(format.format(atMs).replace(/^.* /, '')) ?? 0
+  // Intl is too slow to ask for each row.
+  const days = new Map<number, readonly [number, number]>()
+  return (clockMs) => {
+    const dayMs = clockMs - (clockMs % DAY_MS)
+    if (days.size > DAYS_KEPT_MAX) days.clear()
+    const offsets = days.get(dayMs) ?? [offsetAt(dayMs - DAY_MS), offsetAt(dayMs + 2 * DAY_MS)]
+    days.set(dayMs, offsets)
+    const [before, after] = offsets
+    return clockMs - (before === after || offsetAt(clockMs - before) === before ? before : after)
+  }
+}
