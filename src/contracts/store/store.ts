@@ -18,6 +18,7 @@ import type { ProcessStore } from './process.ts'
 import type { ProgressStore } from './progress.ts'
 import type { ReferenceStore } from './reference.ts'
 import type { RepairStore } from './repair.ts'
+import type { RepeatStore } from './repeat.ts'
 import type { RouteStore } from './route.ts'
 import type { StoreTraits } from './traits.ts'
 
@@ -45,6 +46,8 @@ export interface Store<Tx> {
   checks?(): Promise<readonly Check[]>
   /** Loads the rows of processes. Without it, processes write none. */
   processes?(): Promise<ProcessStore>
+  /** Loads the counts of repeats. Without it, none are recorded, and a timeline says so. */
+  repeats?(): Promise<RepeatStore>
   /** The store's time, milliseconds since 1970, if it is known without a question to a server. Default: the process clock. */
   readonly nowMs?: (() => number) | undefined
   /** Loads the statements of `once.admin.erase`, which is refused without them. */

@@ -217,6 +217,7 @@ export interface ConsumerHost<Tx> {
   readonly traits?: StoreTraits | undefined
   /** Without it, takeovers of a log's parts are not recorded. */
   readonly engine?: Engine<Tx> | undefined
+  readonly repeats?: Engine<Tx>['repeats'] | undefined
   /** Without it, no call joins the transaction of a handler. */
   readonly origin?: Origin | undefined
   /** Default: a mismatch names no members. */

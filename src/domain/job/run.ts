@@ -15,8 +15,9 @@ import type { StoredCaller } from '../operation/caller.ts'
 import type { Engine } from '../operation/engine.ts'
 import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
-import { type Operation, type Outcome, outcomeOf, ownOutcome, type RejectionOf } from '../operation/operation.ts'
+import type { Operation, Outcome, RejectionOf } from '../operation/operation.ts'
 import type { Rejected } from '../operation/rejected.ts'
+import { outcomeOfCall } from '../operation/transaction.ts'
 import type { Wanted } from '../operation/wanted.ts'
 import { screenKey } from '../operation/weak-key.ts'
 import { refuseNesting } from '../transaction/running.ts'
@@ -68,10 +69,12 @@ export async function runWanted<Tx, T, R>(
   refuseNesting(`${wanted.kind ?? 'once'}.run`)
   const screening = isOurKey ? undefined : screenKey(engine, wanted.attempt, wanted.key)
   if (screening !== undefined) await screening
-  const { record, replayed } = await settleWanted(engine, wanted, handler, settings, call)
-  if (!replayed) return ownOutcome(record)
-  const { decryptedRecord } = await owner.get()
-  return outcomeOf(decryptedRecord(record, settings.encryption), wanted.attempt.fingerprint, engine.secrets)
+  const finding = settleWanted(engine, wanted, handler, settings, call).then(async (found) =>
+    found.replayed
+      ? { ...found, record: (await owner.get()).decryptedRecord(found.record, settings.encryption) }
+      : found,
+  )
+  return await outcomeOfCall(engine, wanted.attempt, finding)
 }
 
 /** The record of a leased operation, and whether it was there before this call. With `saveLater` it may not be stored yet. */

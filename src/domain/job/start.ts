@@ -10,6 +10,7 @@ import { OTHER_KIND } from '../../fingerprint/difference.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { storedTrace } from '../../shared/events/stored-trace.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
+import { repeatOf } from '../operation/call.ts'
 import type { Engine } from '../operation/engine.ts'
 import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { refuseOther, reused } from '../operation/operation.ts'
@@ -43,6 +44,7 @@ export interface StartSettings {
 }
 
 const START = { minMs: 20, maxMs: 1_000 }
+const REPEATS = { started: undefined, exists: 'repeated', replaced: 'replaced' } as const
 const STARTS_MAX = 5
 /** More, because a work that starts the same job holds its key until it commits. */
 const JOINED_STARTS_MAX = 10
@@ -84,9 +86,12 @@ export async function startJoined<Tx>(start: Start<Tx>, work: WorkInTransaction)
     return started
   }
   if (!isOurKey) await screenKey(engine, wanted.attempt, wanted.key)
-  const answer = await foreseen(start, earlier?.job)
+  const answer = await foreseen(start, earlier?.job).catch((error: unknown) => refuse(start, error))
   // A rollback to a savepoint may have undone a job that this work has written.
-  if (answer === 'exists' && earlier?.isPostponed !== false) return answer
+  if (answer === 'exists' && earlier?.isPostponed !== false) {
+    engine.repeats.add(wanted.attempt.id, 'job', 'repeated')
+    return answer
+  }
   remember(true)
   // The caller's span is no longer active before the commit.
   const later = { ...start, wanted: { ...wanted, trace: storedTrace(engine.reporter.events) } }
@@ -135,20 +140,27 @@ function startOn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
 
 /** Applies `weakKeys` and `whenExpired`. */
 async function admitted<Tx>(
-  { engine, name, wanted, settings, how, isOurKey }: Start<Tx>,
+  start: Start<Tx>,
   storeWith: (how: StartSettings) => Promise<Started>,
   tx?: Tx,
 ): Promise<Started> {
+  const { engine, name, wanted, settings, how, isOurKey } = start
   const screening = isOurKey ? undefined : screenKey(engine, wanted.attempt, wanted.key, tx)
   if (screening !== undefined) await screening
   // `latest` runs a key again on purpose.
   const expired = how.latest ? undefined : expiredOf(engine, wanted.attempt, settings)
   const delayed = (delayMs?: number) => storeWith(delayMs === undefined ? how : { delayMs, latest: false })
-  const started = await (expired === undefined
-    ? storeWith(how)
-    : (await expiredKeys.get()).startExpired(expired, name, delayed, tx))
+  const storing =
+    expired === undefined ? storeWith(how) : (await expiredKeys.get()).startExpired(expired, name, delayed, tx)
+  const started = await storing.catch((error: unknown) => refuse(start, error))
+  engine.repeats.add(wanted.attempt.id, 'job', REPEATS[started])
   engine.followUp.jobs.added()
   return started
+}
+
+function refuse<Tx>({ engine, wanted }: Start<Tx>, error: unknown): never {
+  engine.repeats.add(wanted.attempt.id, 'job', repeatOf(error))
+  throw error
 }
 
 async function store<Tx>(

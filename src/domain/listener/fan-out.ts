@@ -60,6 +60,7 @@ const ROWS_MAX = 1_000
 const BYTES_MAX = 1_048_576
 /** With a longer queue, parked messages wait for the broker before listeners get them. */
 const QUEUE_MAX = 20_000
+const REPEATS = { waiting: undefined, stored: 'busy', mismatch: 'mismatch' } as const
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
 const BEHIND: PublishResult = { kind: 'refused', reason: AFTER_UNTAKEN }
 
@@ -176,8 +177,11 @@ export class FanOut<Tx> implements Publisher {
   }
 
   async #store(rows: readonly NewWaiting[]): Promise<void> {
-    const { store, reporter } = this.#host.engine
+    const { store, reporter, repeats } = this.#host.engine
     const answers = await store.inbox.wait(rows)
+    for (const [index, { mark }] of rows.entries()) {
+      repeats.add(mark.messageId, 'delivery', REPEATS[answers[index] ?? 'waiting'], mark.consumer)
+    }
     const reused = rows.filter((_, index) => answers[index] === 'mismatch')
     await store.inbox.quarantine(
       reused.map((row) => ({ ...row, reason: 'mismatch', error: FIRST_WAITS.text, redelivered: true })),

@@ -171,9 +171,10 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
     { horizons, traits: { batches: host.engine.flow.traits?.batches } },
   )
   const afterCommit = () => store.outbox.bell.ring()
-  const { secrets, flow } = host.engine
+  const { secrets, flow, repeats } = host.engine
   const consumerHost = {
     store: store.inbox,
+    repeats,
     outbox: outboxLimits,
     afterCommit,
     secrets,

@@ -14,6 +14,7 @@ import { reasonOf } from '../../shared/events/reason.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import type { Span } from '../../shared/events/tracer.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
+import type { RepeatEvent } from '../repeat/counter.ts'
 
 type CallPart = 'route' | 'webhook' | 'transaction' | 'run'
 
@@ -54,6 +55,14 @@ export function resultOfError(error: unknown): OperationResult {
   if (!isOnceError(error)) return 'failed'
   const result = RESULTS[error.code] ?? 'failed'
   return result !== 'unresolved' && ofWork.has(error) ? 'failed' : result
+}
+
+/** Undefined unless the error shows that the caller's own key was in use. */
+export function repeatOf(error: unknown): RepeatEvent | undefined {
+  if (!isOnceError(error) || ofWork.has(error)) return undefined
+  const result = RESULTS[error.code]
+  if (result === 'mismatch' || result === 'busy') return result
+  return result === 'replayed' || /PARKED|OUTCOME_UNKNOWN/.test(error.code) ? 'refused' : undefined
 }
 
 /** Only its first end counts, so code that knows a more exact result ends it earlier. */

@@ -13,9 +13,10 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
+import type { RepeatEvent } from '../repeat/counter.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { refuseOwnClaim, workInTransaction } from '../transaction/running.ts'
-import { Call } from './call.ts'
+import { Call, repeatOf } from './call.ts'
 import type { Engine } from './engine.ts'
 import { expiredKeys, expiredOf } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
@@ -100,12 +101,18 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
         return { kind: 'claimed', claim: { attempt, transactionId: answer.transactionId } }
       }
       const record = await operations.lookupIn(tx, attempt.id)
+      const count = (event: RepeatEvent | undefined) => engine.repeats.add(attempt.id, 'run', event)
       if (record === undefined) {
-        return answer.verdict === 'otherPayload' ? { kind: 'mismatch' } : { kind: 'busy', retryAfterMs: RETRY_AFTER_MS }
+        const kind = answer.verdict === 'otherPayload' ? 'mismatch' : 'busy'
+        count(kind)
+        return kind === 'busy' ? { kind, retryAfterMs: RETRY_AFTER_MS } : { kind }
       }
       try {
-        return { kind: 'replay', outcome: outcomeOf(record, attempt.fingerprint, engine.secrets) }
+        const outcome = outcomeOf(record, attempt.fingerprint, engine.secrets)
+        count('repeated')
+        return { kind: 'replay', outcome }
       } catch (error) {
+        count(repeatOf(error))
         if (isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) {
           return error.differences ? { kind: 'mismatch', differences: error.differences } : { kind: 'mismatch' }
         }

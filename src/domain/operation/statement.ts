@@ -16,8 +16,9 @@ import type { Call } from './call.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
-import { newRecord, type Operation, type Outcome, outcomeOf, ownOutcome, refuseOther, unfinished } from './operation.ts'
+import { newRecord, type Operation, type Outcome, refuseOther, unfinished } from './operation.ts'
 import { STATEMENT_OPTIONS, type StatementOptions } from './options.ts'
+import { outcomeOfCall } from './transaction.ts'
 import { screenKey } from './weak-key.ts'
 
 const RETRY = { minMs: 5, maxMs: 250 }
@@ -38,12 +39,8 @@ export async function runStatement<Tx, Row>(
   if (typeof statement?.text !== 'string') throw new TypeError('once.statement takes { text, values }')
   await screenKey(engine, first, operation.key)
   engine.horizons.stateCall('once.statement', settings)
-  const { record, replayed } = await unlessExpired(engine, first, settings, () =>
-    settle(engine, first, statement, settings),
-  )
-  return replayed
-    ? outcomeOf<Row[], never>(record, first.fingerprint, engine.secrets)
-    : ownOutcome<Row[], never>(record)
+  const finding = unlessExpired(engine, first, settings, () => settle(engine, first, statement, settings))
+  return await outcomeOfCall<Tx, Row[], never>(engine, first, finding)
 }
 
 async function settle<Tx>(

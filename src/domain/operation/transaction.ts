@@ -15,13 +15,14 @@ import { withReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
+import type { RepeatEvent } from '../repeat/counter.ts'
 import type { ExpirySettings } from '../retention/late-options.ts'
 import { Contention } from '../transaction/contention.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { connectionLost } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
-import { type Call, fromWork } from './call.ts'
+import { type Call, fromWork, repeatOf } from './call.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
@@ -75,8 +76,28 @@ export async function runTransaction<Tx, T, R>(
   engine.horizons.stateCall('once.transaction', settings)
   const screening = isOurKey ? undefined : screenKey(engine, first, operation.key)
   if (screening !== undefined) await screening
-  const { record, replayed } = await settle(engine, first, work, settings)
-  return replayed ? outcomeOf(record, first.fingerprint, engine.secrets) : ownOutcome(record)
+  return await outcomeOfCall(engine, first, settle(engine, first, work, settings), !isOurKey)
+}
+
+/** The caller's outcome of a transaction, a statement or a run. Counts the call if it is a repeat. */
+export async function outcomeOfCall<Tx, T, R>(
+  { secrets, repeats }: Engine<Tx>,
+  { id, fingerprint }: Attempt,
+  finding: Promise<Found>,
+  isCounted = true,
+): Promise<Outcome<T, R>> {
+  let event: RepeatEvent | undefined
+  try {
+    const { record, replayed } = await finding
+    if (!replayed) return ownOutcome(record)
+    event = 'repeated'
+    return outcomeOf(record, fingerprint, secrets)
+  } catch (error) {
+    event = repeatOf(error)
+    throw error
+  } finally {
+    if (isCounted) repeats.add(id, 'run', event)
+  }
 }
 
 /** The record of an operation, and whether it was there before this call. */

@@ -45,6 +45,7 @@ export async function replayOf<Tx, Req>(
   refuseOther(record, asked.fingerprint, engine.secrets)
   const found = await storedAnswer(policy, request, record, key === undefined ? undefined : { key, headers })
   leaveSessionUnsaved(request)
+  engine.repeats.add(record.id, 'request', found.kind === 'answer' ? 'repeated' : 'refused')
   switch (found.kind) {
     case 'answer': {
       const marks = [

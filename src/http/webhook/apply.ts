@@ -8,7 +8,7 @@
  */
 
 import type { OperationRecord } from '../../contracts/store/operation.ts'
-import type { Call } from '../../domain/operation/call.ts'
+import { type Call, repeatOf } from '../../domain/operation/call.ts'
 import { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { checkedPartition, KEY_BYTES_MAX, scopeParts } from '../../domain/operation/identity.ts'
@@ -117,7 +117,12 @@ export class Applier<Tx> {
       if (own === undefined) return new Ending('succeeded', metaOf(status, event, resource))
       return endingOfResponse({ kind: 'whole', response: own }, attempt.id, this.#setup.policy, { resource })
     }
-    const { record, replayed } = await settle(this.#engine, attempt, work, this.#settings)
+    const { repeats } = this.#engine
+    const { record, replayed } = await settle(this.#engine, attempt, work, this.#settings).catch((error: unknown) => {
+      repeats.add(attempt.id, 'webhook', repeatOf(error))
+      throw error
+    })
+    if (replayed) repeats.add(attempt.id, 'webhook', 'repeated')
     call?.ended({ state: record.state, replayed })
     return { response: (replayed ? undefined : own) ?? this.#responseOf(record, event), replayed }
   }

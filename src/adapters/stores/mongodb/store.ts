@@ -93,6 +93,7 @@ export function storeOn(
     finder: async () => (await import('./admin/search/finder.ts')).mongoFinder(database),
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
+    repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),

@@ -90,6 +90,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     finder: async () => (await import('./search/finder.ts')).finder(connections, settings),
     checks: async () => (await import('./inspection/checks.ts')).postgresChecks(pool, settings, checked.environment),
     processes: async () => (await import('./process/store.ts')).processStore(pool, settings),
+    repeats: async () => (await import('./repeat/store.ts')).repeatStore(pool, connections, settings),
     eraser: async () => (await import('./erasure/eraser.ts')).eraser(connections, settings),
     shortage: () => connections.shortage(),
     repairs: new PostgresRepairs(connections, settings),

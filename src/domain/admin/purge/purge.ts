@@ -15,6 +15,7 @@ import { UNDO_MS } from '../../../contracts/store/repair.ts'
 import type { PurgeBatch, Purged } from '../../../contracts/store/retention.ts'
 import { pause } from '../../../shared/waiting.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { purgeRepeats, REPEATS_KEEP_MS } from '../../repeat/rows.ts'
 import { MARK_GRACE_MS, purgeLag, RECORD_GRACE_MS } from './lag.ts'
 import { PURGE_OPTIONS, type PurgeOptions, type PurgeSettings } from './options.ts'
 
@@ -76,6 +77,7 @@ export async function removeDue(
   }, MARK_GRACE_MS)
   const { repairs } = store
   if (repairs !== undefined) parts.set((batch) => repairs.purge(batch), UNDO_MS)
+  parts.set((batch) => purgeRepeats(store, batch), REPEATS_KEEP_MS)
   if (historyMs !== undefined) {
     parts.set(async (batch) => {
       const purged = await store.outbox.purgeHistory(batch)

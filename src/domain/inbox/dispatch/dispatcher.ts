@@ -75,7 +75,8 @@ export class Dispatcher<Tx> {
     this.#works = new Works(settings)
     const stream = new MessageStream(host.events, settings.consumer, settings.expectsBacklog === true)
     this.#attempts = new Attempts(consumer, settings, this.#replies, stream)
-    this.#events = new MessageEvents(settings.consumer, host.emit, settings.onEvent !== undefined, stream)
+    const hasListener = settings.onEvent !== undefined
+    this.#events = new MessageEvents(settings.consumer, host.emit, hasListener, stream, consumer.repeats)
     this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
     const after = (ms: number, act: () => void) => this.#timers.after(ms, act)
     this.holder = new Holder(settings, consumer, this.#queue, {

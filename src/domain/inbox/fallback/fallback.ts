@@ -95,6 +95,7 @@ export class Fallback<Tx> {
       const results = await this.#store.wait(envelopes.map((envelope) => waitingRow(envelope, wait)))
       for (const [index, envelope] of envelopes.entries()) {
         const isMismatch = results[index] === 'mismatch'
+        if (results[index] === 'stored') this.#events.cameAgain(envelope, 'busy')
         if (!isMismatch) this.#events.waiting(envelope, wait, undefined)
         into.set(envelope, isMismatch ? await this.settle(envelope, refused('mismatch')) : WAITING)
       }
@@ -142,6 +143,7 @@ export class Fallback<Tx> {
     try {
       const answer = await this.#store.claimDelivery(envelope.mark, envelope.stored(), { owner, leaseMs })
       if (answer.kind === 'claimed') return answer
+      if (answer.kind === 'stored' || answer.kind === 'quarantined') this.#events.cameAgain(envelope, 'busy')
       if (answer.kind === 'stored') return WAITING
       if (answer.kind === 'quarantined') return QUARANTINED
       return await this.#verdict(envelope, answer.kind)
@@ -293,6 +295,7 @@ export class Fallback<Tx> {
       if (this.#settings.whenFailed === 'throw') return returned(envelope, wait, error)
       const [result] = await this.#store.wait([waitingRow(envelope, wait, error)])
       if (result === 'mismatch') return await this.#verdict(envelope, result)
+      if (result === 'stored') this.#events.cameAgain(envelope, 'busy')
     } else {
       const { reason, dueInMs } = wait
       const result = await this.#store.postpone(envelope.claim, { reason, dueInMs, error: errorToStore(error) })

@@ -9,6 +9,7 @@ import type { InboxQuarantineReason } from '../../../contracts/store/inbox.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
+import type { RepeatCounter } from '../../repeat/counter.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
 import { type ConsumerReport, FAILURES } from '../events.ts'
 import { type Envelope, type Refusal } from '../message/envelope.ts'
@@ -20,9 +21,17 @@ export class MessageEvents {
   readonly #consumer: string
   readonly #emit: (event: ConsumerReport) => void
   readonly #hasListener: boolean
+  readonly #repeats: RepeatCounter | undefined
 
   /** @param hasListener - False without an `onEvent` callback. Then no event is built for an applied message. */
-  constructor(consumer: string, emit: (event: ConsumerReport) => void, hasListener: boolean, stream: MessageStream) {
+  constructor(
+    consumer: string,
+    emit: (event: ConsumerReport) => void,
+    hasListener: boolean,
+    stream: MessageStream,
+    repeats?: RepeatCounter,
+  ) {
+    this.#repeats = repeats
     this.stream = stream
     this.#hasListener = hasListener
     this.#consumer = consumer
@@ -55,13 +64,20 @@ export class MessageEvents {
     })
   }
 
+  /** Counts a repeat for the timeline. `busy`: the first copy waits or is in quarantine. */
+  cameAgain({ mark }: Envelope, event: 'repeated' | 'mismatch' | 'busy'): void {
+    this.#repeats?.add(mark.messageId, 'delivery', event, mark.consumer)
+  }
+
   /** For events that only name the message. */
   report(event: 'duplicate' | 'leaseLost' | 'unresolved', envelope: Envelope): void {
+    if (event === 'duplicate') this.cameAgain(envelope, 'repeated')
     this.stream.emit(event, envelope)
     this.#emit({ event, ...about(envelope) })
   }
 
   mismatch(envelope: Envelope, { paths }: Difference, deadLetter: boolean): void {
+    this.cameAgain(envelope, 'mismatch')
     this.stream.emit('mismatch', envelope)
     const more = { ...(paths && { differences: paths }), ...(deadLetter && { deadLetter }) }
     this.#emit({ event: 'mismatch', ...about(envelope), ...more })

@@ -72,6 +72,10 @@ export class Connections<C extends PgClient> {
     )
   }
 
+  get held(): number {
+    return this.#held
+  }
+
   shortage(): string | undefined {
     return this.#held < this.#limits.limit ? undefined : holdersOf(this.pool, this.#held)
   }

@@ -148,7 +148,7 @@ export function rightsOf(rows: readonly Row[], schema: string, role: string): Fi
   const all = rows.map((row) => ({ name: String(row['name']), right: String(row['privilege']) }))
   const lacking = all.filter(({ name, right }) => right !== 'owner' && (NEEDED[name]?.includes(right) ?? true))
   const found = [true, false].flatMap((stops): Finding[] => {
-    const these = lacking.filter(({ name }) => (name !== 'process') === stops)
+    const these = lacking.filter(({ name }) => (name !== 'process' && name !== 'repeat') === stops)
     if (these.length === 0) return []
     const grants = [...new Set(these.map(({ right }) => right))].map((right) => {
       const names = these.filter((one) => one.right === right).map(({ name }) => `${schema}.${name}`)
@@ -161,7 +161,9 @@ export function rightsOf(rows: readonly Row[], schema: string, role: string): Fi
         code: stops ? 'rights' : 'process-rights',
         level: stops ? 'error' : 'warning',
         fact: `The role ${role} lacks rights on ${objects}.`,
-        consequence: stops ? 'The parts that need them fail with SCHEMA_MISSING.' : 'list does not show its processes.',
+        consequence: stops
+          ? 'The parts that need them fail with SCHEMA_MISSING.'
+          : 'list may miss its processes, and show its repeats.',
         cure: `Run as the owner of the tables: ${grants.join(' ')}`,
       },
     ]

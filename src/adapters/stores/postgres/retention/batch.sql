@@ -154,3 +154,23 @@ select (select pg_catalog.count(*) from gone)::int as removed,
   pg_catalog.count(*)::int as seen,
   (extract(epoch from pg_catalog.max(due.at)) * 1000000)::bigint::text as after
 from due;
+
+-- name: retention.repeats
+-- prepared: no
+with due as materialized (
+  select repeat.ctid, repeat.last_at as at
+  from :schema.repeat
+  where repeat.last_at <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
+    and repeat.last_at >= coalesce('epoch'::timestamptz + :after::bigint * interval '1 microsecond', '-infinity'::timestamptz)
+  order by repeat.last_at
+  limit :limit::int
+  for update skip locked
+), gone as (
+  delete from :schema.repeat
+  where repeat.ctid = any(array(select due.ctid from due))
+  returning 1
+)
+select (select pg_catalog.count(*) from gone)::int as removed,
+  pg_catalog.count(*)::int as seen,
+  (extract(epoch from pg_catalog.max(due.at)) * 1000000)::bigint::text as after
+from due;

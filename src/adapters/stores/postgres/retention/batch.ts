@@ -29,6 +29,7 @@ const ROWS = {
   marks: 'old marks',
   history: 'old outbox history',
   undo: 'the state before old acts',
+  repeats: 'old counts of repeats',
 } as const
 
 export class PostgresRetention<C extends PgClient> {
@@ -52,7 +53,7 @@ export class PostgresRetention<C extends PgClient> {
   }
 
   /** Milliseconds for which the oldest row has been due. */
-  async overdueMs(kind: Exclude<keyof typeof ROWS, 'undo'>, graceMs: number): Promise<number> {
+  async overdueMs(kind: Exclude<keyof typeof ROWS, 'undo' | 'repeats'>, graceMs: number): Promise<number> {
     const row = await this.#run(this.#sql[`${kind}Overdue`]({ graceMs }), `looking for ${ROWS[kind]}`)
     return Math.max(0, Math.floor(Number(row['ms'] ?? 0)))
   }
