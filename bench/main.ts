@@ -17,6 +17,7 @@ import { outboxSuite } from './outbox.ts'
 import { poolSuite } from './pool.ts'
 import { purgeSuite } from './purge.ts'
 import { relaySuite } from './relay.ts'
+import { repeatsSuite } from './repeats.ts'
 import type { Report } from './report.ts'
 import { runSuite } from './run.ts'
 import { scaleSuite } from './scale.ts'
@@ -34,6 +35,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   compare: compareSuite,
   scale: scaleSuite,
   purge: purgeSuite,
+  repeats: repeatsSuite,
   import: importSuite,
   // It runs the sources, which the other suites must not have in their process.
   capacity: async (options) => (await import('./capacity.ts')).capacitySuite(options),
@@ -65,7 +67,7 @@ const program: Command = new Command('bench')
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option(
     '--messages <n>',
-    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, capacity)',
+    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, repeats, capacity)',
     atLeast(1_000),
   )
   .option('--only <name>', 'only the result of this name')

@@ -22,7 +22,7 @@ grant select (id, consumer, message_id, type, topic, ordering_key, reason, attem
 grant select (seq, owner, created_at, due_at) on inbox_waiting to shop_read;
 grant select (mark_id, source, received_at, quarantined_at) on inbox_quarantine to shop_read;
 grant select (at, actor, act) on audit to shop_read;
-grant select on migration, outbox_lane, process, progress to shop_read;
+grant select on migration, outbox_lane, process, progress, repeat to shop_read;
 -- This function writes with its owner's rights.
 revoke execute on function lift_sequences from public;
 grant execute on function lift_sequences to shop_app;

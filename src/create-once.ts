@@ -31,7 +31,7 @@ import { runTransaction } from './domain/operation/transaction.ts'
 import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES, refuseWithDebezium } from './domain/outbox/options.ts'
 import { RowTimer } from './domain/process/timer.ts'
 import { createRelay } from './domain/relay/create-relay.ts'
-import { RepeatCounter } from './domain/repeat/counter.ts'
+import { repeatsOf } from './domain/repeat/repeats.ts'
 import { type HorizonOptions, Horizons } from './domain/retention/horizon.ts'
 import { createScheduler } from './domain/schedule/index.ts'
 import { CaptureWatch } from './domain/standstill/capture-watch.ts'
@@ -283,7 +283,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     horizons: new Horizons(options.horizon, reporter),
     routeCounts: counted.routeCounts,
     rows: new RowTimer(counted),
-    repeats: new RepeatCounter(counted),
+    repeats: repeatsOf(counted),
     tables: { checked: false },
     reporter,
     followUp,

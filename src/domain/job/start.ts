@@ -10,7 +10,7 @@ import { OTHER_KIND } from '../../fingerprint/difference.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { storedTrace } from '../../shared/events/stored-trace.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
-import { repeatOf } from '../operation/call.ts'
+import { ownCodeOf } from '../operation/call.ts'
 import type { Engine } from '../operation/engine.ts'
 import { expiredKeys, expiredOf } from '../operation/expired/expiry.ts'
 import { refuseOther, reused } from '../operation/operation.ts'
@@ -159,7 +159,7 @@ async function admitted<Tx>(
 }
 
 function refuse<Tx>({ engine, wanted }: Start<Tx>, error: unknown): never {
-  engine.repeats.add(wanted.attempt.id, 'job', repeatOf(error))
+  engine.repeats.add(wanted.attempt.id, 'job', ownCodeOf(error))
   throw error
 }
 

@@ -7,14 +7,13 @@
  */
 
 import type { Attempt } from '../../contracts/store/operation.ts'
-import { isOnceError } from '../../shared/errors.ts'
+import { type ErrorCode, isOnceError } from '../../shared/errors.ts'
 import { type Activity, during } from '../../shared/events/activity.ts'
 import type { EventFacts, EventsOfPart, OperationResult } from '../../shared/events/event.ts'
 import { reasonOf } from '../../shared/events/reason.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import type { Span } from '../../shared/events/tracer.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
-import type { RepeatEvent } from '../repeat/counter.ts'
 
 type CallPart = 'route' | 'webhook' | 'transaction' | 'run'
 
@@ -57,12 +56,9 @@ export function resultOfError(error: unknown): OperationResult {
   return result !== 'unresolved' && ofWork.has(error) ? 'failed' : result
 }
 
-/** Undefined unless the error shows that the caller's own key was in use. */
-export function repeatOf(error: unknown): RepeatEvent | undefined {
-  if (!isOnceError(error) || ofWork.has(error)) return undefined
-  const result = RESULTS[error.code]
-  if (result === 'mismatch' || result === 'busy') return result
-  return result === 'replayed' || /PARKED|OUTCOME_UNKNOWN/.test(error.code) ? 'refused' : undefined
+/** The code of an error about the caller's own key. That of a work may be about another one. */
+export function ownCodeOf(error: unknown): ErrorCode | undefined {
+  return isOnceError(error) && !ofWork.has(error) ? error.code : undefined
 }
 
 /** Only its first end counts, so code that knows a more exact result ends it earlier. */

@@ -13,7 +13,7 @@ import type { Registry } from '../../shared/registry.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { RowTimer } from '../process/timer.ts'
-import type { RepeatCounter } from '../repeat/counter.ts'
+import type { Repeats } from '../repeat/repeats.ts'
 import type { Horizons } from '../retention/horizon.ts'
 import type { FollowUp } from '../standstill/follow-up.ts'
 import type { FlowHost } from '../transaction/flow.ts'
@@ -45,7 +45,7 @@ export interface Engine<Tx> {
   /** `name` is the route without the values of a mount path, which may name a tenant. */
   readonly routeCounts: Map<string, NamedCounts>
   readonly rows: RowTimer
-  readonly repeats: RepeatCounter
+  readonly repeats: Repeats
   /** `checked`: a `migrate` or `check` has begun, so routes need not check the tables at their start. */
   readonly tables: { checked: boolean }
 }

@@ -13,15 +13,15 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
-import type { RepeatEvent } from '../repeat/counter.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { refuseOwnClaim, workInTransaction } from '../transaction/running.ts'
-import { Call, repeatOf } from './call.ts'
+import { Call } from './call.ts'
 import type { Engine } from './engine.ts'
 import { expiredKeys, expiredOf } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
-import { newRecord, type Operation, type Outcome, outcomeOf, ownOutcome } from './operation.ts'
+import { newRecord, type Operation, type Outcome, ownOutcome } from './operation.ts'
 import type { StorableValue } from './storable.ts'
+import { outcomeOfCall } from './transaction.ts'
 import { screenKey } from './weak-key.ts'
 
 /** A claim that this transaction holds until it ends. Pass it to `succeed` and `verifyCommit`. */
@@ -101,18 +101,14 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
         return { kind: 'claimed', claim: { attempt, transactionId: answer.transactionId } }
       }
       const record = await operations.lookupIn(tx, attempt.id)
-      const count = (event: RepeatEvent | undefined) => engine.repeats.add(attempt.id, 'run', event)
       if (record === undefined) {
         const kind = answer.verdict === 'otherPayload' ? 'mismatch' : 'busy'
-        count(kind)
+        engine.repeats.add(attempt.id, 'run', kind)
         return kind === 'busy' ? { kind, retryAfterMs: RETRY_AFTER_MS } : { kind }
       }
       try {
-        const outcome = outcomeOf(record, attempt.fingerprint, engine.secrets)
-        count('repeated')
-        return { kind: 'replay', outcome }
+        return { kind: 'replay', outcome: await outcomeOfCall(engine, attempt, { record, replayed: true }) }
       } catch (error) {
-        count(repeatOf(error))
         if (isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) {
           return error.differences ? { kind: 'mismatch', differences: error.differences } : { kind: 'mismatch' }
         }

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { type Attempt, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
+import { type Attempt, type FoundRecord, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { notKnown } from '../../fingerprint/difference.ts'
 import { sameBytes } from '../../shared/bytes.ts'
@@ -15,14 +15,13 @@ import { withReason } from '../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
-import type { RepeatEvent } from '../repeat/counter.ts'
 import type { ExpirySettings } from '../retention/late-options.ts'
 import { Contention } from '../transaction/contention.ts'
 import type { WorkContext } from '../transaction/context.ts'
 import { connectionLost } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
-import { type Call, fromWork, repeatOf } from './call.ts'
+import { type Call, fromWork, ownCodeOf } from './call.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
@@ -76,27 +75,25 @@ export async function runTransaction<Tx, T, R>(
   engine.horizons.stateCall('once.transaction', settings)
   const screening = isOurKey ? undefined : screenKey(engine, first, operation.key)
   if (screening !== undefined) await screening
-  return await outcomeOfCall(engine, first, settle(engine, first, work, settings), !isOurKey)
+  return await outcomeOfCall(engine, first, settle(engine, first, work, settings), isOurKey)
 }
 
 /** The caller's outcome of a transaction, a statement or a run. Counts the call if it is a repeat. */
 export async function outcomeOfCall<Tx, T, R>(
   { secrets, repeats }: Engine<Tx>,
   { id, fingerprint }: Attempt,
-  finding: Promise<Found>,
-  isCounted = true,
+  finding: Promise<Found> | { readonly record: FoundRecord; readonly replayed: true },
+  isOurKey?: boolean,
 ): Promise<Outcome<T, R>> {
-  let event: RepeatEvent | undefined
   try {
-    const { record, replayed } = await finding
-    if (!replayed) return ownOutcome(record)
-    event = 'repeated'
-    return outcomeOf(record, fingerprint, secrets)
+    const found = await finding
+    if (!found.replayed) return ownOutcome(found.record)
+    const outcome = outcomeOf<T, R>(found.record, fingerprint, secrets)
+    if (!isOurKey) repeats.add(id, 'run', 'repeated')
+    return outcome
   } catch (error) {
-    event = repeatOf(error)
+    if (!isOurKey) repeats.add(id, 'run', ownCodeOf(error))
     throw error
-  } finally {
-    if (isCounted) repeats.add(id, 'run', event)
   }
 }
 

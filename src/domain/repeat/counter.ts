@@ -1,84 +1,118 @@
 /**
- * Counter: counts repeats in memory, so that a replay writes nothing. ./write.ts is loaded when they are first written.
+ * Counter: counts repeats in memory, so that a replay writes nothing, and moves the counts to the store in batches.
+ *
+ * A batch that fails is counted as dropped and never sent again, because it may have been stored. So a count can be too low, but
+ * never too high.
  *
  * @module
  */
 
-import type { Store } from '../../contracts/store/store.ts'
+import type { NewRepeats } from '../../contracts/store/repeat.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { detached } from '../../shared/detached.ts'
-import type { Registry } from '../../shared/registry.ts'
-import type { Reporter } from '../../shared/reporter.ts'
+import { isOnceError } from '../../shared/errors.ts'
 import { isUnderTest } from '../standstill/unasked.ts'
+import { EVENTS, type Repeat, type RepeatHost } from './repeat.ts'
+import { DROPPED, idOfMessage } from './rows.ts'
 
-/** `run` also stands for transactions and statements, `job` for its starts, and `delivery` for consumers and listeners. */
-export type RepeatPart = 'request' | 'webhook' | 'run' | 'job' | 'delivery'
-/** `refused`: the caller got no result, for another reason than those before it. */
-export type RepeatEvent = 'repeated' | 'mismatch' | 'busy' | 'refused' | 'replaced'
-
-export interface RepeatHost {
-  readonly store: Pick<Store<unknown>, 'repeats'>
-  readonly reporter: Reporter
-  readonly registry: Registry
+interface Count extends Omit<NewRepeats, 'count' | 'firstAgeMs' | 'lastAgeMs'> {
+  count: number
+  /** By `performance.now()`. */
+  readonly firstMs: number
+  lastMs: number
 }
 
-/** The instants are by `performance.now()`. */
-export type Count = [count: number, firstMs: number, lastMs: number]
-
 export const COUNTS_MAX = 10_000
-export const WRITE_MS = 1_000
+export const BATCH_ROWS_MAX = 1_000
+const WRITE_MS = 1_000
+/** After a failed write, which may have cost the pool a connection. */
+const REST_MS = 30_000
 
 export class RepeatCounter {
-  /** Oldest first, by `id`, `part`, `event` and `name` with NUL between them, which no id of a message holds. */
-  readonly counts: Map<string, Count> = new Map()
-  /** Repeats that found no room, or whose write failed. */
-  dropped = 0
   readonly #host: RepeatHost
+  /** Oldest first. */
+  readonly #counts: Map<string, Count> = new Map()
+  /** Repeats that found no room, or whose write failed. */
+  #dropped = 0
+  #restUntilMs = 0
   #timer: NodeJS.Timeout | undefined
-  #writing: Promise<number | undefined> | undefined
+  #writing: Promise<void> = Promise.resolve()
 
-  constructor(host: RepeatHost) {
+  /** @param early - The repeats that came while this file was loaded. */
+  constructor(host: RepeatHost, early: readonly Repeat[] = []) {
     this.#host = host
+    for (const repeat of early) this.add(repeat)
     host.registry.onLastStop(() => this.flush())
-    host.registry.onClose(() => this.flush(true))
   }
 
-  /** @param event - Undefined if the attempt was no repeat. */
-  add(id: string, part: RepeatPart, event: RepeatEvent | undefined, name = ''): void {
-    if (!event || !this.#host.store.repeats) return
+  add([id, part, ending, name, atMs]: Repeat): void {
+    const event = EVENTS[ending]
+    if (event === undefined) return
+    // No id of a message holds a NUL.
     const key = `${id}\0${part}\0${event}\0${name}`
-    const nowMs = performance.now()
-    const known = this.counts.get(key)
-    if (known) {
-      known[0]++
-      known[2] = nowMs
-    } else if (this.counts.size < COUNTS_MAX) this.counts.set(key, [1, nowMs, nowMs])
-    else this.dropped++
+    const known = this.#counts.get(key)
+    if (known !== undefined) {
+      known.count += 1
+      known.lastMs = atMs
+    } else if (this.#counts.size < COUNTS_MAX) {
+      this.#counts.set(key, { id, part, event, name, count: 1, firstMs: atMs, lastMs: atMs })
+    } else this.#dropped += 1
     this.#plan()
   }
 
-  /**
-   * Writes one batch if the pool has room, or with `isAll` everything. Never rejects.
-   *
-   * @returns Milliseconds to rest, after a failure.
-   */
-  flush(isAll?: boolean): Promise<number | undefined> {
-    const write = async (before: unknown) => {
-      await before
-      return this.counts.size || this.dropped
-        ? (await import('./write.ts')).writeRepeats(this, this.#host, isAll)
-        : undefined
-    }
-    return (this.#writing = write(this.#writing).catch(() => undefined))
+  /** Writes one batch if the pool has room, or with `isAll` everything. Never rejects. */
+  flush(isAll = false): Promise<void> {
+    this.#writing = this.#writing.then(() => this.#write(isAll)).catch(() => {})
+    return this.#writing
   }
 
-  #plan(afterMs = WRITE_MS): void {
-    if (this.#timer || this.#host.registry.isClosing || isUnderTest()) return
+  /** Dropped repeats alone plan no write, or a pool that has ended would be tried forever. */
+  #plan(): void {
+    if (this.#timer !== undefined || this.#counts.size === 0 || this.#host.registry.isClosing || isUnderTest()) return
     const write = async () => {
-      const restMs = await this.flush()
+      await this.flush()
       this.#timer = undefined
-      // After a failure only a new repeat leads to a write, or an ended pool would be tried forever.
-      if (this.counts.size) this.#plan(restMs)
+      this.#plan()
     }
+    const afterMs = Math.max(WRITE_MS, this.#restUntilMs - performance.now())
     this.#timer = detached(() => setTimeout(write, afterMs).unref())
+  }
+
+  async #write(isAll: boolean): Promise<void> {
+    const repeats = await this.#host.store.repeats?.()
+    if (repeats === undefined || !(isAll || repeats.hasRoom())) return
+    // Bounded, because repeats may keep coming.
+    for (let left = isAll ? COUNTS_MAX : BATCH_ROWS_MAX; left > 0; left -= BATCH_ROWS_MAX) {
+      const rows = this.#takeBatch()
+      if (rows.length === 0) return
+      try {
+        await repeats.add(rows)
+      } catch (error) {
+        return this.#failed(rows, error)
+      }
+    }
+  }
+
+  #takeBatch(): NewRepeats[] {
+    const nowMs = performance.now()
+    const rows: NewRepeats[] = []
+    for (const [key, { id, firstMs, lastMs, ...counted }] of this.#counts) {
+      if (rows.length === BATCH_ROWS_MAX) break
+      this.#counts.delete(key)
+      const ages = { firstAgeMs: Math.floor(nowMs - firstMs), lastAgeMs: Math.floor(nowMs - lastMs) }
+      rows.push({ id: counted.part === 'delivery' ? idOfMessage(id) : id, ...counted, ...ages })
+    }
+    if (this.#dropped > 0) rows.push({ ...DROPPED, count: this.#dropped, firstAgeMs: 0, lastAgeMs: 0 })
+    this.#dropped = 0
+    return rows
+  }
+
+  #failed(rows: readonly NewRepeats[], error: unknown): void {
+    for (const { count } of rows) this.#dropped += count
+    this.#restUntilMs = performance.now() + REST_MS
+    // Other parts report an outage, and a program may end its pool without `once.close()`.
+    if (!isOnceError(error, 'SCHEMA_MISSING')) return
+    const message = `This process cannot record repeats, so show leaves them out. Its work is not affected. ${causeOf(error)}`
+    this.#host.reporter.report('repeats-refused', message, '')
   }
 }

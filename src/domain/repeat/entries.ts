@@ -8,7 +8,7 @@ import type { RepeatRow } from '../../contracts/store/repeat.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Entries, TimelineEntry } from '../admin/timeline/entry.ts'
 import type { Engine } from '../operation/engine.ts'
-import type { RepeatEvent, RepeatPart } from './counter.ts'
+import type { RepeatEvent, RepeatPart } from './repeat.ts'
 import { DROPPED, idOfMessage } from './rows.ts'
 
 const ROWS_MAX = 10_000
@@ -55,7 +55,7 @@ export async function repeatEntries(engine: Engine<unknown>, ids: readonly strin
   const none = (why: string): Entries => ({ entries: [], next: [], unrecorded: [why] })
   const repeats = await engine.store.repeats?.()
   if (repeats === undefined) return none(`The store "${engine.store.name}" does not record repeats and duplicates.`)
-  await engine.repeats.flush(true)
+  await engine.repeats.flush()
   const asked = new Map<string, string>([[DROPPED.id, '']])
   for (const id of ids) {
     asked.set(idOfMessage(id), id)

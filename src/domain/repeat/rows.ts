@@ -6,8 +6,8 @@
 
 import type { PurgeBatch, Purged } from '../../contracts/store/retention.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { hash } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { markId } from '../inbox/message/identity.ts'
 
 /** After the last repeat: 30 days, as the default retention of an outcome. */
 export const REPEATS_KEEP_MS = 2_592_000_000
@@ -17,7 +17,7 @@ export const DROPPED = { id: '00000000-0000-0000-0000-000000000000', part: '', e
 
 /** A sender chooses the id of its message, and may put a customer's data into it. */
 export function idOfMessage(messageId: string): string {
-  return markId('', '', messageId)
+  return hash('sha256', messageId, 'hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5')
 }
 
 /** A missing table or right must not stop the purge of the other tables. The first write reports it. */

@@ -8,7 +8,7 @@
  */
 
 import { type Attempt, type FoundRecord, isFinished } from '../../contracts/store/operation.ts'
-import { repeatOf } from '../../domain/operation/call.ts'
+import { ownCodeOf } from '../../domain/operation/call.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/transaction.ts'
 import { keyTimeMs } from '../../domain/retention/age.ts'
@@ -58,7 +58,7 @@ export class AtomicFlow<Tx, Req> {
         if (record !== undefined && isFinished(record))
           return instead(await replayOf(this.#engine, this.#policy, exchange, attempt, record, key))
       } catch (error) {
-        this.#engine.repeats.add(attempt.id, 'request', repeatOf(error))
+        this.#engine.repeats.add(attempt.id, 'request', ownCodeOf(error))
         throw error
       }
     }
@@ -76,7 +76,7 @@ export class AtomicFlow<Tx, Req> {
         : this.#recorded
     } catch (error) {
       if (error === RELEASE) return UNRECORDED
-      this.#engine.repeats.add(attempt.id, 'request', repeatOf(error))
+      this.#engine.repeats.add(attempt.id, 'request', ownCodeOf(error))
       if (this.#policy.whenInProgress === 'accept' && isOnceError(error, 'OPERATION_IN_PROGRESS')) {
         exchange.call?.failed(error)
         return instead(acceptedResponse(this.#policy, references.of(attempt.id), error))

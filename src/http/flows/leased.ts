@@ -14,7 +14,7 @@ import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import { STEP_NAME_MAX } from '../../domain/job/step/history.ts'
 import { isBegun, isHalted, isInEffect, noteUncaught, type Op, resourceOf } from '../../domain/job/step/op.ts'
-import { repeatOf } from '../../domain/operation/call.ts'
+import { ownCodeOf } from '../../domain/operation/call.ts'
 import { LeftToCaller } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
@@ -130,7 +130,7 @@ export class LeasedFlow<Tx, Req> {
         ? instead(await replayOf(this.#engine, this.#policy, exchange, attempt, found.record, key))
         : own(recordedMarks(this.#settings.retentionMs))
     } catch (error) {
-      this.#engine.repeats.add(attempt.id, 'request', repeatOf(error))
+      this.#engine.repeats.add(attempt.id, 'request', ownCodeOf(error))
       this.#finish.expectWorker()
       this.#abandoned.requestFailed()
       if (error instanceof LeftToCaller) return own(begun ? [[RECORDED, 'partly']] : [])

@@ -8,7 +8,7 @@
  */
 
 import type { OperationRecord } from '../../contracts/store/operation.ts'
-import { type Call, repeatOf } from '../../domain/operation/call.ts'
+import { type Call, ownCodeOf } from '../../domain/operation/call.ts'
 import { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { checkedPartition, KEY_BYTES_MAX, scopeParts } from '../../domain/operation/identity.ts'
@@ -119,7 +119,7 @@ export class Applier<Tx> {
     }
     const { repeats } = this.#engine
     const { record, replayed } = await settle(this.#engine, attempt, work, this.#settings).catch((error: unknown) => {
-      repeats.add(attempt.id, 'webhook', repeatOf(error))
+      repeats.add(attempt.id, 'webhook', ownCodeOf(error))
       throw error
     })
     if (replayed) repeats.add(attempt.id, 'webhook', 'repeated')

@@ -7,8 +7,7 @@ import { pglite } from '../../../src/adapters/stores/pglite/index.ts'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { postgresJs } from '../../../src/adapters/stores/postgres-js/index.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
-import { COUNTS_MAX } from '../../../src/domain/repeat/counter.ts'
-import { BATCH_ROWS_MAX, REST_MS } from '../../../src/domain/repeat/write.ts'
+import { BATCH_ROWS_MAX, COUNTS_MAX, RepeatCounter } from '../../../src/domain/repeat/counter.ts'
 import type { Once, Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -36,7 +35,11 @@ async function replay(once: Once<unknown>): Promise<string> {
   return id
 }
 
-const counterOf = (once: object) => engineOf('test', once).repeats
+/** A counter of its own, whose `flush` does what the timer does. */
+function counterOf(once: object, ...ids: string[]): RepeatCounter {
+  const repeats = ids.map((id) => [id, 'run', 'repeated', '', performance.now()] as const)
+  return new RepeatCounter(engineOf('test', once), repeats)
+}
 
 describe('every repeat is counted', () => {
   test('on a guarded pool with encryption, without keys or payloads', async () => {
@@ -61,11 +64,14 @@ describe('every repeat is counted', () => {
     await once.migrate()
     // The repeat of an atomic request would wait for the only session.
     await countsEveryRepeat(once, ['run'])
-    const id = await replay(once)
+    const id = randomUUID()
+    const counter = counterOf(once, id)
     await once.transaction(newOperation().operation, async ({ tx }) => {
       await (tx as pg.PoolClient).query('select 1')
-      await counterOf(once).flush()
+      await counter.flush()
     })
+    expect(await countsOf(once, id)).toEqual([])
+    await counter.flush()
     expect(await countsOf(once, id)).toEqual(['run repeated 1'])
   }, 120_000)
 
@@ -89,7 +95,7 @@ test('repeats of a statement and of a claim are counted, also if the caller roll
   await client.query('begin')
   await once.in(client).claim(operation)
   await once.in(client).claim({ ...operation, payload: 'other' })
-  await counterOf(once).flush()
+  await engineOf('test', once).repeats.flush()
   await client.query('rollback')
   client.release()
   expect(await countsOf(once, id)).toEqual(['run mismatch 1', 'run repeated 2'])
@@ -122,34 +128,33 @@ test('a timer writes the counts, and does not keep the process alive', async () 
   vi.stubEnv('NODE_ENV', 'development')
   const timers = vi.spyOn(globalThis, 'setTimeout')
   onTestFinished(() => void vi.unstubAllEnvs())
-  counterOf(onceOn(postgres(pool))).add(randomUUID(), 'run', 'repeated')
+  counterOf(onceOn(postgres(pool)), randomUUID())
   const held = timers.mock.results.map(({ value }) => (value as NodeJS.Timeout).hasRef())
   timers.mockRestore()
   expect(held).toEqual([false])
-  await expect.poll(rows, UNTIL).toHaveLength(1)
+  await replay(onceOn(postgres(pool)))
+  await expect.poll(rows, UNTIL).toHaveLength(2)
 })
 
 test('the counts wait while only one connection is free', async () => {
   const { pool, rows } = await scene(2)
-  const once = onceOn(postgres(pool))
-  await replay(once)
+  const counter = counterOf(onceOn(postgres(pool)), randomUUID())
   const client = await pool.connect()
-  await counterOf(once).flush()
+  await counter.flush()
   client.release()
   expect(await rows()).toEqual([])
-  await counterOf(once).flush()
+  await counter.flush()
   expect(await rows()).toHaveLength(1)
 })
 
 test('a flood is written in batches, and the repeats that found no room are counted', async () => {
   const { pool, rows } = await scene()
   const once = onceOn(postgres(pool))
-  const counter = counterOf(once)
   const ids = Array.from({ length: COUNTS_MAX + 7 }, () => randomUUID())
-  for (const id of [...ids, ...ids]) counter.add(id, 'request', 'repeated')
-  expect(counter.counts.size).toBe(COUNTS_MAX)
+  const counter = counterOf(once, ...ids, ...ids)
   await counter.flush()
   expect(await rows()).toHaveLength(BATCH_ROWS_MAX + 1)
+  await counter.flush(true)
   expect(await entriesOf(once, ...ids.slice(COUNTS_MAX - 1))).toMatchObject({
     entries: [{ count: 2 }],
     unrecorded: [expect.stringContaining('dropped 14 of')],
@@ -159,11 +164,7 @@ test('a flood is written in batches, and the repeats that found no room are coun
 test('two processes add up their counts of the same operations', async () => {
   const { pool, rows } = await scene()
   const ids = Array.from({ length: 500 }, () => randomUUID())
-  const flushes = [ids, ids.toReversed()].map((ordered) => {
-    const counter = counterOf(onceOn(postgres(pool)))
-    for (const id of ordered) counter.add(id, 'run', 'repeated')
-    return counter.flush()
-  })
+  const flushes = [ids, ids.toReversed()].map((ordered) => counterOf(onceOn(postgres(pool)), ...ordered).flush())
   await Promise.all(flushes)
   expect((await rows()).map(({ count }) => count)).toEqual(ids.map(() => '2'))
 })
@@ -174,9 +175,8 @@ test('a write gives up on a locked table, and its repeats count as dropped', asy
   const locker = await other.connect()
   await locker.query('begin; lock table effectively_once.repeat')
   const lost = await replay(once)
-  const restMs = await counterOf(once).flush()
+  await engineOf('test', once).repeats.flush()
   locker.release(true)
-  expect(restMs).toBe(REST_MS)
   expect(await entriesOf(once, lost)).toMatchObject({
     entries: [],
     unrecorded: [expect.stringContaining('dropped 1 of')],
@@ -195,9 +195,8 @@ test('a missing table gives one warning, and stops neither calls nor the purge',
   expect(warnings.map(({ code }) => code)).toEqual(['repeats-refused'])
 })
 
-test('a store without counts says so, and keeps none in memory', async () => {
+test('a store without counts says so', async () => {
   const once = onceOn(memory())
   const id = await replay(once)
-  expect(counterOf(once).counts.size).toBe(0)
   expect((await entriesOf(once, id)).unrecorded).toEqual(['The store "memory" does not record repeats and duplicates.'])
 })

@@ -96,7 +96,7 @@ export async function purgesOldCounts(once: Once<unknown>, advance: (ms: number)
   const [old, young] = [randomUUID(), randomUUID()]
   for (const ids of [[old, young], [young]]) {
     for (const id of ids) repeats.add(id, 'run', 'repeated')
-    await repeats.flush(true)
+    await repeats.flush()
     await advance(20 * 86_400_000)
   }
   await once.admin.purge({ batchRows: 1, restMs: 0 })

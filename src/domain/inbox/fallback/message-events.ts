@@ -9,7 +9,7 @@ import type { InboxQuarantineReason } from '../../../contracts/store/inbox.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
-import type { RepeatCounter } from '../../repeat/counter.ts'
+import type { Repeats } from '../../repeat/repeats.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
 import { type ConsumerReport, FAILURES } from '../events.ts'
 import { type Envelope, type Refusal } from '../message/envelope.ts'
@@ -21,7 +21,7 @@ export class MessageEvents {
   readonly #consumer: string
   readonly #emit: (event: ConsumerReport) => void
   readonly #hasListener: boolean
-  readonly #repeats: RepeatCounter | undefined
+  readonly #repeats: Repeats | undefined
 
   /** @param hasListener - False without an `onEvent` callback. Then no event is built for an applied message. */
   constructor(
@@ -29,7 +29,7 @@ export class MessageEvents {
     emit: (event: ConsumerReport) => void,
     hasListener: boolean,
     stream: MessageStream,
-    repeats?: RepeatCounter,
+    repeats?: Repeats,
   ) {
     this.#repeats = repeats
     this.stream = stream
