@@ -5,18 +5,35 @@
  */
 
 import type { RepeatRow } from '../../contracts/store/repeat.ts'
+import type { Store } from '../../contracts/store/store.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import type { Entries, TimelineEntry } from '../admin/timeline/entry.ts'
-import type { Engine } from '../operation/engine.ts'
 import type { RepeatEvent, RepeatPart } from './repeat.ts'
+import type { Repeats } from './repeats.ts'
 import { DROPPED, idOfMessage } from './rows.ts'
+
+/** Fits the type of ../admin/timeline/entry.ts, which this layer may not import. */
+interface Entry {
+  readonly atMs: number
+  readonly part: 'request' | 'run' | 'job' | 'delivery'
+  readonly event: string
+  readonly id: string
+  readonly name?: string
+  readonly count: number
+  readonly text: string
+}
+
+interface Entries {
+  readonly entries: readonly Entry[]
+  readonly next: readonly never[]
+  readonly unrecorded: readonly string[]
+}
 
 const ROWS_MAX = 10_000
 const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/
 const LISTENER = 'listener:'
 
 interface Words extends Partial<Record<RepeatEvent, string>> {
-  readonly part: TimelineEntry['part']
+  readonly part: Entry['part']
   readonly came: string
 }
 
@@ -51,7 +68,10 @@ const WORDS: Readonly<Record<RepeatPart, Words>> = {
  *
  * @param ids - Of operations and of messages.
  */
-export async function repeatEntries(engine: Engine<unknown>, ids: readonly string[]): Promise<Entries> {
+export async function repeatEntries(
+  engine: { readonly store: Store<unknown>; readonly repeats: Repeats },
+  ids: readonly string[],
+): Promise<Entries> {
   const none = (why: string): Entries => ({ entries: [], next: [], unrecorded: [why] })
   const repeats = await engine.store.repeats?.()
   if (repeats === undefined) return none(`The store "${engine.store.name}" does not record repeats and duplicates.`)
@@ -73,7 +93,7 @@ export async function repeatEntries(engine: Engine<unknown>, ids: readonly strin
 }
 
 /** Empty for a row that only a newer release understands. */
-function entryOf({ part, event, name, count, firstAtMs, lastAtMs }: RepeatRow, id: string): TimelineEntry[] {
+function entryOf({ part, event, name, count, firstAtMs, lastAtMs }: RepeatRow, id: string): Entry[] {
   const words = WORDS[part as RepeatPart] as Words | undefined
   const end = words?.[event as RepeatEvent]
   if (words === undefined || end === undefined) return []

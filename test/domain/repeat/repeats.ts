@@ -1,8 +1,10 @@
 /** The claims about repeats that hold on every store that records them. */
+
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { stripe } from '../../../src/adapters/webhooks/index.ts'
+import type { Entries } from '../../../src/domain/admin/timeline/entry.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { repeatEntries } from '../../../src/domain/repeat/entries.ts'
@@ -10,7 +12,7 @@ import type { Once } from '../../../src/index.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
 import { routeOn } from '../process/rows.ts'
 
-export const entriesOf = (once: object, ...ids: string[]): ReturnType<typeof repeatEntries> =>
+export const entriesOf = (once: object, ...ids: string[]): Promise<Entries> =>
   repeatEntries(engineOf('test', once), ids)
 
 /** `part event count` of each entry, sorted. */
