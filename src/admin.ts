@@ -4,17 +4,19 @@
  * @module
  */
 
-import type { Act } from './contracts/store/act.ts'
+import type { VersionedAct } from './contracts/store/act.ts'
 import type { CancelAnswer } from './contracts/store/cancel.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 import type { Adoption, CopyReset } from './contracts/store/move.ts'
 import type { ProcessRow } from './contracts/store/process.ts'
 import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
-import type { ActOptions } from './domain/admin/act.ts'
+import type { ActOptions, VersionedActOptions } from './domain/admin/act.ts'
 import type { EraseReference } from './domain/admin/erasure/erase.ts'
 import type { EraseReport } from './domain/admin/erasure/erasing.ts'
 import type { EraseOptions } from './domain/admin/erasure/options.ts'
+import type { ResolveOptions } from './domain/admin/evidence/checked.ts'
+import type { Evidence } from './domain/admin/evidence/evidence.ts'
 import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
 import type { PurgeOptions } from './domain/admin/purge/options.ts'
@@ -57,30 +59,36 @@ export interface OnceAdmin {
   /** The history of a job or an operation of `run`, oldest entry first. */
   history(reference: OperationReference): Promise<readonly JobEvent[]>
   /**
+   * What is known about the calls of an operation that have no result. With a proof it is the dry run of `resolve`: it also
+   * returns the objections, and what could not be compared. Undefined if there is no such operation or call.
+   */
+  evidence(reference: ResolveReference, proof?: Reconciled<unknown>): Promise<Evidence | undefined>
+  /**
    * Records the real result of an effect or operation whose result is unknown: `found(value)` or `notApplied()`.
    * For webhooks, scripts and people; written to the audit log. Every key that the provider ever got names its effect.
+   * If a person gives the proof, set `checkEvidence: true`.
    *
    * @returns `unaccounted` if the effect already has another result, so that this call happened in addition. See
    *   `unaccounted`. `openCall` if the reference names no effect although one has no known result, `ambiguous` if
    *   several effects have the `providerKey`.
    */
-  resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: ActOptions): Promise<ResolveAnswer>
+  resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: ResolveOptions): Promise<ResolveAnswer>
   /**
    * Lets a parked operation run again, with new limits for crashes and failures. A job becomes due; a request or an
    * operation of `run` continues only when its caller retries. Written to the audit log.
    */
-  redrive(reference: OperationReference, act: ActOptions): Promise<RedriveAnswer>
+  redrive(reference: OperationReference, act: VersionedActOptions): Promise<RedriveAnswer>
   /**
    * Lets a job finish a request or an operation of `run` whose caller does not come back. A worker continues after the
    * stored steps. Call it again to correct the job or its payload. Written to the audit log.
    */
-  finish(reference: OperationReference, job: FinishingJob, act: Act): Promise<FinishAnswer>
+  finish(reference: OperationReference, job: FinishingJob, act: VersionedAct): Promise<FinishAnswer>
   /**
    * Ends a job, a request or an operation of `run` as rejected with `{ code: 'CANCELLED' }`, after its work of `op.onRejected`.
    * A key of `whenExists: 'latest'` names all its unfinished runs, and `id` may be the `operation_ref` of an accepted job.
    * Cannot be undone. Written to the audit log.
    */
-  cancel(reference: OperationReference, options: CancelOptions): Promise<CancelAnswer>
+  cancel(reference: OperationReference, options: CancelOptions): Promise<CancelAnswer | 'changed'>
   /**
    * Calls to providers that took effect in addition to the recorded result, or may have: for example a card that was
    * charged twice, or a payment that arrived after its refusal. Oldest first. Each one stays in the list until

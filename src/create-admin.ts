@@ -18,6 +18,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     show: later('show'),
     unfinished: later('unfinished'),
     history: later('history'),
+    evidence: later('evidence'),
     resolve: later('resolve'),
     redrive: later('redrive'),
     finish: later('finish'),

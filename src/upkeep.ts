@@ -7,6 +7,7 @@
 import type { OnceAdmin } from './admin.ts'
 import { asAct } from './domain/admin/act-event.ts'
 import { erase } from './domain/admin/erasure/erase.ts'
+import { evidence } from './domain/admin/evidence/evidence.ts'
 import { standstillsAndFindings } from './domain/admin/inspection/findings.ts'
 import { listHorizons } from './domain/admin/inspection/horizons.ts'
 import { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
@@ -39,6 +40,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     show: (...given) => listing(() => show(engine, ...given)),
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     history: (reference) => listing(() => history(engine, reference)),
+    evidence: (...given) => reading(() => evidence(engine, ...given)),
     resolve: async (...given) => waking(workers, await acting('resolve', given, () => resolve(engine, ...given))),
     redrive: async (...given) => waking(workers, await acting('redrive', given, () => redrive(engine, ...given))),
     finish: async (...given) => waking(workers, await acting('finish', given, () => finish(engine, ...given))),

@@ -7,7 +7,7 @@
 
 import type { Command } from 'commander'
 import type { OnceAdmin } from '../../src/admin.ts'
-import type { ActNotice, ActOptions } from '../../src/domain/admin/act.ts'
+import type { ActNotice, VersionedActOptions } from '../../src/domain/admin/act.ts'
 import { ACT_FLAGS } from '../../src/domain/admin/repair/notices.ts'
 import { shellWord } from '../../src/shared/shell-word.ts'
 import { type CliIo, ToldError } from './io.ts'
@@ -16,6 +16,7 @@ import { type OnceFlags, onceOptions, withOnce } from './with-once.ts'
 export interface ActFlags extends OnceFlags {
   readonly actor: string
   readonly reason: string
+  readonly ifVersion?: string
 }
 
 export function actOptions(command: Command): Command {
@@ -24,7 +25,13 @@ export function actOptions(command: Command): Command {
     .requiredOption('--reason <why>', 'why; stored in the audit log')
 }
 
-type Perform<Result> = (admin: OnceAdmin, act: ActOptions) => Promise<Result>
+/** For the acts on one operation. */
+export const IF_VERSION = [
+  '--if-version <version>',
+  'do nothing if the operation has changed since `show` printed this version',
+] as const
+
+type Perform<Result> = (admin: OnceAdmin, act: VersionedActOptions) => Promise<Result>
 
 /** Performs an act on one operation or call. Scripts read the answer from standard output, so notices go to standard error. */
 export async function actOnOne(
@@ -72,7 +79,8 @@ async function withNotices<Result>(flags: ActFlags, io: CliIo, perform: Perform<
       id,
       message.replaceAll(ACT_FLAGS, () => place + ACT_FLAGS),
     )
-  return { result: await withOnce(flags, io, (once) => perform(once.admin, { actor, reason, onNotice })), notices }
+  const act = { actor, reason, onNotice, ...(flags.ifVersion !== undefined && { ifVersion: flags.ifVersion }) }
+  return { result: await withOnce(flags, io, (once) => perform(once.admin, act)), notices }
 }
 
 class NothingDone extends Error {}

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Act } from './act.ts'
+import type { VersionedAct } from './act.ts'
 import type { NewRecord } from './operation.ts'
 
 export interface Cancel {
@@ -19,7 +19,7 @@ export interface Cancel {
   /** For an operation without steps. Every changed operation gets its `token`. */
   readonly outcome: Omit<NewRecord, 'id' | 'scope' | 'fingerprint'>
   /** If set, each change is audited. */
-  readonly act?: Act | undefined
+  readonly act?: VersionedAct | undefined
   /** Only answers. */
   readonly dryRun?: boolean | undefined
 }

@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { ProofAct } from './act.ts'
 import { type EffectCall, type EffectProof, LOOKS_PROVEN, NO_RESULT, type StepState } from './job.ts'
 
 /** A stored effect and its operation, read at one moment. */
@@ -28,6 +29,7 @@ export interface EffectFacts {
   readonly attempts: number
   /** The attempt whose call returned the stored result; null if the result came another way. */
   readonly answeredAttempt: number | null
+  readonly evidence?: string | undefined
 }
 
 /** The call that a proof is about. Only the process that made the call knows its `attempt`. */
@@ -94,13 +96,25 @@ export function withProof(
   facts: EffectFacts,
   proof: EffectProof,
   { providerKey, attempt }: ProvenCall,
-): Pick<EffectFacts, 'state' | 'resultVersion' | 'looks' | 'providerKey' | 'answeredAttempt'> & {
+  { evidence }: ProofAct,
+): Pick<EffectFacts, 'state' | 'resultVersion' | 'looks' | 'providerKey' | 'answeredAttempt' | 'evidence'> & {
   readonly result: string | null
 } {
   const call = { providerKey, answeredAttempt: attempt ?? facts.answeredAttempt }
-  return proof.state === 'notApplied'
-    ? { ...call, state: 'intended', result: null, resultVersion: facts.resultVersion, looks: LOOKS_PROVEN }
-    : { ...call, state: proof.state, result: proof.result, resultVersion: proof.resultVersion, looks: facts.looks }
+  const proven =
+    proof.state === 'notApplied'
+      ? { ...call, state: 'intended' as const, result: null, resultVersion: facts.resultVersion, looks: LOOKS_PROVEN }
+      : { ...call, state: proof.state, result: proof.result, resultVersion: proof.resultVersion, looks: facts.looks }
+  if (evidence === undefined) return proven
+  return { ...proven, state: facts.state, looks: facts.looks === LOOKS_PROVEN ? 0 : facts.looks, evidence }
+}
+
+/**
+ * Undo must never bring back a "not applied" that a proof has refuted: the call would be made again. Nor may a person who takes back
+ * an unchecked proof hit the webhook that has replaced it.
+ */
+export function isUndoable({ looks, evidence }: EffectFacts, { delayMs }: ProofAct): boolean {
+  return looks < LOOKS_PROVEN && (delayMs !== undefined || evidence?.includes('"proof":') !== true)
 }
 
 /** Whether a late answer belongs to this effect. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from './act.ts'
+import type { VersionedAct } from './act.ts'
 
 export interface HandOver {
   readonly id: string
@@ -21,5 +21,5 @@ export interface HandsOver {
    *
    * @returns `busy` if the operation has an owner, another token or an outcome. Nothing was changed then.
    */
-  handOver?(job: HandOver, act: Act): Promise<'queued' | 'busy'>
+  handOver?(job: HandOver, act: VersionedAct): Promise<'queued' | 'busy'>
 }

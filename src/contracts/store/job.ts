@@ -13,7 +13,7 @@
  */
 
 import type { StoredFingerprint } from '../../fingerprint/stored.ts'
-import type { Act } from './act.ts'
+import type { Act, ProofAct } from './act.ts'
 import type { Cancels } from './cancel.ts'
 import type { HandsOver } from './hand-over.ts'
 import type { JobReplacing } from './job-replace.ts'
@@ -172,6 +172,8 @@ export interface EffectIntent {
   readonly requestHash: string
   /** The key that the provider gets. */
   readonly providerKey: string
+  /** Text without data of users, for `once.admin.evidence`. Kept until the owner writes the answer. A store may ignore it. */
+  readonly evidence?: string | undefined
 }
 
 export interface NewStep {
@@ -220,7 +222,7 @@ export type EffectChange =
   | { readonly to: 'attempt'; readonly attempt: number; readonly keyAgeMaxMs: number | null }
   /** A proven "nothing happened" allows a new key. The next attempt is the first with it. The former one still names the effect. */
   | { readonly to: 'newKey'; readonly providerKey: string }
-  | { readonly to: 'looked'; readonly looks: number }
+  | { readonly to: 'looked'; readonly looks: number; readonly evidence?: string | undefined }
   /** `attempt` is the attempt whose call returned the result. It is absent if `reconcile` found the result. */
   | {
       readonly to: 'done' | 'refused'
@@ -228,7 +230,7 @@ export type EffectChange =
       readonly resultVersion: number
       readonly attempt?: number | undefined
     }
-  | { readonly to: 'unknown' }
+  | { readonly to: 'unknown'; readonly evidence?: string | undefined }
 
 export type EffectAnswer = FencedAnswer | 'decided' | 'expired'
 
@@ -328,8 +330,19 @@ export function isEncryptedResult(resultVersion: number): boolean {
  * - `busy`: a process is working on it; nothing was changed.
  * - `openCall`: the operation has a call without a result; nothing was changed. Name it, or set `wholeOperation`.
  * - `ambiguous`: several effects have this provider key; nothing was changed. Name the operation and the effect.
+ * - `againstEvidence`: only with `checkEvidence`: the evidence speaks against the proof; nothing was changed.
+ * - `changed`: only with `ifVersion`: the operation has another version; nothing was changed.
  */
-export type ResolveAnswer = 'resolved' | 'decided' | 'unaccounted' | 'notFound' | 'busy' | 'openCall' | 'ambiguous'
+export type ResolveAnswer =
+  | 'resolved'
+  | 'decided'
+  | 'unaccounted'
+  | 'notFound'
+  | 'busy'
+  | 'openCall'
+  | 'ambiguous'
+  | 'againstEvidence'
+  | 'changed'
 
 /** A call to another service that may or may not have taken effect. Without its request, which may contain personal data. */
 export interface UnknownEffect {
@@ -452,7 +465,7 @@ export interface JobStore<Tx>
    * Applies a proof to an effect by the table in ./effect-resolution.ts, even while an owner works. Audited. Also
    * returns `busy` if the row stays locked for too long; the act then never takes effect.
    */
-  resolveEffect(effect: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer>
+  resolveEffect(effect: EffectReference, proof: EffectProof, act: ProofAct): Promise<ResolveAnswer>
   /**
    * Like `resolveEffect`, for the answer to a call whose owner may have lost its lease. Unless the delivery is `keyed`,
    * two attempts can both take effect, so the table also compares their numbers. Returns `notFound` if the key now

@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Act } from './act.ts'
+import type { Act, VersionedAct } from './act.ts'
 import { isInDoubt } from './effect-resolution.ts'
 import { type JobRecord, NO_RESULT, type ResolveAnswer, type StepRecord } from './job.ts'
 import type { NewRecord } from './operation.ts'
@@ -57,13 +57,14 @@ export type UndoAnswer =
  * - `redriven`: a job is due. A request or `once.run` is no longer parked, and continues when its caller retries.
  * - `needsRetry`: a request or `once.run` that is not parked. Only its caller's retry continues it.
  * - `alreadyDue`: the job only waits for a worker.
+ * - `changed`: only with `ifVersion`: the operation has another version.
  */
-export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue'
+export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue' | 'changed'
 
 /** Why a redriven message would not get any further. */
 export type Futility = 'behind' | 'mismatch' | 'needsOverride'
 
-export interface OperationResolving extends Act {
+export interface OperationResolving extends VersionedAct {
   /** Also if the operation has an open call. */
   readonly despiteCalls: boolean
   /** Without the possibility to undo it. */
@@ -74,7 +75,7 @@ export interface RepairStore {
   /** Like `JobStore.resolveOperation`. Returns `openCall` if a step `isOpenCall`. */
   resolveOperation(record: NewRecord, options: OperationResolving): Promise<ResolveAnswer>
   /** Like `JobStore.redrive`, unless `futileRedrive` has an answer. */
-  redrive(id: string, act: Act): Promise<RedriveAnswer>
+  redrive(id: string, act: VersionedAct): Promise<RedriveAnswer>
   /** The messages that would not get any further if all of `ids` were redriven. */
   futile(box: Box, ids: readonly string[]): Promise<ReadonlyMap<string, Futility>>
   /** Undoes the newest such act on `subject`. Audited. Without `by` it changes nothing, and only gives the answer. */

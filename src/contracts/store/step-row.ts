@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ProofAct } from './act.ts'
 import { type EffectFacts, isInDoubt, type ProvenCall, withProof } from './effect-resolution.ts'
 import type { EffectChange, EffectProof, NewStep, StepRecord, StoredEffect, UnknownEffect } from './job.ts'
 
@@ -62,13 +63,18 @@ export function changedStepRow(
       return { ...step, state: 'intended', effect: { ...effect, ...fresh, formerKeys: keysBefore(effect) } }
     }
     case 'looked':
-      return { ...step, effect: { ...effect, looks: change.looks } }
+      return { ...step, effect: { ...effect, ...evidenceOf(change), looks: change.looks } }
     case 'unknown':
-      return { ...step, state: 'unknown', effect: { ...effect, unknownSinceMs: effect.unknownSinceMs ?? nowMs } }
+      return {
+        ...step,
+        state: 'unknown',
+        effect: { ...effect, ...evidenceOf(change), unknownSinceMs: effect.unknownSinceMs ?? nowMs },
+      }
     case 'done':
     case 'refused': {
       const { to: state, result, resultVersion, attempt: answeredAttempt = null } = change
-      const answered = { ...effect, request: 'null', answeredAttempt, unknownSinceMs: null }
+      const { evidence: _evidence, ...kept } = effect
+      const answered = { ...kept, request: 'null', answeredAttempt, unknownSinceMs: null }
       return { ...step, state, result, resultVersion, effect: answered }
     }
   }
@@ -81,10 +87,12 @@ export function provenStepRow(
   facts: EffectFacts,
   proof: EffectProof,
   call: ProvenCall,
+  act: ProofAct,
 ): StepRow {
-  const { state, result, resultVersion, ...changes } = withProof(facts, proof, call)
+  const { state, result, resultVersion, ...changes } = withProof(facts, proof, call, act)
   const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
-  return { ...step, state, result, resultVersion, effect: { ...effect, ...changes, formerKeys, unknownSinceMs: null } }
+  const unknownSinceMs = state === 'unknown' ? effect.unknownSinceMs : null
+  return { ...step, state, result, resultVersion, effect: { ...effect, ...changes, formerKeys, unknownSinceMs } }
 }
 
 export function stepRecordOf({ effect, ...step }: StepRow, nowMs: number): StepRecord {
@@ -105,6 +113,10 @@ export function unknownEffectsOf(steps: readonly StepRow[], isHeld: boolean, now
     if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
     return [{ name, ageMs: nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs), providerKey: effect.providerKey }]
   })
+}
+
+function evidenceOf({ evidence }: Pick<EffectRow, 'evidence'>): Pick<EffectRow, 'evidence'> {
+  return evidence === undefined ? {} : { evidence }
 }
 
 /** The keys that were sent so far: one without an attempt was not. */

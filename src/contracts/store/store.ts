@@ -6,6 +6,7 @@
 
 import type { Check } from './checks.ts'
 import type { Eraser } from './eraser.ts'
+import type { EvidenceStore } from './evidence.ts'
 import type { Finder } from './finder.ts'
 import type { InboxStore } from './inbox.ts'
 import type { Inspector } from './inspector.ts'
@@ -52,6 +53,8 @@ export interface Store<Tx> {
   readonly nowMs?: (() => number) | undefined
   /** Loads the statements of `once.admin.erase`, which is refused without them. */
   eraser?(): Promise<Eraser>
+  /** Loads the questions that come before a repair. Without it, `ifVersion` is refused and `resolve` compares less. */
+  evidence?(): Promise<EvidenceStore>
   /** If handlers hold all connections: sentences for a warning, which name them and the next step. */
   shortage?(): string | undefined
   /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */

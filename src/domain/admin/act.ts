@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../contracts/store/act.ts'
+import type { Act, VersionedAct } from '../../contracts/store/act.ts'
 
 /** An act's answer in words: what happens next and how to undo the act, or why it was refused. */
 export interface ActNotice {
@@ -19,6 +19,9 @@ export interface ActOptions extends Act {
   /** Gets the notice before the act returns. Without it, an act that can achieve nothing is reported as a warning. */
   readonly onNotice?: ((notice: ActNotice) => unknown) | undefined
 }
+
+/** The options of an act on one operation. */
+export interface VersionedActOptions extends ActOptions, VersionedAct {}
 
 const TEXT_MAX = 1_000
 

@@ -58,7 +58,7 @@ export async function attemptCall<Request, Result>(
 export type Reconciliation =
   | { readonly kind: 'found'; readonly value: unknown }
   | { readonly kind: 'notApplied' }
-  | { readonly kind: 'stillUnknown'; readonly reason: string }
+  | { readonly kind: 'stillUnknown'; readonly reason: string; readonly hasFailed?: true }
 
 /** Calls `reconcile` once. Never rejects: a failure leaves the effect unknown. */
 export async function askReconcile<Request, Result>(
@@ -77,7 +77,11 @@ export async function askReconcile<Request, Result>(
     const kind = isReconciled(answer) ? answer.kind : 'stillUnknown'
     activity?.end(RESULT_OF_RECONCILE[kind], { reason: `reconcile-${kind}` })
     if (!isReconciled(answer)) {
-      return { kind: 'stillUnknown', reason: 'reconcile must return found(), notApplied() or stillUnknown()' }
+      return {
+        kind: 'stillUnknown',
+        reason: 'reconcile must return found(), notApplied() or stillUnknown()',
+        hasFailed: true,
+      }
     }
     if (answer.kind === 'found') return { kind: 'found', value: answer.value }
     return answer.kind === 'notApplied'
@@ -87,7 +91,7 @@ export async function askReconcile<Request, Result>(
     activity?.end('inDoubt', { reason: 'reconcile-failed' })
     if (!context.signal.aborted) reportReconcile(caller, settings, error)
     const name = error instanceof Error ? error.name : typeof error
-    return { kind: 'stillUnknown', reason: `reconcile failed (${name.slice(0, 64)})` }
+    return { kind: 'stillUnknown', reason: `reconcile failed (${name.slice(0, 64)})`, hasFailed: true }
   } finally {
     watch.end()
   }

@@ -12,9 +12,10 @@ import { LOOKS_PROVEN, LOOKS_REFUTED, type StepRecord } from '../../contracts/st
 import { OnceError } from '../../shared/errors.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { downstreamKey } from '../transaction/downstream-key.ts'
-import { askReconcile, attemptCall, type CallEnd } from './call.ts'
+import { askReconcile, attemptCall, type CallEnd, type Reconciliation } from './call.ts'
 import { judgeNotApplied, nextAct } from './decide.ts'
 import { emitUnknown } from './events.ts'
+import { callName, encodeEvidence, evidenceOf, type Findings, judgeProof } from './evidence.ts'
 import { EffectRefused } from './failure.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
 import { keyAfterFailure } from './own-key.ts'
@@ -79,6 +80,9 @@ class Effect<Request, Result> {
   #failingKey: string | undefined
   /** The first refusal in doubt is not reported: the provider may mark the next one as a replay. */
   #wasRefused = false
+  #findings: Findings = {}
+  /** The call that the findings are about. */
+  #findingsOf: string | undefined
 
   constructor(
     port: EffectPort,
@@ -106,7 +110,10 @@ class Effect<Request, Result> {
     // Written by this owner a moment ago: its first attempt is counted and has not started.
     fresh &&= step === undefined || step.fence === this.#port.held.lease.fence
     const known = fresh ? beginning(this.#firstKey(), performance.now()) : this.#resumed(step as StepRecord)
-    let turn = await this.#turn(known, fresh)
+    this.#note(known, step === undefined ? {} : evidenceOf(step))
+    let turn = await (this.#findings.proof === undefined
+      ? this.#turn(known, fresh)
+      : this.#checkProof(known, step as StepRecord))
     while (!('value' in turn)) turn = await this.#turn(turn, false)
     return turn.value
   }
@@ -156,7 +163,7 @@ class Effect<Request, Result> {
   /** Commits the intent. Returns the stored step if it already exists, and undefined otherwise. */
   async #intend(): Promise<StepRecord | undefined> {
     const { delivery, request, requestHash } = this.#settings
-    const effect = { delivery, request, requestHash, providerKey: this.#firstKey() }
+    const effect = { delivery, request, requestHash, providerKey: this.#firstKey(), evidence: this.#evidence() }
     const intent = { name: this.#name, position: this.#position, type: 'effect', state: 'intended', effect } as const
     const answer = await writeStep(this.#port, { ...intent, result: null, resultVersion: OUTCOME_VERSION })
     // An existing step is our own write, repeated after a lost answer. No call was made in between.
@@ -255,7 +262,55 @@ class Effect<Request, Result> {
     if (answer === 'decided') await submitProof(this.#port, this.#name, providerKey, NOT_APPLIED)
   }
 
-  async #reconcile(known: Known): Promise<Turn> {
+  #note(known: Known, findings: Findings): void {
+    this.#findings = { ...(this.#findingsOf === callName(known) && this.#findings), ...findings }
+    this.#findingsOf = callName(known)
+  }
+
+  #evidence(known?: Known): string {
+    const { settleAfterMs, reconcile } = this.#settings
+    const call = known && callName(known) === this.#findingsOf ? this.#findingsOf : undefined
+    return encodeEvidence(
+      { ...(call !== undefined && this.#findings), settleAfterMs, hasReconcile: reconcile !== undefined },
+      call,
+    )
+  }
+
+  /** Asks the provider before anything builds on a person's proof. If both have a result, the provider's is stored. */
+  async #checkProof(known: Known, { result, resultVersion }: StepRecord): Promise<Turn> {
+    const before = this.#findings
+    const answer = await this.#ask(known)
+    const found =
+      answer.kind === 'found' &&
+      (await resultOf(this.#name, this.#settings, answer.value as Result, this.#port.resultBytesMax))
+    const verdict = judgeProof(before, answer, found ? [result, found.stored.result] : [])
+    const leftMs = Math.ceil(known.lastAttemptMs + this.#settings.settleAfterMs - performance.now())
+    if (verdict === 'unchecked') {
+      this.#note(known, before)
+      return await this.#unknown(known, 'reconcile could not check the proof of a person', undefined)
+    }
+    this.#note(known, { isContradicted: verdict === 'contradicted' || undefined })
+    if (verdict === 'contradicted') {
+      // A call that is still on its way may confirm the person later.
+      const dueInMs = answer.kind === 'notApplied' && leftMs > 0 ? leftMs : null
+      return await this.#unknown(known, 'reconcile contradicts the proof of a person', dueInMs)
+    }
+    if (answer.kind === 'found') return { value: await this.#keep(known, answer.value as Result, true) }
+    if (before.proof === 'found') {
+      await changeEffect(this.#port, this.#name, { to: 'done', result, resultVersion })
+      return await this.#decided()
+    }
+    if (leftMs > 0) return await this.#unknown(known, 'too early to believe', leftMs)
+    this.#note(known, { proof: undefined })
+    return await this.#looked(after(known, { kind: 'proven' }))
+  }
+
+  async #looked(known: Known): Promise<Known> {
+    await changeEffect(this.#port, this.#name, { to: 'looked', looks: known.looks, evidence: this.#evidence(known) })
+    return known
+  }
+
+  async #ask(known: Known): Promise<Reconciliation> {
     this.#port.held.check()
     const answer = await askReconcile(this.#port, this.#settings, {
       idempotencyKey: known.providerKey,
@@ -263,6 +318,14 @@ class Effect<Request, Result> {
       signal: this.#port.held.signal,
     })
     this.#port.held.check()
+    if (!('hasFailed' in answer)) {
+      this.#note(known, { answer: answer.kind, answerAfterMs: Math.floor(performance.now() - known.lastAttemptMs) })
+    }
+    return answer
+  }
+
+  async #reconcile(known: Known): Promise<Turn> {
+    const answer = await this.#ask(known)
     if (answer.kind === 'found') return { value: await this.#keep(known, answer.value as Result, true) }
     if (answer.kind === 'stillUnknown') return await this.#unknown(known, answer.reason, undefined)
     if (known.looks === LOOKS_REFUTED) {
@@ -276,8 +339,7 @@ class Effect<Request, Result> {
     const lastAttemptAgeMs = performance.now() - known.lastAttemptMs
     const judged = judgeNotApplied(known.looks, { lastAttemptAgeMs, settleAfterMs, looks })
     if (judged.kind === 'early') return await this.#lookAgain(known, 'too early to believe', judged.waitMs)
-    const next = after(known, { kind: judged.kind === 'proven' ? 'proven' : 'looked' })
-    await changeEffect(this.#port, this.#name, { to: 'looked', looks: next.looks })
+    const next = await this.#looked(after(known, { kind: judged.kind === 'proven' ? 'proven' : 'looked' }))
     return judged.kind === 'proven' ? next : await this.#lookAgain(next, 'looked once', judged.waitMs)
   }
 
@@ -287,11 +349,12 @@ class Effect<Request, Result> {
     return known
   }
 
-  /** @param dueInMs - undefined: by the age of the doubt; null: never, because there is no `reconcile`. */
+  /** @param dueInMs - undefined: by the age of the doubt; null: never, because only a person or a webhook can help. */
   async #unknown(known: Known, reason: string, dueInMs: number | null | undefined): Promise<Answered> {
-    if ((await changeEffect(this.#port, this.#name, { to: 'unknown' })) === 'decided') return await this.#decided()
+    const change = { to: 'unknown', evidence: this.#evidence(known) } as const
+    if ((await changeEffect(this.#port, this.#name, change)) === 'decided') return await this.#decided()
     if (known.unknownSinceMs === null)
-      emitUnknown(this.#port, this.#name, dueInMs === null ? 'no-reconcile' : 'no-proof')
+      emitUnknown(this.#port, this.#name, this.#settings.reconcile === undefined ? 'no-reconcile' : 'no-proof')
     const ageMs = known.unknownSinceMs === null ? 0 : performance.now() - known.unknownSinceMs
     throw new Suspended(this.#name, 'unknown', dueInMs === undefined ? askAgainInMs(ageMs) : dueInMs, reason)
   }

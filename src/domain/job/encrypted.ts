@@ -129,7 +129,7 @@ function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
 /** The request stays as it is: it is not read again. */
 function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord {
   const { name, state, effect, result, resultVersion } = step
-  const hasResult = (state === 'done' || state === 'refused') && resultVersion !== NO_RESULT
+  const hasResult = (state === 'done' || state === 'refused' || result !== null) && resultVersion !== NO_RESULT
   if (hasResult && !isEncryptedResult(resultVersion) && ring.refusePlain) {
     throw new OnceError('STEP_CHANGED', `the result of step "${name}" is not encrypted, and refusePlain is set`, {
       hint: 'Find out which process wrote it. If you trust the data, remove refusePlain until the operation has ended.',

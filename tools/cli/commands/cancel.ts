@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import { type ActFlags, actOnOne, actOptions } from '../act.ts'
+import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import type { CliIo } from '../io.ts'
 
 interface CancelFlags extends ActFlags {
@@ -19,6 +19,7 @@ export function cancel(program: Command, io: CliIo): void {
     program.command('cancel <id>').description('end a job or an operation as rejected, after its compensation'),
   )
     .option('--dry-run', 'show what would happen, change nothing')
+    .option(...IF_VERSION)
     .action(async (id: string, flags: CancelFlags) => {
       await actOnOne(DONE, flags, io, (admin, act) => admin.cancel({ id }, { ...act, dryRun: flags.dryRun }))
     })

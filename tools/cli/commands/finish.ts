@@ -8,7 +8,7 @@ import type { Command } from 'commander'
 import type { FinishAnswer, FinishingJob, FinishRefusal } from '../../../src/domain/admin/repair/hand-over.ts'
 import { howToUndo } from '../../../src/domain/admin/repair/notices.ts'
 import { losesDigits } from '../../../src/shared/exact-json.ts'
-import { type ActFlags, actOptions } from '../act.ts'
+import { type ActFlags, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { withOnce } from '../with-once.ts'
 
@@ -23,6 +23,7 @@ const REFUSALS: Readonly<Record<FinishRefusal, string>> = {
   notFound: 'there is no operation with this id; `npx --no effectively-once list` shows the unfinished ones',
   decided: 'the operation is already finished',
   busy: 'a process is working on the operation, or has died and its lease is not over yet. Try again later',
+  changed: 'the operation has changed since that version. Look at it again with `show`',
   isJob: 'this is a job, and a worker of its own kind continues it. If it is parked, use `redrive`',
   notBegun: 'the operation has stored no call and no transaction, so there is nothing to finish',
   keysMissing:
@@ -40,10 +41,11 @@ export function finish(program: Command, io: CliIo): void {
     .option('--payload <json>', 'payload for the job (default: the stored one)')
     .option('--status <status>', 'status of the response to a later retry, 200 to 299, or none for once.run')
     .option('--key <key>', 'the key, if an earlier release stored the operation and the job reads op.key')
+    .option(...IF_VERSION)
     .action(async (id: string, flags: FinishFlags) => {
-      const { job, key, actor, reason } = flags
+      const { job, key, actor, reason, ifVersion } = flags
       const given = { job, key, payload: payloadOf(flags), status: statusOf(flags) }
-      const result = await withOnce(flags, io, (once) => once.admin.finish({ id }, given, { actor, reason }))
+      const result = await withOnce(flags, io, (once) => once.admin.finish({ id }, given, { actor, reason, ifVersion }))
       if (result.answer !== 'queued')
         throw new Error(`${result.answer}: ${REFUSALS[result.answer]}. Nothing was changed`)
       for (const line of flags.json === true ? [JSON.stringify(result)] : nextSteps(id, job, result)) io.out(line)

@@ -6,7 +6,7 @@
 
 import type { Command } from 'commander'
 import type { QuarantineReference } from '../../../src/domain/admin/repair/quarantine.ts'
-import { type ActFlags, actOnMessages, actOnOne, actOptions } from '../act.ts'
+import { type ActFlags, actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 
 interface RedriveFlags extends ActFlags {
@@ -21,9 +21,11 @@ export function redrive(program: Command, io: CliIo): void {
     .option('--outbox', 'the ids are messages that could not be published')
     .option('--inbox', 'the ids are messages that a consumer could not process')
     .option('--override', 'with --inbox: also if the consumer may have forgotten whether it processed the message')
+    .option(...IF_VERSION)
     .action(async (ids: readonly string[], flags: RedriveFlags) => {
       const reference = quarantineReference(ids, flags)
       if (reference !== undefined) {
+        if (flags.ifVersion !== undefined) throw new UsageError('--if-version is for an operation, not for messages')
         await actOnMessages('redriven', flags, io, (admin, act) => admin.redriveMessages(reference, act))
         return
       }

@@ -5,11 +5,15 @@
  */
 
 import type { Command } from 'commander'
+import { evidenceLines } from '../../../src/domain/admin/evidence/checked.ts'
 import type { ResolveReference } from '../../../src/domain/admin/reference.ts'
-import { found, notApplied } from '../../../src/domain/effect/options.ts'
+import { REFUSED } from '../../../src/domain/admin/repair/notices.ts'
+import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'
 import { losesDigits } from '../../../src/shared/exact-json.ts'
-import { type ActFlags, actOnOne, actOptions } from '../act.ts'
-import { type CliIo, UsageError } from '../io.ts'
+import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { flattened, jsonLine } from '../table.ts'
+import { withOnce } from '../with-once.ts'
 
 interface ResolveFlags extends ActFlags {
   readonly effect?: string
@@ -18,6 +22,8 @@ interface ResolveFlags extends ActFlags {
   readonly final?: boolean
   readonly found?: string
   readonly notApplied?: boolean
+  readonly againstEvidence?: boolean
+  readonly dryRun?: boolean
 }
 
 export function resolve(program: Command, io: CliIo): void {
@@ -28,11 +34,33 @@ export function resolve(program: Command, io: CliIo): void {
     .option('--not-applied', 'the call did not take effect, and never will')
     .option('--whole-operation', 'end the whole operation with this result; its remaining steps never run')
     .option('--final', 'for a whole operation: no undo, and earlier releases return the result at once')
+    .option('--against-evidence', 'store it despite objections, and without a check by reconcile; audited')
+    .option('--dry-run', 'show the evidence and the objections, change nothing')
+    .option(...IF_VERSION)
     .action(async (id: string | undefined, flags: ResolveFlags) => {
       const reference = referenceOf(id, flags)
       const proof = proofOf(flags)
-      await actOnOne('resolved', flags, io, (admin, act) => admin.resolve(reference, proof, act))
+      if (flags.dryRun === true) return await dryRun(reference, proof, flags, io)
+      const checks = { checkEvidence: true, againstEvidence: flags.againstEvidence }
+      await actOnOne('resolved', flags, io, (admin, act) => admin.resolve(reference, proof, { ...act, ...checks }))
     })
+}
+
+async function dryRun(
+  reference: ResolveReference,
+  proof: Reconciled<unknown>,
+  flags: ResolveFlags,
+  io: CliIo,
+): Promise<void> {
+  const evidence = await withOnce(flags, io, ({ admin }) => admin.evidence(reference, proof))
+  if (evidence === undefined) throw new Error(`notFound: ${REFUSED.notFound}`)
+  const isRefused = evidence.objections.length > 0
+  const lines = [
+    `Nothing was changed. The evidence ${isRefused ? 'speaks' : 'does not speak'} against this proof.`,
+    ...evidenceLines(evidence),
+  ]
+  io.out(flags.json === true ? jsonLine(evidence) : lines.map(flattened).join('\n'))
+  if (isRefused) throw new ToldError()
 }
 
 export function referenceOf(id: string | undefined, flags: ResolveFlags): ResolveReference {
@@ -45,7 +73,7 @@ export function referenceOf(id: string | undefined, flags: ResolveFlags): Resolv
   throw new UsageError('resolve takes either an operation id (with --effect NAME) or --provider-key KEY')
 }
 
-function proofOf(flags: ResolveFlags): ReturnType<typeof notApplied> | ReturnType<typeof found<unknown>> {
+function proofOf(flags: ResolveFlags): Reconciled<unknown> {
   if ((flags.found === undefined) === (flags.notApplied !== true)) {
     throw new UsageError('resolve needs either --found <json> or --not-applied')
   }

@@ -31,6 +31,7 @@ export function operationText(operation: ShownOperation): string {
         providerKey,
       ]),
     }),
+    steps.flatMap(({ evidence }) => evidence?.known.map(flattened) ?? []).join('\n'),
     steps.flatMap(dataLines).join('\n'),
     tableText({
       title: 'History',
@@ -56,7 +57,17 @@ export function operationText(operation: ShownOperation): string {
   ])
 }
 
-function factsText({ id, scope, key, state, resource, payload, outcome, unfinished: job }: ShownOperation): string {
+function factsText({
+  id,
+  scope,
+  key,
+  state,
+  version,
+  resource,
+  payload,
+  outcome,
+  unfinished: job,
+}: ShownOperation): string {
   const facts = {
     Operation: id,
     Scope: scope,
@@ -65,6 +76,7 @@ function factsText({ id, scope, key, state, resource, payload, outcome, unfinish
       state === 'processing' && job !== null && needsCaller({ ...job, state }) ? 'needs-caller' : state,
       job?.cancelled,
     ),
+    Version: version ?? null,
     Resource: resource ?? null,
     Kind: job && (job.kind === null ? NO_KIND : `${job.kind} (version ${job.version})`),
     Age: job && age(job.ageMs),

@@ -9,6 +9,7 @@ import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { MemoryDatabase, type MemoryTx } from './database.ts'
 import { memoryEraser } from './eraser.ts'
+import { memoryEvidence } from './evidence.ts'
 import { MemoryInbox } from './inbox.ts'
 import { memoryInspector } from './inspector.ts'
 import { MemoryJobs } from './jobs.ts'
@@ -64,6 +65,7 @@ export function memory(): MemoryStore {
     inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
     processes: async () => processes,
     eraser: async () => memoryEraser({ jobs, outbox, inbox, progress }, audit),
+    evidence: async () => memoryEvidence(operations.records),
     repairs: memoryRepairs(jobs, outbox, inbox, audit),
     nowMs: () => database.now(),
     begin: () => operations.begin(),

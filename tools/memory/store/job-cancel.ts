@@ -13,6 +13,7 @@ import {
 } from '../../../src/contracts/store/cancel.ts'
 import { isRunOf } from '../../../src/contracts/store/job-replace.ts'
 import type { MemoryTx } from './database.ts'
+import { hasChanged } from './evidence.ts'
 import type { JobTable } from './job-table.ts'
 import type { Audit } from './unaccounted.ts'
 
@@ -32,6 +33,7 @@ export class MemoryJobCancelling {
   async cancel(cancel: Cancel, tx?: MemoryTx): Promise<CancelAnswer> {
     const { operations, locked } = this.#table
     if (tx !== undefined) await operations.assertTransaction(tx)
+    if (hasChanged(this.#table.records, cancel.id, cancel.act)) return 'busy'
     const ids = this.#namedBy(cancel)
     if (ids.some((id) => locked.has(id) && (tx === undefined || this.#holders.get(id) !== tx))) return 'busy'
     const answers = ids.map((id) => this.#answer(id, cancel))

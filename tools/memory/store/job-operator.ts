@@ -4,12 +4,13 @@
  * @module
  */
 
-import type { Act } from '../../../src/contracts/store/act.ts'
+import type { Act, ProofAct, VersionedAct } from '../../../src/contracts/store/act.ts'
 import { isCancelled } from '../../../src/contracts/store/cancel.ts'
 import {
   type EffectFacts,
   isCallOf,
   isInDoubt,
+  isUndoable,
   type ProvenCall,
   type Resolution,
   resolutionOf,
@@ -24,7 +25,6 @@ import {
   type JobRecord,
   type JobSummary,
   keyInPayload,
-  LOOKS_PROVEN,
   NO_RESULT,
   REJECTION_STEP,
   type ResolveAnswer,
@@ -34,6 +34,7 @@ import type { NewRecord } from '../../../src/contracts/store/operation.ts'
 import type { OverdueKind } from '../../../src/contracts/store/overdue.ts'
 import { type EffectRow, provenStepRow, type StepRow, unknownEffectsOf } from '../../../src/contracts/store/step-row.ts'
 import type { Unaccounted } from '../../../src/contracts/store/unaccounted.ts'
+import { hasChanged } from './evidence.ts'
 import { withStep } from './job-steps.ts'
 import type { JobTable } from './job-table.ts'
 import { type JobRow, recordOf } from './records.ts'
@@ -65,10 +66,11 @@ export class MemoryJobOperator implements Unaccounted {
     return found && { id: found.job.id, name: found.step.name, requestHash: found.effect.requestHash, ...shared }
   }
 
-  async resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+  async resolveEffect(reference: EffectReference, proof: EffectProof, act: ProofAct): Promise<ResolveAnswer> {
     const found = this.#effect(reference)
     if (found === undefined) return 'notFound'
     if (this.#isShared(reference)) return 'ambiguous'
+    if (hasChanged(this.#table.records, found.job.id, act)) return 'busy'
     const { providerKey } = 'providerKey' in reference ? reference : found.effect
     if ('providerKey' in reference && proof.state === 'done') this.#keepProof(found, proof, { providerKey }, act)
     return this.#resolve(found, proof, { providerKey }, act)
@@ -112,17 +114,18 @@ export class MemoryJobOperator implements Unaccounted {
     this.#audit('effect.confirm', `${job.id}/${step.name}`, act)
   }
 
-  #resolve({ job, step, effect, facts }: Located, proof: EffectProof, call: ProvenCall, act: Act): ResolveAnswer {
+  #resolve({ job, step, effect, facts }: Located, proof: EffectProof, call: ProvenCall, act: ProofAct): ResolveAnswer {
     const { verdict, listed } = resolutionOf(facts, proof.state, call)
     if (verdict === 'busy') return verdict
     const answer = listed === undefined ? 'decided' : this.#note(job, step.name, listed, act)
     if (verdict === 'store') {
-      const next = withStep(this.#table.records.job(job.id) ?? job, provenStepRow(step, effect, facts, proof, call))
+      const next = withStep(
+        this.#table.records.job(job.id) ?? job,
+        provenStepRow(step, effect, facts, proof, call, act),
+      )
       const isDue = facts.operation === 'free' && job.state !== 'parked'
-      this.#table.put(isDue ? this.#due(next) : next, 'resolved', `${step.name}: ${proof.state}`)
-      // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
-      if (effect.looks < LOOKS_PROVEN)
-        rememberJob(this.#table, 'effect.resolve', `${job.id}/${step.name}`, job, act.actor)
+      this.#table.put(isDue ? this.#due(next, act.delayMs) : next, 'resolved', `${step.name}: ${proof.state}`)
+      if (isUndoable(facts, act)) rememberJob(this.#table, 'effect.resolve', `${job.id}/${step.name}`, job, act.actor)
     } else {
       const entry = { id: job.id, effect: step.name, providerKey: call.providerKey }
       if (verdict !== 'unlist' || !this.#unaccounted.deny(lifeOf(job), entry)) return answer
@@ -165,9 +168,9 @@ export class MemoryJobOperator implements Unaccounted {
     return 'redriven'
   }
 
-  async handOver({ id, token, kind, payload }: HandOver, act: Act): Promise<'queued' | 'busy'> {
+  async handOver({ id, token, kind, payload }: HandOver, act: VersionedAct): Promise<'queued' | 'busy'> {
     const job = this.#table.records.unfinished(id)
-    if (job?.token !== token || this.#table.isHeld(job)) return 'busy'
+    if (job?.token !== token || this.#table.isHeld(job) || hasChanged(this.#table.records, id, act)) return 'busy'
     rememberJob(this.#table, 'operation.finish', id, job)
     this.#table.put({ ...this.#due(job), kind, payload, claims: 0, failures: 0, reason: null }, 'redriven', kind)
     this.#audit('operation.finish', id, act)
@@ -238,9 +241,9 @@ export class MemoryJobOperator implements Unaccounted {
     return { job, step, effect, facts: { ...step, ...effect, operation, ...life } }
   }
 
-  /** The job without a lease, and due now. */
-  #due(job: JobRow): JobRow {
-    return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs: this.#table.now }
+  /** The job without a lease, and due after the delay. */
+  #due(job: JobRow, delayMs = 0): JobRow {
+    return { ...job, state: 'processing', leaseUntilMs: null, dueAtMs: this.#table.now + delayMs }
   }
 }
 

@@ -6,6 +6,7 @@
 
 import { type Futility, futileRedrive, isOpenCall, type RepairStore } from '../../../src/contracts/store/repair.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
+import { hasChanged } from './evidence.ts'
 import type { MemoryInbox } from './inbox.ts'
 import { isTooLate, type MemoryJobOperator } from './job-operator.ts'
 import type { MemoryOutbox } from './outbox.ts'
@@ -32,6 +33,7 @@ export function memoryRepairs(
   }
   return {
     async resolveOperation(record, options) {
+      if (hasChanged(table.records, record.id, options)) return 'busy'
       const job = table.records.unfinished(record.id)
       const isFree = job !== undefined && !table.isHeld(job)
       if (isFree && !options.despiteCalls && [...job.steps.values()].some(isOpenCall)) return 'openCall'
@@ -47,6 +49,7 @@ export function memoryRepairs(
     async redrive(id, act) {
       const job = table.records.unfinished(id)
       if (job === undefined) return 'notFound'
+      if (hasChanged(table.records, id, act)) return 'busy'
       const refusal = futileRedrive(recordOf(job, table.now))
       if (refusal === undefined) rememberJob(table, 'operation.redrive', id, job)
       return refusal ?? (await jobs.redrive(id, act))

@@ -94,6 +94,7 @@ export function storeOn(
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
     repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),
+    evidence: async () => (await import('./admin/evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),

@@ -92,6 +92,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     processes: async () => (await import('./process/store.ts')).processStore(pool, settings),
     repeats: async () => (await import('./repeat/store.ts')).repeatStore(pool, connections, settings),
     eraser: async () => (await import('./erasure/eraser.ts')).eraser(connections, settings),
+    evidence: async () => (await import('./evidence/store.ts')).evidenceStore(connections, settings),
     shortage: () => connections.shortage(),
     repairs: new PostgresRepairs(connections, settings),
     moves,

@@ -26,6 +26,8 @@ import { identify, type ScopeInput } from '../../operation/identity.ts'
 import { decodeOutcome, type EncodedOutcome } from '../../operation/outcome.ts'
 import { RESOURCE_STEP, resourceInOutcome } from '../../operation/resource.ts'
 import { refuseWrongPartition } from '../../operation/store-parts.ts'
+import { type CallEvidence, callEvidence } from '../evidence/call.ts'
+import { versionOf } from '../evidence/version.ts'
 import { peek } from '../peek.ts'
 import { checkReference, findId, isName, type OperationReference } from '../reference.ts'
 
@@ -54,6 +56,8 @@ export interface ShownStep extends Pick<StepRecord, 'name' | 'type'> {
   readonly providerKey?: string | undefined
   readonly attempts?: number | undefined
   readonly lastAttemptAgeMs?: number | undefined
+  /** Only for a call without a result. */
+  readonly evidence?: CallEvidence | undefined
   /** JSON text, with the option `data`. A request is erased when its result is stored. */
   readonly request?: string | undefined
   readonly result?: string | undefined
@@ -66,6 +70,8 @@ export interface ShownOperation {
   /** Null if it is encrypted or only its hash is stored, as for every finished operation. */
   readonly key: string | null
   readonly state: 'succeeded' | 'rejected' | JobRecord['state']
+  /** For `ifVersion` of an act; it changes with the operation. Absent if the store has no versions. */
+  readonly version?: string | undefined
   /** The thing that it creates: from `resource()`, a route's reference, or the member `resource` of its result. */
   readonly resource?: string | undefined
   /** JSON text, with the option `data`: the key and payload of an unfinished job. */
@@ -93,6 +99,7 @@ export async function show(
   if (typeof data !== 'boolean') throw new TypeError(`once.admin.show data takes true or false, got ${describe(data)}`)
   const id = await find(store, reference)
   if (id === undefined) return undefined
+  const version = await versionOf(store, id)
   const job = await store.jobs.find(id)
   const record = job ?? (await peek(store, id, 'partition' in reference ? reference.partition : undefined))
   if (record === undefined) return undefined
@@ -103,6 +110,7 @@ export async function show(
     scope: record.scope,
     key: 'key' in reference ? reference.key : keyInPayload(job?.payload ?? null),
     state: record.state,
+    ...(version === null ? {} : { version }),
     ...(resource === undefined ? {} : { resource }),
     ...(data ? dataOf(job, record, id, ring) : {}),
     unfinished: job === undefined ? null : progressOf(job, steps),
@@ -173,9 +181,11 @@ function openedText(text: string | null, place: string, ring: KeyRing | undefine
   return isEncrypted(text) && isEncryptedEverywhere(text) ? decryptText(text, place, ring) : text
 }
 
-function shownStep({ name, type, state, result, effect }: StepRecord, withData: boolean): ShownStep {
+function shownStep(step: StepRecord, withData: boolean): ShownStep {
+  const { name, type, state, result, effect } = step
+  const evidence = callEvidence(step)
   const { providerKey, attempts, lastAttemptAgeMs, looks, request } = effect ?? {}
   const shown = state === 'intended' && looks === LOOKS_PROVEN ? 'not-applied' : state
   const data = withData ? { request, result: result ?? undefined } : {}
-  return { name, type, state: shown, providerKey, attempts, lastAttemptAgeMs, ...data }
+  return { name, type, state: shown, providerKey, attempts, lastAttemptAgeMs, ...(evidence && { evidence }), ...data }
 }

@@ -15,13 +15,14 @@ import { callerOf, encryptedPart } from '../../job/finish/stored.ts'
 import { knownRings } from '../../job/known-rings.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
-import { type ActOptions, checkAct, flagOf } from '../act.ts'
+import { checkAct, flagOf, type VersionedActOptions } from '../act.ts'
+import { checkVersion, unlessChanged } from '../evidence/version.ts'
 import { findId, type OperationReference } from '../reference.ts'
 import { explain, nextLine } from './explain.ts'
 import { CANCEL_ANSWERS, CANCEL_IS_FINAL, NOTHING_CHANGED } from './notices.ts'
 import { retentionOf } from './resolve.ts'
 
-export interface CancelOptions extends ActOptions {
+export interface CancelOptions extends VersionedActOptions {
   /** Returns the answer, and changes nothing. Default false. */
   readonly dryRun?: boolean | undefined
 }
@@ -30,20 +31,24 @@ export async function cancel<Tx>(
   engine: Engine<Tx>,
   reference: OperationReference,
   options: CancelOptions,
-): Promise<CancelAnswer> {
+): Promise<CancelAnswer | 'changed'> {
   checkAct(options)
   // A misspelt `dryRun` must not cancel.
-  refuseUnknownOptions('once.admin.cancel', options, ['actor', 'reason', 'onNotice', 'dryRun'])
+  refuseUnknownOptions('once.admin.cancel', options, ['actor', 'reason', 'onNotice', 'dryRun', 'ifVersion'])
+  checkVersion(engine.store, options)
   const dryRun = flagOf('once.admin.cancel dryRun', options.dryRun)
   const id = await findId(engine.store, reference)
   if (id === undefined) return 'notFound'
   const job = await engine.store.jobs.find(id)
   const ending = cancelledEnding(job, job && ringOf(engine, job))
   const outcome = storedOutcome(ending, job === undefined ? RETENTION_DEFAULT_MS : retentionOf(job))
-  const act = { actor: options.actor, reason: options.reason }
-  const answer = await cancelAlone(engine, { id, withRuns: !('id' in reference), outcome, act, dryRun })
+  const act = { actor: options.actor, reason: options.reason, ifVersion: options.ifVersion }
+  const answer = await unlessChanged(engine.store, id, act, () =>
+    cancelAlone(engine, { id, withRuns: !('id' in reference), outcome, act, dryRun }),
+  )
   await explain(engine, options, { answer }, async () => {
-    if (answer === 'decided' || answer === 'notFound' || answer === 'busy') return [CANCEL_ANSWERS[answer]]
+    if (answer === 'decided' || answer === 'notFound' || answer === 'busy' || answer === 'changed')
+      return [CANCEL_ANSWERS[answer]]
     if (dryRun) return [NOTHING_CHANGED, CANCEL_ANSWERS[answer]]
     // The key may name an earlier run that is finished.
     const isOpen = answer !== 'cancelled' && job !== undefined

@@ -4,11 +4,12 @@
  * @module
  */
 
-import type { EffectReference } from '../../../contracts/store/job.ts'
+import type { EffectReference, StepRecord } from '../../../contracts/store/job.ts'
 import { isOpenCall, type UndoableAct } from '../../../contracts/store/repair.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { tell } from '../../../shared/listener.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
+import { evidenceOf } from '../../effect/evidence.ts'
 import type { ActOptions } from '../act.ts'
 import { CALLED_AGAIN, howToUndo, nextOf, UNLISTED } from './notices.ts'
 
@@ -46,8 +47,18 @@ export async function openCallsOf({ store }: Acting, id: string): Promise<readon
   return (await store.jobs.steps(id)).filter(isOpenCall).map(({ name }) => name)
 }
 
-export async function nextLine(acting: Acting, id: string): Promise<string> {
-  return nextOf(await acting.store.jobs.find(id), await openCallsOf(acting, id))
+export async function nextLine({ store: { jobs } }: Acting, id: string): Promise<string> {
+  const job = await jobs.find(id)
+  const open = (await jobs.steps(id)).filter((step) => isOpenCall(step) && !awaitsCheck(step))
+  return nextOf(
+    job,
+    open.map(({ name }) => name),
+  )
+}
+
+function awaitsCheck(step: StepRecord): boolean {
+  const { proof, isContradicted } = evidenceOf(step)
+  return proof !== undefined && isContradicted !== true
 }
 
 export async function undoLine({ store }: Acting, act: UndoableAct, subject: string): Promise<string> {

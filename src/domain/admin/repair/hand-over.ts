@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../../contracts/store/act.ts'
+import type { VersionedAct } from '../../../contracts/store/act.ts'
 import { isCancelled } from '../../../contracts/store/cancel.ts'
 import type { StepRecord } from '../../../contracts/store/job.ts'
 import { isEncryptedEverywhere, keyMissing, opens } from '../../../encryption/text.ts'
@@ -24,6 +24,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../operation/outcome.ts'
 import { checkAct } from '../act.ts'
+import { checkVersion, unlessChanged } from '../evidence/version.ts'
 import { peek } from '../peek.ts'
 import { idOf, type OperationReference } from '../reference.ts'
 
@@ -45,6 +46,7 @@ export interface FinishingJob {
 /**
  * Why `finish` changed nothing.
  * - `notFound`, `decided`, `busy`: there is no such operation, it has its outcome, or a process is working on it.
+ * - `changed`: only with `ifVersion`: it has another version.
  * - `isJob`: it is an ordinary job, which its own kind continues.
  * - `notBegun`: it has stored no call and no transaction.
  * - `keysMissing`: it is encrypted, and this process has no route or kind with its keys.
@@ -54,6 +56,7 @@ export type FinishRefusal =
   | 'notFound'
   | 'decided'
   | 'busy'
+  | 'changed'
   | 'isJob'
   | 'notBegun'
   | 'keysMissing'
@@ -83,12 +86,14 @@ export async function finish<Tx>(
   engine: Engine<Tx>,
   reference: OperationReference,
   given: FinishingJob,
-  act: Act,
+  act: VersionedAct,
 ): Promise<FinishAnswer> {
   checkAct(act)
+  checkVersion(engine.store, act)
   checkJob(given, engine.jobPayloadBytesMax)
   const { jobs } = engine.store
-  if (jobs.handOver === undefined) throw new TypeError('this store does not support once.admin.finish')
+  const handOver = jobs.handOver?.bind(jobs)
+  if (handOver === undefined) throw new TypeError('this store does not support once.admin.finish')
   const id = idOf(reference)
   const job = await jobs.find(id)
   if (job === undefined) return { answer: (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided' }
@@ -114,7 +119,7 @@ export async function finish<Tx>(
   if (rules === undefined) return { answer: 'wrongStatus' }
 
   const content = { kind: finishingKind(given.job), payload: encodeCaller(id, { key, payload }, rules, ring) }
-  const answer = await jobs.handOver({ id, token: job.token, ...content }, act)
+  const answer = await unlessChanged(engine.store, id, act, () => handOver({ id, token: job.token, ...content }, act))
   if (answer !== 'queued') return { answer }
   const named = pathOf(steps).steps.map(({ name, type, state }) => ({ name, type, state }))
   return { answer, version: Math.abs(job.version), steps: named, status: rules.response?.status ?? null, replaced }

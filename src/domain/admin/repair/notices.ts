@@ -6,7 +6,14 @@
 
 import { type CancelAnswer, isCancelled } from '../../../contracts/store/cancel.ts'
 import type { JobRecord } from '../../../contracts/store/job.ts'
-import { type Box, type Futility, UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../contracts/store/repair.ts'
+import {
+  type Box,
+  type Futility,
+  type RedriveAnswer,
+  UNDO_MS,
+  type UndoAnswer,
+  type UndoableAct,
+} from '../../../contracts/store/repair.ts'
 import { shellWord } from '../../../shared/shell-word.ts'
 import { finisherOf } from '../../operation/caller.ts'
 
@@ -15,6 +22,8 @@ const HOURS = `${UNDO_MS / 3_600_000} hours`
 const BUSY = 'A process is working on it. Try again later.'
 const LIST = `\`${CLI} list\` shows the current ones.`
 
+export const CHANGED: string = `The operation has changed since that version, so nothing was done. Look at it again with \`${CLI} show\`.`
+
 /** Ends each command that a notice suggests. */
 export const ACT_FLAGS = '--actor YOU --reason WHY'
 
@@ -22,9 +31,12 @@ function command(words: string): string {
   return `\`${CLI} ${words} ${ACT_FLAGS}\``
 }
 
-export const REFUSED: Readonly<Record<'ambiguous' | 'busy' | 'decided' | 'notFound' | 'unaccounted', string>> = {
+export const REFUSED: Readonly<
+  Record<'ambiguous' | 'busy' | 'changed' | 'decided' | 'notFound' | 'unaccounted', string>
+> = {
   ambiguous: `Several calls have this provider key, so none was resolved. Name the operation and the effect instead. ${LIST}`,
   busy: BUSY,
+  changed: CHANGED,
   decided: `It already has a result. If that was resolved by mistake, see \`${CLI} undo --help\`.`,
   notFound: `There is no unfinished operation or call with this id and name. ${LIST}`,
   unaccounted: `The operation already has another result, which stays. Refund or accept this call, then run ${command('account PROVIDER_KEY')}.`,
@@ -55,11 +67,7 @@ export function cannotSucceed(id: string): string {
   )
 }
 
-export function notRedriven(
-  answer: 'needsRetry' | 'alreadyDue' | 'notFound' | 'busy',
-  id: string,
-  calls: readonly string[],
-): string {
+export function notRedriven(answer: Exclude<RedriveAnswer, 'redriven'>, id: string, calls: readonly string[]): string {
   switch (answer) {
     case 'needsRetry':
       return `Operation ${id} was not redriven: it is not parked, and only a retry of the request (or of once.run) can continue it.\n${finishing(id)}${stillOpen(id, calls)}`
@@ -69,6 +77,8 @@ export function notRedriven(
       return `There is no unfinished operation with this id. ${LIST} For a message add --outbox or --inbox.`
     case 'busy':
       return BUSY
+    case 'changed':
+      return CHANGED
   }
 }
 
@@ -110,13 +120,14 @@ export function operationEnded(isFound: boolean): string {
 
 const NO_NEW_STEP = 'It takes no new step, and is rejected with CANCELLED after its work of op.onRejected has run.'
 
-export const CANCEL_ANSWERS: Readonly<Record<CancelAnswer, string>> = {
+export const CANCEL_ANSWERS: Readonly<Record<CancelAnswer | 'changed', string>> = {
   cancelled: 'It ends as rejected, and has nothing left to compensate. Every retry gets the rejection.',
   cancelling: `${NO_NEW_STEP} A worker runs that work.`,
   needsRetry: `${NO_NEW_STEP} It has no worker, so that work waits for a retry of its caller, or for \`finish\`.`,
   decided: 'It already has an outcome, which stays. Correct it with a new operation.',
   notFound: `There is no operation with this id. ${LIST}`,
   busy: 'An open transaction holds it. Try again later.',
+  changed: CHANGED,
 }
 export const CANCEL_IS_FINAL = 'This cannot be undone.'
 export const NOTHING_CHANGED = 'Nothing was changed. After a cancel:'

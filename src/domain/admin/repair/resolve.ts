@@ -8,18 +8,21 @@
  */
 
 import { isCancelled } from '../../../contracts/store/cancel.ts'
-import type { EffectProof, EffectReference, JobRecord, ResolveAnswer } from '../../../contracts/store/job.ts'
+import type { EffectProof, JobRecord, ResolveAnswer } from '../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../contracts/store/operation.ts'
 import { futileRedrive, type OperationResolving, type RedriveAnswer } from '../../../contracts/store/repair.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
-import { isReconciled, type Reconciled } from '../../effect/options.ts'
+import type { Reconciled } from '../../effect/options.ts'
 import { hasCaller } from '../../job/cancel/outcome.ts'
 import { callerOf } from '../../job/finish/stored.ts'
 import { isCompensating } from '../../job/step/rejection-row.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
-import { type ActOptions, checkAct, flagOf } from '../act.ts'
+import { type ActOptions, checkAct, flagOf, type VersionedActOptions } from '../act.ts'
+import { type ResolveOptions, sendChecked } from '../evidence/checked.ts'
+import { effectProof } from '../evidence/evidence.ts'
+import { checkVersion, unlessChanged } from '../evidence/version.ts'
 import { peek } from '../peek.ts'
 import {
   checkReference,
@@ -48,14 +51,11 @@ import {
 export async function resolve<Tx>(
   engine: Engine<Tx>,
   reference: ResolveReference,
-  proof: Reconciled<unknown>,
-  act: ActOptions,
+  given: Reconciled<unknown>,
+  options: ResolveOptions,
 ): Promise<ResolveAnswer> {
-  checkAct(act)
-  if (!isReconciled(proof) || proof.kind === 'stillUnknown') {
-    throw new TypeError('once.admin.resolve takes found(value) or notApplied() as proof')
-  }
-  const value = proof.kind === 'found' ? encodeOutcome(proof.value, engine.outcomeBytesMax) : null
+  checkAct(options)
+  const proof = effectProof(engine, 'resolve', given)
   checkReference(reference)
   const flags = reference as WholeOperation
   const despiteCalls = flagOf('once.admin.resolve wholeOperation', flags.wholeOperation)
@@ -63,20 +63,27 @@ export async function resolve<Tx>(
   if ('providerKey' in reference || reference.effect !== undefined) {
     if (despiteCalls || final)
       throw new TypeError('once.admin.resolve takes wholeOperation and final only without a call')
-    return await resolveEffect(engine, effectOf('once.admin.resolve', reference), effectProof(proof, value), act)
+    return await resolveEffect(engine, reference, proof, options)
   }
   const id = idOf(reference)
   // A store of a user may lack this check.
-  const isTooLate = async () => proof.kind === 'found' && (await isBeingCompensated(engine, id))
-  const { actor, reason } = act
-  const answer = (await isTooLate())
-    ? 'decided'
-    : await resolveOperation(engine, id, effectProof(proof, value), { actor, reason, despiteCalls, final })
-  await explain(engine, act, { answer }, async () => {
+  const isTooLate = async () => proof.state === 'done' && (await isBeingCompensated(engine, id))
+  const { answer, lines } = await sendChecked(
+    engine,
+    reference,
+    proof,
+    options,
+    async ({ actor, reason, ifVersion }) =>
+      (await isTooLate())
+        ? 'decided'
+        : await resolveOperation(engine, id, proof, { actor, reason, ifVersion, despiteCalls, final }),
+  )
+  await explain(engine, options, { answer }, async () => {
+    if (answer === 'againstEvidence') return lines
     if (answer === 'decided' && (await isTooLate())) return [cannotSucceed(id)]
     if (answer === 'openCall') return [openCalls(id, await openCallsOf(engine, id))]
     if (answer !== 'resolved') return [REFUSED[answer]]
-    return [operationEnded(proof.kind === 'found'), await undoLine(engine, 'operation.resolve', id)]
+    return [...lines, operationEnded(proof.state === 'done'), await undoLine(engine, 'operation.resolve', id)]
   })
   return answer
 }
@@ -88,15 +95,17 @@ async function isBeingCompensated<Tx>({ store: { jobs } }: Engine<Tx>, id: strin
 
 async function resolveEffect<Tx>(
   engine: Engine<Tx>,
-  effect: EffectReference | undefined,
+  reference: ResolveReference,
   proof: EffectProof,
-  act: ActOptions,
+  act: ResolveOptions,
 ): Promise<ResolveAnswer> {
   const { jobs } = engine.store
-  const answer =
+  const effect = effectOf('once.admin.resolve', reference)
+  const { answer, lines } = await sendChecked(engine, reference, proof, act, async (checked) =>
     effect === undefined
       ? 'notFound'
-      : await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, proof), act)
+      : await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, proof), checked),
+  )
   // A webhook has no reader for this answer.
   if (answer === 'unaccounted' && act.onNotice === undefined) engine.reporter.trouble('call-unaccounted', EXTRA_CALL)
   if (answer === 'ambiguous' && act.onNotice === undefined) {
@@ -104,7 +113,8 @@ async function resolveEffect<Tx>(
   }
   await explain(engine, act, { answer }, async () => {
     if (effect === undefined || answer === 'openCall') return [REFUSED.notFound]
-    if (answer === 'resolved') return await afterProof(engine, effect, proof.state === 'notApplied')
+    if (answer === 'againstEvidence') return lines
+    if (answer === 'resolved') return [...lines, ...(await afterProof(engine, effect, proof.state === 'notApplied'))]
     const calls = answer === 'notFound' && 'id' in effect ? await openCallsOf(engine, effect.id) : []
     return calls.length === 0 ? [REFUSED[answer]] : [REFUSED[answer], didYouMean(calls)]
   })
@@ -145,13 +155,16 @@ export function retentionOf(job: JobRecord): number {
 export async function redrive<Tx>(
   engine: Engine<Tx>,
   reference: OperationReference,
-  act: ActOptions,
+  act: VersionedActOptions,
 ): Promise<RedriveAnswer> {
   checkAct(act)
+  checkVersion(engine.store, act)
   const id = idOf(reference)
   const { jobs, repairs } = engine.store
   const job = repairs === undefined ? await jobs.find(id) : undefined
-  const answer = (job && futileRedrive(job)) ?? (await (repairs ?? jobs).redrive(id, act))
+  const answer =
+    (job && futileRedrive(job)) ??
+    (await unlessChanged<RedriveAnswer>(engine.store, id, act, () => (repairs ?? jobs).redrive(id, act)))
   await explain(engine, act, { answer }, async () =>
     answer === 'redriven'
       ? [await nextLine(engine, id), await undoLine(engine, 'operation.redrive', id)]
@@ -174,8 +187,4 @@ export async function accountFor<Tx>(
     return [answer === 'busy' ? REFUSED.busy : NOT_LISTED]
   })
   return answer
-}
-
-function effectProof(proof: Reconciled<unknown>, result: string | null): EffectProof {
-  return proof.kind === 'found' ? { state: 'done', result, resultVersion: OUTCOME_VERSION } : { state: 'notApplied' }
 }

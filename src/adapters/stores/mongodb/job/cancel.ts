@@ -21,12 +21,14 @@ import { audit } from '../schema/audit.ts'
 import { LATEST, UNFINISHED } from './documents.ts'
 import { dueNow, finishedWith, happened, jobFields } from './fields.ts'
 import type { JobRecords } from './records.ts'
-import { holdsKey, isUnfinished, type ReadOperation } from './rows.ts'
+import { hasChanged, holdsKey, isUnfinished, type ReadOperation } from './rows.ts'
 
 /** Throws the driver's errors. */
 export async function cancelIn(records: JobRecords, session: MongoSession, cancel: Cancel): Promise<CancelAnswer> {
   const answers: CancelAnswer[] = []
-  for (const found of await namedBy(records, session, cancel)) {
+  const named = await namedBy(records, session, cancel)
+  if (named.some((found) => found._id === cancel.id && hasChanged(found, cancel.act))) return 'busy'
+  for (const found of named) {
     const isMeant = holdsKey(found) && (cancel.kind === undefined || found.job?.kind === cancel.kind)
     if (isMeant) answers.push(await cancelOne(records, session, found, cancel))
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act, VersionedAct } from '../../../../contracts/store/act.ts'
 import { isCancelled } from '../../../../contracts/store/cancel.ts'
 import { isInDoubt } from '../../../../contracts/store/effect-resolution.ts'
 import type { HandOver } from '../../../../contracts/store/hand-over.ts'
@@ -34,7 +34,7 @@ import { STEPS } from './documents.ts'
 import { dueNow, finishedWith, happened, JOB_BYTES_MAX, jobFields } from './fields.ts'
 import { remember } from './former.ts'
 import type { JobRecords } from './records.ts'
-import { holdsKey, isHeld, isUnfinished, jobRecordOf, type ReadJob, stepKey, stepRowOf } from './rows.ts'
+import { hasChanged, holdsKey, isHeld, isUnfinished, jobRecordOf, type ReadJob, stepKey, stepRowOf } from './rows.ts'
 import { inAct } from './transactions.ts'
 
 type ListFilter = Parameters<JobStore<unknown>['list']>[0]
@@ -65,7 +65,7 @@ export class MongoJobOperator {
     return inAct(this.#database, 'resolving an operation', async (session) => {
       const found = await this.#records.read(record.id, session)
       if (!isUnfinished(found)) return holdsKey(found) ? 'decided' : 'notFound'
-      if (isHeld(found) || (await this.#records.isCommitting(found))) return 'busy'
+      if (isHeld(found) || hasChanged(found, options) || (await this.#records.isCommitting(found))) return 'busy'
       if (!options.despiteCalls && (await this.#stepsOf([found], session)).some(isOpenCall)) return 'openCall'
       if (record.state === 'succeeded' && (await this.#isRejected(found, session))) return 'decided'
       const state = record.notApplied === true ? 'notApplied' : record.state
@@ -82,11 +82,11 @@ export class MongoJobOperator {
   }
 
   /** @param isRepair - As `RepairStore.redrive`: refuses a futile act, and can be undone. */
-  redrive(id: string, act: Act, isRepair: boolean): Promise<RedriveAnswer> {
+  redrive(id: string, act: VersionedAct, isRepair: boolean): Promise<RedriveAnswer> {
     return inAct(this.#database, 'redriving an operation', async (session) => {
       const found = await this.#records.read(id, session)
       if (!isUnfinished(found)) return 'notFound'
-      if (isHeld(found)) return 'busy'
+      if (isHeld(found) || hasChanged(found, act)) return 'busy'
       const futility = isRepair ? futileRedrive(jobRecordOf(found)) : undefined
       if (futility !== undefined) return futility
       const fields = { ...dueNow(), ...jobFields(FRESH_BUDGET), ...happened('redriven', act.reason) }
@@ -97,11 +97,11 @@ export class MongoJobOperator {
     })
   }
 
-  handOver({ id, token, kind, payload }: HandOver, act: Act): Promise<'queued' | 'busy'> {
+  handOver({ id, token, kind, payload }: HandOver, act: VersionedAct): Promise<'queued' | 'busy'> {
     return inAct(this.#database, 'giving an operation to a job', async (session) => {
       refuseTooLarge('The payload of the job', [payload], JOB_BYTES_MAX)
       const found = await this.#records.read(id, session)
-      if (!isUnfinished(found) || found.token !== token || isHeld(found)) return 'busy'
+      if (!isUnfinished(found) || found.token !== token || isHeld(found) || hasChanged(found, act)) return 'busy'
       const content = jobFields({ kind, payload, reason: null, ...FRESH_BUDGET })
       const fields = { ...dueNow(), 'job.dueAt': NOW, ...content, ...happened('redriven', kind) }
       await this.#change(session, 'operation.finish', found, fields, act, { kind, formerKind: found.job.kind })

@@ -5,10 +5,11 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act, ProofAct } from '../../../../contracts/store/act.ts'
 import {
   type EffectFacts,
   isCallOf,
+  isUndoable,
   type ProvenCall,
   type Resolution,
   resolutionOf,
@@ -18,7 +19,6 @@ import {
   type EffectProof,
   type EffectReference,
   type FoundEffect,
-  LOOKS_PROVEN,
   NO_RESULT,
   type ResolveAnswer,
   type StepRecord,
@@ -29,10 +29,10 @@ import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
 import { UNDO, type UndoDocument } from '../schema/undo.ts'
 import { type FormerJob, type JobFields, STEPS, type StepDocument } from './documents.ts'
-import { dueNow, happened, jobFields } from './fields.ts'
+import { dueIn, dueNow, happened, jobFields } from './fields.ts'
 import { remember, withoutRequest } from './former.ts'
 import type { JobRecords } from './records.ts'
-import { isHeld, isUnfinished, type ReadOperation, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
+import { hasChanged, isHeld, isUnfinished, type ReadOperation, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
 import { inAct } from './transactions.ts'
 import type { MongoUnaccounted } from './unaccounted.ts'
 
@@ -76,7 +76,7 @@ export class MongoResolution {
     return first && { ...first, ...(second !== undefined && { isShared: true }) }
   }
 
-  async resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+  async resolveEffect(reference: EffectReference, proof: EffectProof, act: ProofAct): Promise<ResolveAnswer> {
     const named = await this.effect(reference)
     if (named === undefined) return 'notFound'
     if (named.isShared === true) return 'ambiguous'
@@ -84,6 +84,7 @@ export class MongoResolution {
       const located = await this.#locate(session, named)
       // The key may have expired and been used again since the look-up.
       if (located?.effect.requestHash !== named.requestHash) return 'notFound'
+      if (hasChanged(located.found, act)) return 'busy'
       const call = { providerKey: 'id' in reference ? located.effect.providerKey : reference.providerKey }
       if (!('id' in reference) && proof.state === 'done') await this.#keepProof(located, proof, call, act)
       return await this.#resolve(located, proof, call, act)
@@ -113,21 +114,20 @@ export class MongoResolution {
     return { session, found, job, document, step, effect, facts: { ...step, ...effect, ...life } }
   }
 
-  async #resolve(located: Located, proof: EffectProof, call: ProvenCall, act: Act): Promise<ResolveAnswer> {
+  async #resolve(located: Located, proof: EffectProof, call: ProvenCall, act: ProofAct): Promise<ResolveAnswer> {
     const { session, found, job, document, step, effect, facts } = located
     const { verdict, listed } = resolutionOf(facts, proof.state, call)
     if (verdict === 'busy') return verdict
     const answer = listed === undefined ? 'decided' : await this.#list(located, listed, act)
     if (verdict === 'store' && isUnfinished(found)) {
-      await this.#store(located, provenStepRow(step, effect, facts, proof, call))
-      const free = found.state === 'parked' ? {} : dueNow()
+      await this.#store(located, provenStepRow(step, effect, facts, proof, call, act))
+      const free = found.state === 'parked' ? {} : { ...dueNow(), ...dueIn(act.delayMs ?? 0) }
       const change = isHeld(found) ? jobFields({ isResolved: true }) : free
       await this.#records.updateIn(session, found._id, {
         ...change,
         ...happened('resolved', `${step.name}: ${proof.state}`),
       })
-      // Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
-      if (effect.looks < LOOKS_PROVEN) {
+      if (isUndoable(facts, act)) {
         await remember(this.#database, session, 'effect.resolve', found, { step: document, actor: act.actor })
       }
     } else {

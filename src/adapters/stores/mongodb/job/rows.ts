@@ -4,8 +4,10 @@
  * @module
  */
 
+import type { VersionedAct } from '../../../../contracts/store/act.ts'
 import type { JobRecord } from '../../../../contracts/store/job.ts'
 import type { StepRow } from '../../../../contracts/store/step-row.ts'
+import { hash } from '../../../../shared/crypto.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import type { FinishedDocument } from '../operation/documents.ts'
 import { type JobDocument, type JobFields, STEP_FORMAT, type StepDocument, UNFINISHED } from './documents.ts'
@@ -29,6 +31,15 @@ export function holdsKey(found: ReadOperation | undefined): found is ReadOperati
 
 export function isHeld({ job, now }: ReadJob): boolean {
   return job.leaseUntil !== null && job.leaseUntil > now
+}
+
+export function versionOf({ token, state, job }: ReadOperation): string {
+  return hash('sha256', `${token} ${state} ${job?.revision}`, 'hex').slice(0, 12)
+}
+
+/** Every act writes the operation's document, so a change after this read is a conflict of its transaction. */
+export function hasChanged(found: ReadOperation, act: VersionedAct | undefined): boolean {
+  return act?.ifVersion !== undefined && act.ifVersion !== versionOf(found)
 }
 
 export function jobRecordOf(found: ReadJob): JobRecord {

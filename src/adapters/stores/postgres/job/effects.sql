@@ -63,7 +63,7 @@ with owned as materialized (
   for share
 ), changed as (
   update :schema.step
-  set fence = :fence::bigint, looks = :looks::smallint
+  set fence = :fence::bigint, looks = :looks::smallint, evidence = coalesce(:evidence::text, evidence)
   from owned
   where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
   returning 1
@@ -84,7 +84,8 @@ with owned as materialized (
   for share
 ), changed as (
   update :schema.step
-  set fence = :fence::bigint, state = 'unknown', unknown_since = coalesce(unknown_since, pg_catalog.clock_timestamp())
+  set fence = :fence::bigint, state = 'unknown', unknown_since = coalesce(unknown_since, pg_catalog.clock_timestamp()),
+    evidence = coalesce(:evidence::text, evidence)
   from owned
   where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
   returning 1
@@ -106,7 +107,8 @@ with owned as materialized (
 ), changed as (
   update :schema.step
   set fence = :fence::bigint, state = :state:: :schema.step_state, result = :result::text,
-    result_version = :resultVersion::smallint, answered_attempt = :attempt::smallint, request = null, unknown_since = null
+    result_version = :resultVersion::smallint, answered_attempt = :attempt::smallint, request = null, unknown_since = null,
+    evidence = null
   from owned
   where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
   returning 1

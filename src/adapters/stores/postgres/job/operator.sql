@@ -55,6 +55,7 @@ with free as materialized (
   from :schema.operation job
   where job.id = :id::uuid and job.token = :token::uuid and job.state in ('processing', 'unknown', 'parked')
     and coalesce(job.lease_until <= pg_catalog.clock_timestamp(), true)
+    and (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text))
   for no key update skip locked
 ), handed as (
   update :schema.operation job

@@ -4,10 +4,11 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act, ProofAct, VersionedAct } from '../../../../contracts/store/act.ts'
 import {
   type EffectFacts,
   isCallOf,
+  isUndoable,
   type ProvenCall,
   resolutionOf,
   withProof,
@@ -69,7 +70,7 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
     )
   }
 
-  resolveEffect(reference: EffectReference, proof: EffectProof, act: Act): Promise<ResolveAnswer> {
+  resolveEffect(reference: EffectReference, proof: EffectProof, act: ProofAct): Promise<ResolveAnswer> {
     return this.#resolve(reference, proof, act, (effect) => ({
       providerKey: 'id' in reference ? effect.providerKey : reference.providerKey,
     }))
@@ -92,8 +93,9 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
     return answer as 'redriven' | 'notFound' | 'busy'
   }
 
-  async handOver(job: HandOver, { actor, reason }: Act): Promise<'queued' | 'busy'> {
-    const answer = await this.#runner.act(this.#sql.handOver({ ...job, actor, reason }), 'giving an operation to a job')
+  async handOver(job: HandOver, { actor, reason, ifVersion }: VersionedAct): Promise<'queued' | 'busy'> {
+    const statement = this.#sql.handOver({ ...job, actor, reason, ifVersion: ifVersion ?? null })
+    const answer = await this.#runner.act(statement, 'giving an operation to a job')
     return answer as 'queued' | 'busy'
   }
 
@@ -133,9 +135,10 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
   async #resolve(
     reference: EffectReference,
     proof: EffectProof,
-    { actor, reason }: Act,
+    act: ProofAct,
     callOf: (effect: EffectFacts) => ProvenCall | undefined,
   ): Promise<ResolveAnswer> {
+    const { actor, reason } = act
     let checked: string | undefined
     for (let reads = 0; reads < READS_MAX; reads++) {
       const effect = await this.#read(reference)
@@ -155,7 +158,11 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
       if (verdict === 'decided' || verdict === 'busy') return verdict
       const statement = this.#sql.effectResolve({
         ...effect,
-        ...withProof(effect, proof, call),
+        ...withProof(effect, proof, call, act),
+        evidence: act.evidence ?? effect.evidence ?? null,
+        ifVersion: act.ifVersion ?? null,
+        delayMs: act.delayMs ?? 0,
+        isUndoable: isUndoable(effect, act),
         verdict,
         proof: proof.state,
         listedKey: listed?.providerKey ?? null,

@@ -79,5 +79,6 @@ select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead
       and (id = :id::uuid or pg_catalog.substr(id::text, 20, 1) = '0')
     order by id
   ) run
+  where (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text))
 ) end as answer
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;

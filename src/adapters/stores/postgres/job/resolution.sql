@@ -14,7 +14,7 @@ with named as (
   limit 1
 )
 select server.standby, job.id, step.name, step.request_hash, step.state, step.result_version, step.delivery,
-  step.provider_key, step.first_attempt_at is null as unused, step.looks, step.attempts, step.answered_attempt,
+  step.provider_key, step.first_attempt_at is null as unused, step.looks, step.attempts, step.answered_attempt, step.evidence,
   pg_catalog.to_json(step.former_keys) as former_keys,
   (select pg_catalog.count(*) > 1 from :schema.step other
     where other.provider_key = :providerKey::text or other.former_keys @> array[:providerKey::text]) as is_shared,
@@ -27,7 +27,7 @@ select server.standby, job.id, step.name, step.request_hash, step.state, step.re
   job.state in ('succeeded', 'rejected') as is_final, job.token, job.fence::text as fence,
   extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
   row(extract(epoch from step.created_at), step.state, step.result_version, step.provider_key,
-    step.first_attempt_at is null, step.looks, step.attempts, step.answered_attempt)::text as seen
+    step.first_attempt_at is null, step.looks, step.attempts, step.answered_attempt, step.evidence)::text as seen
 from (select pg_catalog.current_setting('transaction_read_only')::boolean as standby) server
 left join (named step join :schema.operation job on job.id = step.operation_id) on true;
 
@@ -39,6 +39,7 @@ with locked_job as materialized (
   from :schema.operation job
   -- Without the limit, an act that was reported as failed could take effect later, when the lock is free.
   where job.id = :id::uuid and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+    and (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text))
   for no key update
 ), locked_step as materialized (
   select step
@@ -55,7 +56,7 @@ with locked_job as materialized (
       else 'free'
     end
     and :seen::text = row(extract(epoch from (step).created_at), (step).state, (step).result_version, (step).provider_key,
-      (step).first_attempt_at is null, (step).looks, (step).attempts, (step).answered_attempt)::text
+      (step).first_attempt_at is null, (step).looks, (step).attempts, (step).answered_attempt, (step).evidence)::text
 ), listed as materialized (
   select :schema.effect_unaccounted(job, step, :listedKey::text, :listedApplied::boolean, :actor::text, :reason::text) as answer
   from unchanged
@@ -71,7 +72,7 @@ with locked_job as materialized (
   update :schema.step effect
   set state = :state:: :schema.step_state, result = :result::text, result_version = :resultVersion::smallint,
     looks = :looks::smallint, provider_key = :providerKey::text, answered_attempt = :answeredAttempt::smallint,
-    unknown_since = null
+    unknown_since = case when :state:: :schema.step_state = 'unknown' then effect.unknown_since end, evidence = :evidence::text
   from unchanged
   where :verdict::text = 'store' and operation_id = :id::uuid and name = :name::text
   returning (job).fence as job_fence, (job).state as job_state, pg_catalog.json_build_object(
@@ -84,7 +85,8 @@ with locked_job as materialized (
   where id = :id::uuid and :operation::text = 'held'
 ), made_due as (
   update :schema.operation
-  set state = 'processing', lease_until = null, due_at = case when kind is not null then pg_catalog.clock_timestamp() end
+  set state = 'processing', lease_until = null,
+    due_at = case when kind is not null then pg_catalog.clock_timestamp() + :delayMs::bigint * interval '1 millisecond' end
   from stored
   where id = :id::uuid and :operation::text = 'free' and job_state <> 'parked'
 ), logged as (
@@ -93,13 +95,12 @@ with locked_job as materialized (
   from stored
   returning seq
 ), remembered as (
-  -- Undo must never bring back a "not applied" that this proof has refuted: the call would be made again.
   insert into :schema.undo (act, subject, former)
   select 'effect.resolve', :id::uuid || '/' || :name::text, :schema.undo_state(job, logged.seq) || pg_catalog.jsonb_build_object(
     'step', pg_catalog.to_jsonb(step) - 'request', 'held', :operation::text = 'held', 'listed', :listedKey::text is not null,
     'actor', :actor::text)
   from unchanged, logged
-  where (step).looks < 32767
+  where :isUndoable::boolean
 ), resolved as (
   select detail from stored
   union all

@@ -97,6 +97,7 @@ export function toStep(row: Row): StepRecord {
       firstAttemptAgeMs: Number(row['first_attempt_age_ms'] ?? 0),
       lastAttemptAgeMs: Number(row['last_attempt_age_ms']),
       unknownAgeMs: numberOrNull(row['unknown_age_ms']),
+      ...(typeof row['evidence'] === 'string' && { evidence: row['evidence'] }),
     },
   }
 }
@@ -126,6 +127,7 @@ export function toEffect(row: Row): ReadEffect {
     looks: Number(row['looks']),
     attempts: Number(row['attempts']),
     answeredAttempt: numberOrNull(row['answered_attempt']),
+    evidence: textOrNull(row['evidence']) ?? undefined,
     seen: String(row['seen']),
     isFinal: row['is_final'] === true,
     isShared: row['is_shared'] === true,

@@ -309,9 +309,9 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       case 'newKey':
         return this.#sql.effectNewKey({ ...change, ...effect })
       case 'looked':
-        return this.#sql.effectLooked({ ...change, ...effect })
+        return this.#sql.effectLooked({ ...change, ...effect, evidence: change.evidence ?? null })
       case 'unknown':
-        return this.#sql.effectUnknown(effect)
+        return this.#sql.effectUnknown({ ...effect, evidence: change.evidence ?? null })
       case 'done':
       case 'refused':
         return this.#sql.effectDecided({ ...change, ...effect, state: change.to, attempt: change.attempt ?? null })

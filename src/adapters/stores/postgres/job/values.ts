@@ -67,6 +67,7 @@ export function stepValues({ id, token, fence }: Lease, step: NewStep): StepValu
     request: state === 'done' || state === 'refused' ? null : (effect?.request ?? null),
     requestHash: effect?.requestHash ?? null,
     providerKey: effect?.providerKey ?? null,
+    evidence: effect?.evidence ?? null,
   }
 }
 
@@ -94,6 +95,7 @@ const BINARY: Readonly<Record<string, PgArray['type']>> = {
   request: 'text',
   requestHash: 'text',
   providerKey: 'text',
+  evidence: 'text',
 }
 
 /**
@@ -124,6 +126,6 @@ export type CancelValues = Omit<Parameters<QueueStatements['cancel']>[0], 'trans
 export function cancelValues({ id, withRuns, kind, outcome, act, dryRun = false }: Cancel): CancelValues {
   const [firstRun, lastRun] = runIdsOf(id)
   const { response = null, responseRetentionMs: responseMs = null } = outcome
-  const audited = { actor: act?.actor ?? null, reason: act?.reason ?? null }
+  const audited = { actor: act?.actor ?? null, reason: act?.reason ?? null, ifVersion: act?.ifVersion ?? null }
   return { ...outcome, id, withRuns, firstRun, lastRun, kind: kind ?? null, response, responseMs, dryRun, ...audited }
 }

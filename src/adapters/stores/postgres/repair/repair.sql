@@ -20,6 +20,7 @@ with held as materialized (
     :retentionMs::bigint, :despiteCalls::boolean, :final::boolean, :actor::text, :reason::text
   ) as answer, fence::text, hidden.reason as error
   from (select) one left join hidden on true
+  where :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text)
 ), forgotten as (
   update :schema.step set request = null
   from resolved
@@ -38,7 +39,8 @@ with held as materialized (
   update :schema.operation set reason = null from held where operation.id = held.id returning held.fence, held.reason
 )
 select :schema.repair_redrive(:id::uuid, :actor::text, :reason::text) as answer, fence::text, hidden.reason as error
-from (select) one left join hidden on true;
+from (select) one left join hidden on true
+where :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text);
 
 -- name: repair.restore_error
 -- prepared: no

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act, VersionedAct } from '../../../../contracts/store/act.ts'
 import type { ResolveAnswer } from '../../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import {
@@ -38,12 +38,18 @@ export class PostgresRepairs<C extends PgClient> implements RepairStore {
   }
 
   async resolveOperation(record: NewRecord, options: OperationResolving): Promise<ResolveAnswer> {
-    const statement = this.#sql.resolve({ ...record, ...options, notApplied: record.notApplied === true })
+    const statement = this.#sql.resolve({
+      ...record,
+      ...options,
+      notApplied: record.notApplied === true,
+      ifVersion: options.ifVersion ?? null,
+    })
     return (await this.#act('resolve', record.id, statement)) as ResolveAnswer
   }
 
-  async redrive(id: string, { actor, reason }: Act): Promise<RedriveAnswer> {
-    return (await this.#act('redrive', id, this.#sql.redrive({ id, actor, reason }))) as RedriveAnswer
+  async redrive(id: string, { actor, reason, ifVersion }: VersionedAct): Promise<RedriveAnswer> {
+    const statement = this.#sql.redrive({ id, actor, reason, ifVersion: ifVersion ?? null })
+    return (await this.#act('redrive', id, statement)) as RedriveAnswer
   }
 
   async #act(verb: 'resolve' | 'redrive', id: string, statement: PgStatement): Promise<string> {

@@ -1,0 +1,72 @@
+/**
+ * Evidence: what a step keeps for the person who repairs it, and how an owner judges that person's proof. Pure. (I11)
+ *
+ * An earlier release makes new attempts and leaves the text as it is, so each finding names the call that it is about.
+ *
+ * @module
+ */
+
+import { isInDoubt } from '../../contracts/store/effect-resolution.ts'
+import type { StepRecord, StoredEffect } from '../../contracts/store/job.ts'
+import type { Reconciliation } from './call.ts'
+
+export interface Findings {
+  /** The last answer of `reconcile`. A failure is no answer. */
+  readonly answer?: Reconciliation['kind'] | undefined
+  /** Milliseconds from the start of the last attempt to that answer. */
+  readonly answerAfterMs?: number | undefined
+  /** A person's proof that no owner has accepted yet. The step holds its result. */
+  readonly proof?: 'found' | 'notApplied' | undefined
+  readonly isContradicted?: boolean | undefined
+}
+
+/** Empty for a step that an earlier release wrote. */
+export interface StoredEvidence extends Findings {
+  readonly settleAfterMs?: number | undefined
+  readonly hasReconcile?: boolean | undefined
+}
+
+type Call = Pick<StoredEffect, 'attempts' | 'keyGeneration'>
+
+export function callName({ attempts, keyGeneration }: Call): string {
+  return `${attempts}/${keyGeneration}`
+}
+
+/** @param call - From `callName`; needed with findings. */
+export function encodeEvidence(evidence: StoredEvidence, call?: string): string {
+  return JSON.stringify({ ...evidence, call })
+}
+
+/** Without findings about an earlier call, and without a proof that another one has overtaken. */
+export function evidenceOf({ state, effect }: Pick<StepRecord, 'state' | 'effect'>): StoredEvidence {
+  if (effect?.evidence === undefined) return {}
+  const { call, proof, isContradicted, ...stored } = JSON.parse(effect.evidence) as StoredEvidence & {
+    readonly call?: string
+  }
+  if (call !== callName(effect)) return { settleAfterMs: stored.settleAfterMs, hasReconcile: stored.hasReconcile }
+  return isInDoubt(state, effect.looks) ? { ...stored, proof, isContradicted } : stored
+}
+
+/** The member `id` of a result in its stored form. */
+export function idInResult(result: string | null): string | undefined {
+  const id: unknown = (JSON.parse(result ?? 'null') as { readonly id?: unknown } | null)?.id
+  return typeof id === 'string' || typeof id === 'number' ? String(id) : undefined
+}
+
+/**
+ * A provider that cannot say leaves the decision to the person, unless it could say before.
+ *
+ * @param before - The findings before this answer.
+ * @param results - The person's result and the provider's, in their stored form.
+ */
+export function judgeProof(
+  before: Findings,
+  answer: Reconciliation,
+  results: readonly (string | null)[],
+): 'accepted' | 'contradicted' | 'unchecked' {
+  if (answer.kind === 'stillUnknown') {
+    return answer.hasFailed === true || (before.answer ?? answer.kind) !== answer.kind ? 'unchecked' : 'accepted'
+  }
+  const ids = new Set(results.flatMap((result) => idInResult(result) ?? []))
+  return answer.kind === before.proof && ids.size < 2 ? 'accepted' : 'contradicted'
+}

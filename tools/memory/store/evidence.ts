@@ -1,0 +1,36 @@
+/**
+ * The questions before a repair in memory.
+ *
+ * @module
+ */
+
+import type { VersionedAct } from '../../../src/contracts/store/act.ts'
+import type { EvidenceStore } from '../../../src/contracts/store/evidence.ts'
+import { hash } from '../../../src/shared/crypto.ts'
+import type { MemoryRecords } from './records.ts'
+
+export function memoryEvidence(records: MemoryRecords): EvidenceStore {
+  return {
+    version: async (id) => versionOf(records, id),
+    async results({ name, texts, limit }) {
+      const results = records.allJobs().flatMap(({ id, steps }) => {
+        const { effect, result = null, resultVersion = 0 } = steps.get(name) ?? {}
+        const mayMatch = result?.startsWith('encrypted:') === true || texts.some((text) => result?.includes(text))
+        return effect !== undefined && mayMatch ? { id, result, resultVersion } : []
+      })
+      return { results: results.reverse().slice(0, limit), searched: results.length }
+    },
+  }
+}
+
+export function hasChanged(records: MemoryRecords, id: string, act: VersionedAct | undefined): boolean {
+  return act?.ifVersion !== undefined && act.ifVersion !== versionOf(records, id)
+}
+
+function versionOf(records: MemoryRecords, id: string): string | undefined {
+  if (!records.has(id)) return undefined
+  const job = records.job(id)
+  const steps = [...(job?.steps.values() ?? [])].map(({ state, effect }) => [state, effect?.attempts, effect?.looks])
+  const facts = [records.finished(id)?.token, job?.token, job?.state, job?.fence, job?.events.length, steps]
+  return hash('sha256', facts.join(' '), 'hex').slice(0, 12)
+}
