@@ -75,7 +75,7 @@ export async function sendChecked<Tx>(
     if (!overrides && weighed.objections.length > 0) return { answer: 'againstEvidence', lines: refusal(weighed) }
     // An owner has read its steps, and would build on the proof at once.
     if (!overrides && subject.steps.length > 0 && subject.job?.leaseLeftMs !== null) return only('busy')
-    const waits = !overrides && version !== null && canBeChecked(subject, proof)
+    const waits = !overrides && canBeChecked(engine, subject, proof)
     const answer = await send({
       actor,
       reason: overrides ? overriding(weighed, reason) : reason,

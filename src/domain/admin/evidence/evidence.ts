@@ -112,8 +112,12 @@ export function objectionsOf({ steps, isFormerKey }: Subject, { state }: EffectP
 }
 
 /** Whether an owner will ask `reconcile` about this proof. */
-export function canBeChecked({ call, isFormerKey }: Subject, { state }: EffectProof): boolean {
-  if (call === undefined || isFormerKey === true || lacksResult(call)) return false
+export function canBeChecked<Tx>(
+  { store }: Engine<Tx>,
+  { call, isFormerKey }: Subject,
+  { state }: EffectProof,
+): boolean {
+  if (store.evidence === undefined || call === undefined || isFormerKey === true || lacksResult(call)) return false
   return evidenceOf(call).hasReconcile === true && (state === 'done' || isOpenCall(call))
 }
 
@@ -127,7 +131,8 @@ export async function weigh<Tx>(
   if (proof === undefined || steps.length === 0) return { id, calls, objections: [], notCompared: [] }
   const byId =
     call !== undefined && proof.state === 'done' ? await compareId(engine, id, call.name, proof.result) : undefined
-  const unchecked = isFormerKey === true ? [FORMER_KEY, UNCHECKED] : canBeChecked(subject, proof) ? [] : [UNCHECKED]
+  const unchecked =
+    isFormerKey === true ? [FORMER_KEY, UNCHECKED] : canBeChecked(engine, subject, proof) ? [] : [UNCHECKED]
   return {
     id,
     calls,

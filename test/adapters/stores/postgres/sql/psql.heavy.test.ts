@@ -56,6 +56,6 @@ test.skipIf(postgres15 === undefined)('psql runs every statement', async () => {
     { input: script.join('\n'), encoding: 'utf8', timeout: 60_000 },
   )
   // The tables are empty. A statement has run if a function of ours (class EO) or a foreign key refuses it for that.
-  const results = stdout.replaceAll(/ (EO\d+|23503)$/gm, ' 00000')
+  const results = stdout.replaceAll(/ (EO\d+|23503|55P03)$/gm, ' 00000')
   expect(results.trim().split('\n'), stderr).toEqual(statements.map(({ label }) => `${label} 00000`))
 })
