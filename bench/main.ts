@@ -21,6 +21,7 @@ import { repeatsSuite } from './repeats.ts'
 import type { Report } from './report.ts'
 import { runSuite } from './run.ts'
 import { scaleSuite } from './scale.ts'
+import { showSuite } from './show.ts'
 import type { Suite, SuiteResult } from './suite.ts'
 
 const SUITES: Readonly<Record<string, Suite>> = {
@@ -36,6 +37,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   scale: scaleSuite,
   purge: purgeSuite,
   repeats: repeatsSuite,
+  show: showSuite,
   import: importSuite,
   // It runs the sources, which the other suites must not have in their process.
   capacity: async (options) => (await import('./capacity.ts')).capacitySuite(options),
@@ -67,7 +69,7 @@ const program: Command = new Command('bench')
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option(
     '--messages <n>',
-    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, repeats, capacity)',
+    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, repeats, capacity, show)',
     atLeast(1_000),
   )
   .option('--only <name>', 'only the result of this name')

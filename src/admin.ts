@@ -35,6 +35,7 @@ import type {
 } from './domain/admin/repair/quarantine.ts'
 import type { RetireReference } from './domain/admin/repair/retire.ts'
 import type { UndoReference } from './domain/admin/repair/undo.ts'
+import type { FindQuery, Hits } from './domain/admin/search/query.ts'
 import type { Reconciled } from './domain/effect/options.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
 import type { ProcessFilter } from './domain/process/read.ts'
@@ -50,6 +51,13 @@ export interface OnceAdmin {
    * @throws {OnceError} `STORE_UNAVAILABLE` or `SCHEMA_MISSING` if no place could be read.
    */
   standstills(filter?: StandstillFilter): Promise<Standstills>
+  /**
+   * Finds operations and messages by indexes, and names what it could not search. It returns none of their data.
+   *
+   * @example
+   * const { hits } = await once.admin.find({ scope: 'acme', key: 'order-4' })
+   */
+  find(query: FindQuery): Promise<Hits>
   /** One operation with its steps, calls, history and audit entries; undefined if it does not exist or has expired. */
   show(reference: ShowReference, options?: ShowOptions): Promise<ShownOperation | undefined>
   /**

@@ -15,6 +15,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
       await Reflect.apply((await upkeep.get())[name], undefined, given)) as OnceAdmin[Name]
   return {
     standstills: later('standstills'),
+    find: later('find'),
     show: later('show'),
     unfinished: later('unfinished'),
     history: later('history'),

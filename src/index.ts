@@ -58,6 +58,7 @@ export type {
 } from './domain/admin/repair/quarantine.ts'
 export type { RetireReference } from './domain/admin/repair/retire.ts'
 export type { UndoReference } from './domain/admin/repair/undo.ts'
+export type { CustomerQuery, FindQuery, Hit, Hits } from './domain/admin/search/query.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
 export {
   type CallContext,

@@ -20,6 +20,7 @@ import { discardMessages, quarantined, redriveMessages } from './domain/admin/re
 import { accountFor, redrive, resolve } from './domain/admin/repair/resolve.ts'
 import { retire } from './domain/admin/repair/retire.ts'
 import { undo } from './domain/admin/repair/undo.ts'
+import { find } from './domain/admin/search/find.ts'
 import { withReadableErrors } from './domain/encrypted/error-text.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import { processes } from './domain/process/read.ts'
@@ -37,6 +38,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     asAct(engine.reporter.events, name, given, act)
   return {
     standstills: (filter) => listing(() => standstillsAndFindings(store, filter)),
+    find: (query) => reading(() => find(engine, query)),
     show: (...given) => listing(() => show(engine, ...given)),
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     history: (reference) => listing(() => history(engine, reference)),

@@ -51,8 +51,36 @@ export interface MessageAct {
   readonly detail: string
 }
 
+/** An operation that has not expired, without its data. */
+export interface OperationRow {
+  readonly id: string
+  readonly scope: string
+  readonly kind?: string | undefined
+  readonly state: 'succeeded' | 'rejected' | 'processing' | 'unknown' | 'parked'
+  /** When it was stored, microseconds since 1970. */
+  readonly atMicros?: number | undefined
+}
+
+/** Operations are ordered by time, and then by id. */
+export interface Position {
+  readonly atMicros: number
+  readonly id: string
+}
+
 /** Each method throws SCHEMA_MISSING if the role may not read its table. */
 export interface Finder {
+  operations(ids: readonly string[]): Promise<readonly OperationRow[]>
+  /** For those ids whose key was started with `whenExists: 'latest'`: the id of its newest run. */
+  newestRuns(ids: readonly string[]): Promise<readonly string[]>
+  /** The ids of operations with an effect that has or had this key. */
+  callers(providerKey: string, limit: number): Promise<readonly string[]>
+  routes(limit: number): Promise<readonly string[]>
+  /** Those of `rows` operations, of as many unfinished ones, and of the newest. */
+  sampleScopes(rows: number): Promise<Sample<string>>
+  /** The scopes from `first` up to, but without, `end`, by their bytes. undefined without the optional index. */
+  scopes(first: string, end: string, limit: number): Promise<readonly string[] | undefined>
+  /** At least the last `limit` operations of these scopes before a position, in any order. Needs the optional index. */
+  inPeriod(scopes: readonly string[], fromMs: number, before: Position, limit: number): Promise<readonly OperationRow[]>
   /** Pending messages have no index of ids, so only the first `pendingMax` are read. */
   messages(place: OutboxPlace | InboxPlace, ids: readonly string[], pendingMax: number): Promise<readonly MessageRow[]>
   hasMorePending(pendingMax: number): Promise<boolean>

@@ -143,7 +143,7 @@ test.concurrent('show finds an operation by key, provider key and id, with its h
   await scene.once.transaction({ scope: 'acme', key: 'o-3', payload: null }, () => 1)
   expect((await cli('show', '--scope', 'acme', '--key', 'o-3')).out).toMatch(/^State +succeeded$/m)
   expect(await byKey('o-3')).toMatchObject({ code: 1 })
-  for (const words of [[], ['7'], ['--key', 'o-1'], [id, '--key', 'o-1'], ['--scope', '[acme', '--key', 'o-1']]) {
+  for (const words of [[], [id, '--key', 'o-1'], ['--scope', '[acme', '--key', 'o-1']]) {
     expect(await cli('show', ...words)).toMatchObject({ code: 2 })
   }
 })

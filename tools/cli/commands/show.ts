@@ -1,48 +1,109 @@
 /**
- * `effectively-once show`: prints one operation with its steps, calls, history and audit entries.
+ * `effectively-once show`: finds operations and messages. It prints one in full, and lists several.
  *
  * @module
  */
 
 import type { Command } from 'commander'
-import type { ShowReference } from '../../../src/domain/admin/inspection/show.ts'
+import type { OnceAdmin } from '../../../src/admin.ts'
+import type { ShownOperation, ShowReference } from '../../../src/domain/admin/inspection/show.ts'
+import { UUID } from '../../../src/domain/admin/reference.ts'
+import type { FindQuery, Hit, Hits } from '../../../src/domain/admin/search/query.ts'
+import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
+import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'
+import { hitsText, messageText } from '../list/hits.ts'
 import { operationText } from '../list/operation.ts'
 import { withSameTarget } from '../list/same-target.ts'
+import { type PeriodFlags, periodOptions } from '../period-flags.ts'
 import { SCOPE_EXAMPLE, scopeOf } from '../scope-flag.ts'
-import { jsonLine } from '../table.ts'
+import { jsonLine, paragraphs } from '../table.ts'
+import { wholeNumber } from '../whole-number.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
-interface ShowFlags extends OnceFlags {
+interface ShowFlags extends OnceFlags, PeriodFlags {
   readonly scope?: string
   readonly key?: string
   readonly providerKey?: string
+  readonly limit?: number
+  readonly after?: string
   readonly data?: boolean
 }
 
+interface Output {
+  readonly json: object
+  readonly text: string
+}
+
 export function show(program: Command, io: CliIo): void {
-  onceOptions(program.command('show [id]').description('show the steps, calls, history and audit of one operation'))
-    .option('--scope <scope>', `with --key, instead of the id: one name, or a list such as ${SCOPE_EXAMPLE}`)
+  const command = program
+    .command('show')
+    .description('find an operation or a message, and show what has happened to it')
+    .argument('[anything]', "an id, an op_ reference, a provider's key, a message id, or a key without a tenant")
+    .option('--scope <scope>', `the tenant, or a list such as ${SCOPE_EXAMPLE}; without --key, list its operations`)
     .option('--key <key>', 'the idempotency key, or the key of the job')
-    .option('--provider-key <key>', 'instead of the id: a key that a provider got')
+    .option('--provider-key <key>', 'only a key that a provider got')
+  onceOptions(periodOptions(command))
+    .option('--limit <n>', 'most operations of a scope (default: 100)', wholeNumber)
+    .option('--after <position>', 'continue the list of a scope')
     .option('--data', 'also print the payload or outcome and the data of steps, which may contain personal data')
-    .action(async (id: string | undefined, flags: ShowFlags) => {
-      const reference = referenceOf(id, flags)
-      const shown = await withOnce(flags, io, ({ admin }) => admin.show(reference, { data: flags.data }))
-      if (shown === undefined) {
-        throw new Error(
-          'No such operation: it never committed, it has expired, or it has another scope. For messages, use list',
-        )
-      }
-      withSameTarget(io, flags).out(flags.json === true ? jsonLine(shown) : operationText(shown))
+    .action(async (anything: string | undefined, flags: ShowFlags) => {
+      const query = queryOf(anything, flags)
+      const { json, text } = await withOnce(flags, io, ({ admin }) => outputOf(admin, query, flags))
+      withSameTarget(io, flags).out(flags.json === true ? jsonLine(json) : text)
     })
 }
 
-function referenceOf(id: string | undefined, { scope, key, providerKey }: ShowFlags): ShowReference {
-  if ([id, scope ?? key, providerKey].filter((given) => given !== undefined).length === 1) {
-    if (id !== undefined) return { id }
-    if (providerKey !== undefined) return { providerKey }
-    if (scope !== undefined && key !== undefined) return { scope: scopeOf(scope), key }
+function queryOf(anything: string | undefined, flags: ShowFlags): FindQuery {
+  const { key, providerKey, from: fromMs, to: toMs, limit, after } = flags
+  if ([anything, flags.scope ?? key, providerKey].filter((given) => given !== undefined).length !== 1) {
+    throw new UsageError('show needs exactly one of: an id or other text, --scope and/or --key, or --provider-key')
   }
-  throw new UsageError('show needs exactly one of: an id, --scope with --key, or --provider-key')
+  const scope = flags.scope === undefined ? undefined : scopeOf(flags.scope)
+  if (scope !== undefined && key === undefined) return { scope, fromMs, toMs, limit, after }
+  if ((fromMs ?? toMs ?? limit ?? after) !== undefined) {
+    throw new UsageError('--from, --to, --limit and --after list a scope, so they need --scope without --key')
+  }
+  if (key !== undefined) return { scope, key }
+  return providerKey === undefined ? (anything ?? '') : { providerKey }
+}
+
+async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags): Promise<Output> {
+  const found = await admin.find(query)
+  const { hits, summary, unsearched } = found
+  const isList = flags.scope !== undefined && flags.key === undefined
+  const only = hits.length === 1 && !isList ? hits[0] : undefined
+  if (only?.type === 'message') return await messageOutput(only)
+  let shown: ShownOperation | undefined
+  try {
+    for (const reference of [exactOf(query), only && { id: only.id }]) {
+      shown ??= reference && (await admin.show(reference, { data: flags.data }))
+    }
+  } catch (error) {
+    // The read-only role may find an operation that it may not read.
+    if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
+    if (hits.length > 0) return listOutput({ ...found, unsearched: [...unsearched, `No details: ${error.message}`] })
+  }
+  if (shown !== undefined) return await operationOutput({ ...shown, key: shown.key ?? flags.key ?? null }, found)
+  if (hits.length === 0 && (!isList || unsearched.length > 0)) throw new Error([summary, ...unsearched].join(' '))
+  return listOutput(found)
+}
+
+/** An operation that the query names exactly is printed in full, whatever else matches. */
+function exactOf(query: FindQuery): ShowReference | undefined {
+  if (typeof query === 'string') return UUID.test(query) || REFERENCE.test(query) ? { id: query } : undefined
+  if ('providerKey' in query) return query
+  return 'key' in query && query.scope !== undefined ? { scope: query.scope, key: query.key } : undefined
+}
+
+const listOutput = (found: Hits): Output => ({ json: found, text: hitsText(found) })
+
+async function operationOutput(shown: ShownOperation, found: Hits): Promise<Output> {
+  const others = found.hits.filter(({ id }) => id !== shown.id)
+  if (others.length === 0) return { json: shown, text: operationText(shown) }
+  return { json: { ...shown, others }, text: paragraphs([operationText(shown), hitsText(found)]) }
+}
+
+async function messageOutput(hit: Hit): Promise<Output> {
+  return { json: hit, text: messageText(hit) }
 }

@@ -118,7 +118,8 @@ async function actsOn(search: Search, subjects: ReadonlyMap<string, OfMessage>):
     const found = await search.ifAllowed('the audit log', () => search.finder.acts([...wanted.keys()], ACTS_MAX))
     return (found ?? []).toReversed().map((act) => ({ ...act, ...(wanted.get(act.subject) as OfMessage) }))
   }
-  const acts = await read(subjects)
+  // The id may also be that of an operation.
+  const acts = (await read(subjects)).filter(({ act }) => /^(outbox|inbox|message)\./.test(act))
   // The subject of an undo or an erasure is the entry of the quarantine, which only the first act names.
   const entries = new Map<string, OfMessage>()
   for (const { detail, messageId, consumer } of acts) {

@@ -1,7 +1,7 @@
 /** The SQL of docs/operate/database.md on a private server: roles with enough rights and no more. */
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { createLedger, transfer } from '../../../../src/adapters/ledger/index.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../../../src/index.ts'
@@ -32,7 +32,8 @@ beforeAll(async () => {
   await root.query(`alter database ${name} owner to shop_admin`)
   const admin = poolOf('shop_admin')
   await admin.query(readFileSync('examples/roles.sql', 'utf8'))
-  for (const role of ['shop_migrate', 'shop_app']) await admin.query(`alter role ${role} password 'secret'`)
+  for (const role of ['shop_migrate', 'shop_app', 'shop_read'])
+    await admin.query(`alter role ${role} password 'secret'`)
   await admin.end()
   const owner = poolOf('shop_migrate')
   await createOnce({ store: postgres(owner) }).migrate()
@@ -108,4 +109,17 @@ test.each([
 
 test('the role of the application reads every place of `list`', async () => {
   expect(await createOnce({ store: postgres(app) }).admin.standstills({ stillMs: 0 })).toMatchObject({ unread: [] })
+})
+
+test('the read-only role finds operations and messages, and names the tables that it may not read', async () => {
+  const pool = poolOf('shop_read')
+  onTestFinished(() => pool.end())
+  const { admin } = createOnce({ store: postgres(pool) })
+  const order = { scope: ['acme', 'orders'], key: 'read', payload: null }
+  const { value: id } = await once.transaction(order, ({ outbox }) => outbox.add({ topic: 'paid', payload: 1 }))
+  expect(await admin.find({ scope: 'acme', key: 'read' })).toMatchObject({ hits: [{ name: 'orders' }], unsearched: [] })
+  expect(await admin.find(String(id))).toMatchObject({
+    hits: [{ name: 'paid', state: 'pending' }],
+    unsearched: [expect.stringContaining('the audit log')],
+  })
 })

@@ -49,6 +49,8 @@ export interface FinishedDocument<Job = unknown> extends Stored<Job> {
   readonly provisional?: true
   readonly outcomeVersion: number
   readonly outcome: string | null
+  /** Absent if an earlier release wrote it. */
+  readonly finishedAt?: Date
   readonly expiresAt: Date
   readonly response?: Uint8Array
   readonly responseExpiresAt?: Date
@@ -58,7 +60,10 @@ export interface FinishedDocument<Job = unknown> extends Stored<Job> {
 
 export const OPERATIONS: CollectionDeclaration<OperationDocument> = {
   name: `${PREFIX}operation`,
-  indexes: [{ name: 'purge', key: { purgeAt: 1 }, sparse: true }],
+  indexes: [
+    { name: 'purge', key: { purgeAt: 1 }, sparse: true },
+    { name: 'scope', key: { scope: 1, 'job.createdAt': 1, finishedAt: 1 }, optional: 'scope' },
+  ],
   shardKey: BY_ID,
 }
 
@@ -88,6 +93,7 @@ export function finishedFields(record: NewRecord): Document {
   const format = OPERATION_FORMAT
   const fields = literals({ format, token, scope, state, notApplied, fingerprint, outcomeVersion, outcome, response })
   const responseMs = response === undefined ? retentionMs : (record.responseRetentionMs ?? 0)
+  fields['finishedAt'] = fromNow(0)
   fields['expiresAt'] = fromNow(retentionMs)
   fields['purgeAt'] = fromNow(Math.min(retentionMs, responseMs))
   if (response !== undefined) fields['responseExpiresAt'] = fromNow(responseMs)

@@ -3,6 +3,7 @@
  * which a prepared statement may get whatever its values are. After a change, `npx vitest run test/adapters/stores/postgres/sql -u` writes the
  * file again, and its difference is reviewed like code.
  */
+import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { sqlFiles } from '../../../../../scripts/build/sql-modules.ts'
@@ -43,6 +44,9 @@ async function emptyDatabase(): Promise<pg.Client> {
 
 async function filledDatabase(): Promise<pg.Client> {
   const client = await emptyDatabase()
+  await client.query(
+    readFileSync('sql/postgres/indexes/operation_scope.sql', 'utf8').replace(':schema', 'effectively_once'),
+  )
   await fillTables(client)
   // Our tables are small here. With this setting, which is usual on SSDs, their size does not decide against an index.
   await client.query('set random_page_cost = 1.1')

@@ -5,7 +5,6 @@
  */
 
 import type { Finder, InboxPlace, MessageRow, Recipient } from '../../../../../contracts/store/finder.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { MARKS, QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { BY, IS_ASIDE, MESSAGES } from '../../outbox/documents.ts'
@@ -18,11 +17,9 @@ const SENT = { ...HELD, id: 1, createdAtMs: ms('createdAt') }
 const PENDING = { $match: { lane: { $gte: 0 }, state: 'pending' } }
 const INBOX: Record<InboxPlace, CollectionDeclaration> = { waiting: WAITING, quarantined: QUARANTINE, applied: MARKS }
 
-export function messageFinder(
-  database: MongoDatabase,
-): Pick<Finder, 'messages' | 'hasMorePending' | 'recipients' | 'acts'> {
-  const read = <Row>(from: CollectionDeclaration, pipeline: readonly Document[], hint?: string) =>
-    database.run('searching', () => database.collection(from).aggregate<Row>(pipeline, { hint }).toArray())
+export type Read = <Row>(from: CollectionDeclaration, pipeline: readonly Document[], hint?: string) => Promise<Row[]>
+
+export function messageFinder(read: Read): Pick<Finder, 'messages' | 'hasMorePending' | 'recipients' | 'acts'> {
   return {
     async messages(place, ids, pendingMax) {
       const id = { $in: ids }

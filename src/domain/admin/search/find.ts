@@ -1,0 +1,131 @@
+/**
+ * Find: `once.admin.find`. A text is tried as everything that it could be, because the forms of ids and keys overlap.
+ *
+ * @module
+ */
+
+import type { OperationRow } from '../../../contracts/store/finder.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { REFERENCE } from '../../operation/reference-text.ts'
+import { type ShowReference, show } from '../inspection/show.ts'
+import { findId, UUID } from '../reference.ts'
+import { type PlacedRow, whereabouts } from './messages.ts'
+import { ofCustomer, ofKey } from './operations.ts'
+import { afterOf, type FindQuery, HITS_DEFAULT, type Hit, type Hits, type Question, questionOf } from './query.ts'
+import { Search } from './search.ts'
+
+const BY_URGENCY: readonly PlacedRow['place'][] = [
+  'unsendable',
+  'quarantined',
+  'parked',
+  'waiting',
+  'pending',
+  'applied',
+  'published',
+]
+const ENTRY_ID = /^[1-9]\d{0,17}$/
+
+export async function find(engine: Engine<unknown>, query: FindQuery): Promise<Hits> {
+  const question = questionOf(query)
+  const finder = await engine.store.finder?.()
+  if (finder === undefined) return await withoutFinder(engine, question)
+  const search = new Search(engine, finder)
+  const rows = [...new Map((await operationsFor(search, question)).map((row) => [row.id, row])).values()]
+  rows.sort((one, other) => (other.atMicros ?? 0) - (one.atMicros ?? 0) || (one.id < other.id ? 1 : -1))
+  const limit = question.by === 'customer' ? question.limit : HITS_DEFAULT
+  const last = rows.length > limit ? rows[limit - 1] : undefined
+  if (last !== undefined && question.by !== 'customer') {
+    search.unsearched.add(`More than ${limit} operations match, and the others are left out.`)
+  }
+  const messages = question.by === 'text' ? await messagesFor(search, question.text) : []
+  const hits = [...messages, ...rows.slice(0, limit).map(operationHit)]
+  hits.sort((one, other) => (other.atMs ?? 0) - (one.atMs ?? 0))
+  const after = last !== undefined && question.by === 'customer' ? { after: afterOf(last) } : {}
+  return { ...answer(question, hits, [...search.unsearched]), ...after }
+}
+
+async function operationsFor(search: Search, question: Question): Promise<readonly OperationRow[]> {
+  if (question.by === 'customer') return await ofCustomer(search, question.tenant, question.period, question)
+  if (question.by === 'key') return await ofKey(search, question.tenant, question.key)
+  const { finder, engine } = search
+  const { by, text } = question
+  const ids = [...((await search.ifAllowed("providers' keys", () => finder.callers(text, HITS_DEFAULT + 1))) ?? [])]
+  if (by === 'providerKey') return await finder.operations(ids)
+  if (UUID.test(text.toLowerCase())) ids.push(text.toLowerCase())
+  if (REFERENCE.test(text)) {
+    const id = await search.ifAllowed('references', () => findId(engine.store, { id: text }))
+    if (id !== undefined) ids.push(id)
+  }
+  // The key of a listener's job is the id of its message, which is the hit.
+  const keyed = (await ofKey(search, [], text)).filter(({ scope }) => !scope.startsWith('["listener:'))
+  return [...(await finder.operations(ids)), ...keyed]
+}
+
+async function messagesFor(search: Search, text: string): Promise<Hit[]> {
+  const { rows, acts } = await whereabouts(search, [text])
+  const hits: Hit[] = []
+  const [row] = rows.toSorted((one, other) => BY_URGENCY.indexOf(one.place) - BY_URGENCY.indexOf(other.place))
+  const first = row ?? acts[0]
+  if (first !== undefined) {
+    hits.push({
+      type: 'message',
+      id: first.messageId,
+      name: rows.find(({ topic }) => topic !== undefined)?.topic ?? first.consumer ?? '',
+      state: row?.place === 'unsendable' ? 'quarantined' : (row?.place ?? 'removed'),
+      atMs: Math.min(first.atMs, ...rows.map(({ createdAtMs, atMs }) => createdAtMs ?? atMs)),
+    })
+  }
+  const entries = () => search.engine.store.inbox.listQuarantine({ ids: [text], limit: 1 })
+  const [entry] = (ENTRY_ID.test(text) && (await search.ifAllowed('the quarantine of consumers', entries))) || []
+  if (entry === undefined || entry.messageId === first?.messageId) return hits
+  const { messageId = entry.id, topic, receivedAt } = entry
+  return [...hits, { type: 'message', id: messageId, name: topic, state: 'quarantined', atMs: receivedAt.getTime() }]
+}
+
+async function withoutFinder(engine: Engine<unknown>, question: Question): Promise<Hits> {
+  const { name, traits, jobs } = engine.store
+  if (traits?.partitioned === true) {
+    const lack = `The store "${name}" cannot search. It finds an operation only by once.admin.show({ scope, key, partition }).`
+    return answer(question, [], [lack])
+  }
+  const references: ShowReference[] = []
+  if (question.by === 'key' && question.tenant.length > 0)
+    references.push({ scope: question.tenant, key: question.key })
+  if (question.by === 'text' && (UUID.test(question.text) || REFERENCE.test(question.text))) {
+    references.push({ id: question.text })
+  }
+  const canFindCalls = jobs.effect !== undefined && !engine.parts.missing.includes('jobs')
+  if ('text' in question && canFindCalls) references.push({ providerKey: question.text })
+  const hits: Hit[] = []
+  for (const reference of references) {
+    const shown = await show(engine, reference)
+    if (shown !== undefined) hits.push(operationHit({ ...shown, kind: shown.unfinished?.kind ?? undefined }))
+  }
+  const lack = `The store "${name}" cannot search for messages, for a key without its whole scope, or for a customer.`
+  return answer(question, hits, [lack])
+}
+
+function operationHit({ id, scope, kind, state, atMicros }: OperationRow): Hit {
+  const name = kind ?? (JSON.parse(scope) as string[]).at(-1) ?? ''
+  return { type: 'operation', id, name, state, atMs: atMicros && Math.floor(atMicros / 1_000), scope }
+}
+
+function answer({ by }: Question, hits: readonly Hit[], unsearched: readonly string[]): Hits {
+  return { hits, summary: summaryOf(by, hits.length, unsearched.length === 0), unsearched }
+}
+
+function summaryOf(by: Question['by'], count: number, isComplete: boolean): string {
+  if (by === 'customer') {
+    if (count > 0) return 'The operations of this scope, newest first. Expired ones are not listed.'
+    return isComplete ? 'This scope has no operation in the period, or they have expired.' : 'Nothing could be listed.'
+  }
+  if (count === 0) {
+    const what = by === 'text' ? 'operation or message' : 'operation'
+    return `No such ${what}: it never committed, it has expired, or it has another scope.`
+  }
+  if (count === 1) return 'There is one match.'
+  if (by === 'key') return `This key names several operations (${count}). Each of them ran on its own.`
+  return by === 'text'
+    ? `There are several matches (${count}).`
+    : `Several operations (${count}) sent this key to a provider.`
+}
