@@ -7,6 +7,7 @@
 import { readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
+import { bulkSuite } from './bulk.ts'
 import { compareSuite } from './compare/suite.ts'
 import { guardSuite } from './guard.ts'
 import { httpSuite } from './http.ts'
@@ -38,6 +39,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   purge: purgeSuite,
   repeats: repeatsSuite,
   show: showSuite,
+  bulk: bulkSuite,
   import: importSuite,
   // It runs the sources, which the other suites must not have in their process.
   capacity: async (options) => (await import('./capacity.ts')).capacitySuite(options),

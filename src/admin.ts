@@ -12,6 +12,9 @@ import type { ProcessRow } from './contracts/store/process.ts'
 import type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
 import type { UnaccountedEffect } from './contracts/store/unaccounted.ts'
 import type { ActOptions, VersionedActOptions } from './domain/admin/act.ts'
+import type { AuditedAct, AuditFilter } from './domain/admin/audit/audit.ts'
+import type { BulkOptions, BulkReport } from './domain/admin/bulk/bulk.ts'
+import type { BulkAct, BulkFilter } from './domain/admin/bulk/filter.ts'
 import type { EraseReference } from './domain/admin/erasure/erase.ts'
 import type { EraseReport } from './domain/admin/erasure/erasing.ts'
 import type { EraseOptions } from './domain/admin/erasure/options.ts'
@@ -124,6 +127,21 @@ export interface OnceAdmin {
    * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
    */
   discardMessages(reference: DiscardReference, act: ActOptions): Promise<readonly DiscardedMessage[]>
+  /**
+   * Redrives, discards or cancels everything that matches a filter, at a limited rate. Each act is written to the audit log.
+   * It redrives a job or message once for each `reason`, so it may be stopped and called again, also twice at the same time.
+   *
+   * @throws {TypeError} An invalid filter, or a store without `bulk`.
+   * @example
+   * await once.admin.bulk('redrive', { of: 'inbox', cause: 'exhausted' }, { actor: 'ann', reason: 'fix 7', limit: 1 })
+   */
+  bulk(act: BulkAct, filter: BulkFilter, options: BulkOptions): Promise<BulkReport>
+  /**
+   * One page of the audit log, newest first.
+   *
+   * @throws {TypeError} An invalid filter, or a store that cannot list its log.
+   */
+  audit(filter?: AuditFilter): Promise<readonly AuditedAct[]>
   /**
    * Takes back a resolve, redrive, finish, discard or account of the last 24 hours, unless later work depends on it. An outcome
    * that a caller may have got is never taken back. Written to the audit log.

@@ -29,6 +29,8 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     quarantined: later('quarantined'),
     redriveMessages: later('redriveMessages'),
     discardMessages: later('discardMessages'),
+    bulk: later('bulk'),
+    audit: later('audit'),
     undo: later('undo'),
     purge: later('purge'),
     retire: later('retire'),

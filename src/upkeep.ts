@@ -6,6 +6,8 @@
 
 import type { OnceAdmin } from './admin.ts'
 import { asAct } from './domain/admin/act-event.ts'
+import { audit } from './domain/admin/audit/audit.ts'
+import { bulk } from './domain/admin/bulk/bulk.ts'
 import { erase } from './domain/admin/erasure/erase.ts'
 import { evidence } from './domain/admin/evidence/evidence.ts'
 import { standstillsAndFindings } from './domain/admin/inspection/findings.ts'
@@ -54,6 +56,9 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
       waking(relays, await acting('redriveMessages', given, () => redriveMessages(engine, ...given))),
     discardMessages: async (...given) =>
       waking(relays, await acting('discardMessages', given, () => discardMessages(engine, ...given))),
+    bulk: (act, filter, options) =>
+      reading(() => bulk(engine, filter?.of === 'outbox' ? relays : workers, act, filter, options)),
+    audit: (filter) => reading(() => audit(store, filter)),
     undo: async (...given) => waking(workers, await acting('undo', given, () => undo(engine, ...given))),
     purge: (options) => reading(() => purge(engine, options)),
     retire: (reference) => reading(() => retire(engine, reference)),

@@ -7,6 +7,7 @@
 
 export { account } from './commands/account.ts'
 export { adopt } from './commands/adopt.ts'
+export { audit } from './commands/audit.ts'
 export { cancel } from './commands/cancel.ts'
 export { demo } from './commands/demo.ts'
 export { discard } from './commands/discard.ts'

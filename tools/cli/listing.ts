@@ -7,9 +7,10 @@
 import type { ProcessRow } from '../../src/contracts/store/process.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
-import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
+import { ENTRY_LISTS, ENTRY_TABLES, type Entries, isKept } from './list/entries.ts'
 import { findingTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
+import { stepsForEntries } from './list/many.ts'
 import { processesText } from './list/processes.ts'
 import { command, flattened, jsonLine, type NextStep, paragraphs, tableText } from './table.ts'
 
@@ -59,8 +60,10 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
 
 function entriesText(listed: Listed, of: keyof Entries, { limit }: View): string {
   const table = ENTRY_TABLES[of](listed)
-  const { title, rows, next = [] } = table
-  if (rows.length !== limit) return tableText({ ...table, title: `${title}: ${rows.length}` })
+  const { title, rows } = table
+  const stopped = of === 'operations' ? listed.operations.filter((job) => job.state === 'parked' && !isKept(job)) : rows
+  const next = [...(table.next ?? []), ...stepsForEntries(of, stopped.length)]
+  if (rows.length !== limit) return tableText({ ...table, title: `${title}: ${rows.length}`, next })
   const page = of === 'operations' || of === 'inbox' ? `--after ${listed[of].at(-1)?.id}` : '--limit 1000'
   const more: NextStep = ['To see more, add these options to list', `--only ${of} ${page}`]
   return paragraphs([

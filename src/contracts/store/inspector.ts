@@ -93,6 +93,22 @@ export interface AuditEntry extends Act {
   readonly role?: string | undefined
 }
 
+export interface AuditQuestion {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly actor: string | undefined
+  /** The whole name, or one of its parts between dots. Letters and dots only. */
+  readonly act: string | undefined
+  /** The whole subject, or its part before a slash. */
+  readonly subject: string | undefined
+  /** The `id` of an entry: one number, or two with a hyphen between. */
+  readonly after: string | undefined
+  readonly limit: number
+}
+
+/** `detail` is JSON, or null for a role that may not read it. */
+export type AuditRow = AuditEntry & { readonly id: string; readonly atMs: number; readonly detail: string | null }
+
 /** The places and states that an index can answer for. Later releases may add some. */
 export type BacklogName =
   | `operations.${'due' | 'unknown' | 'parked'}`
@@ -111,6 +127,8 @@ export interface Inspector {
   backlogs?(countMax: number): Promise<Readonly<Record<BacklogName, Backlog>>>
   /** The groups of one place at this moment, oldest first. They include backlogs that are moving. */
   standstills(of: StandstillPlace, question: StandstillQuestion): Promise<readonly Standstill[]>
+  /** A page of the audit log, newest first. */
+  auditLog?(question: AuditQuestion): Promise<readonly AuditRow[]>
   /** The acts on an operation and its effects, oldest first. */
   audit(id: string): Promise<readonly AuditEntry[]>
 }

@@ -361,10 +361,11 @@ export interface OutboxStore {
   /**
    * Sends messages back to their place, with id and seq kept and a fresh attempt budget (SC29, R45, B122).
    * Quarantined ones return to the outbox, parked ones are due at once. Once per message, however often asked.
+   * With `oncePerReason`, a store that has `bulk` leaves out a message that was redriven with this reason before.
    * @returns The ids that were moved, or `busy` if another transaction locked them for too long. Then nothing changes,
    * now or later.
    */
-  redrive(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>
+  redrive(ids: readonly string[], act: Act & { readonly oncePerReason?: boolean }): Promise<readonly string[] | 'busy'>
 
   /** Deletes quarantined messages permanently; later rows of their keys go on. @returns The deleted ids, or `busy`. */
   discard(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'>

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { BulkStore } from './bulk.ts'
 import type { Check } from './checks.ts'
 import type { Eraser } from './eraser.ts'
 import type { EvidenceStore } from './evidence.ts'
@@ -55,6 +56,8 @@ export interface Store<Tx> {
   eraser?(): Promise<Eraser>
   /** Loads the questions that come before a repair. Without it, `ifVersion` is refused and `resolve` compares less. */
   evidence?(): Promise<EvidenceStore>
+  /** Loads the pages and acts of `once.admin.bulk`, which takes only the quarantine of the inbox without them. */
+  bulk?(): Promise<BulkStore>
   /** If handlers hold all connections: sentences for a warning, which name them and the next step. */
   shortage?(): string | undefined
   /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */

@@ -3,6 +3,7 @@
  *
  * All customers use the same keys, so that erasing by a key alone would take another customer's data.
  */
+import { expect } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { found, notApplied, type Op } from '../../../src/index.ts'
 import { ACT, drained, post } from '../../support/scenes/encrypted-shop.ts'
@@ -216,6 +217,16 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   'messages that wait in an inbox': received('sent', {}, FAILS, {}),
   listener: message('sold'),
   'failing listener': message('sold', FAILS),
+  async 'failing listener, discarded while it waits'(customer, key) {
+    const made = customer.message('sold', FAILS)
+    await customer.once.transaction(named(customer, key), ({ outbox }) => outbox.add(made))
+    const filter = { of: 'inbox', waiting: true, messageIds: [made.id] } as const
+    // The memory store has no `bulk`.
+    return {
+      later: () =>
+        customer.once.admin.bulk('discard', filter, ACT).catch((error) => expect(error.message).toMatch(/"memory"/)),
+    }
+  },
   'job of a listener': message('mailed'),
   'parked job of a listener': message('mailed', FAILS),
 }

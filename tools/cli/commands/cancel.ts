@@ -5,22 +5,19 @@
  */
 
 import type { Command } from 'commander'
-import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { actOnMany, type BulkFlags, bulkOptions, isBulk } from '../bulk.ts'
 import type { CliIo } from '../io.ts'
-
-interface CancelFlags extends ActFlags {
-  readonly dryRun?: boolean
-}
 
 const DONE = ['cancelled', 'cancelling', 'needsRetry']
 
 export function cancel(program: Command, io: CliIo): void {
-  actOptions(
-    program.command('cancel <id>').description('end a job or an operation as rejected, after its compensation'),
-  )
-    .option('--dry-run', 'show what would happen, change nothing')
+  const what = 'end a job or an operation as rejected, after its compensation'
+  bulkOptions(actOptions(program.command('cancel [id]').description(what)), 'cancel')
     .option(...IF_VERSION)
-    .action(async (id: string, flags: CancelFlags) => {
-      await actOnOne(DONE, flags, io, (admin, act) => admin.cancel({ id }, { ...act, dryRun: flags.dryRun }))
+    .action(async (id: string | undefined, flags: BulkFlags) => {
+      if (isBulk(id === undefined ? [] : [id], flags)) return await actOnMany('cancel', [], flags, io)
+      const reference = { id: id as string }
+      await actOnOne(DONE, flags, io, (admin, act) => admin.cancel(reference, { ...act, dryRun: flags.dryRun }))
     })
 }

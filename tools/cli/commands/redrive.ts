@@ -6,24 +6,21 @@
 
 import type { Command } from 'commander'
 import type { QuarantineReference } from '../../../src/domain/admin/repair/quarantine.ts'
-import { type ActFlags, actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { actOnMany, type BulkFlags, bulkOptions, isBulk } from '../bulk.ts'
 import { type CliIo, UsageError } from '../io.ts'
-
-interface RedriveFlags extends ActFlags {
-  readonly outbox?: boolean
-  readonly inbox?: boolean
-  readonly override?: boolean
-}
 
 export function redrive(program: Command, io: CliIo): void {
   const what = 'let a parked operation run again, or send messages back from quarantine'
-  actOptions(program.command('redrive <id...>').description(what))
+  bulkOptions(actOptions(program.command('redrive [id...]').description(what)), 'redrive')
     .option('--outbox', 'the ids are messages that could not be published')
     .option('--inbox', 'the ids are messages that a consumer could not process')
     .option('--override', 'with --inbox: also if the consumer may have forgotten whether it processed the message')
     .option(...IF_VERSION)
-    .action(async (ids: readonly string[], flags: RedriveFlags) => {
+    .action(async (ids: readonly string[], flags: BulkFlags) => {
       const reference = quarantineReference(ids, flags)
+      if (isBulk(ids, flags)) return await actOnMany('redrive', ids, flags, io)
+      if (flags.dryRun === true) throw new UsageError('--dry-run is for many at once: remove it, or the id')
       if (reference !== undefined) {
         if (flags.ifVersion !== undefined) throw new UsageError('--if-version is for an operation, not for messages')
         await actOnMessages('redriven', flags, io, (admin, act) => admin.redriveMessages(reference, act))
@@ -37,7 +34,7 @@ export function redrive(program: Command, io: CliIo): void {
     })
 }
 
-function quarantineReference(ids: readonly string[], flags: RedriveFlags): QuarantineReference | undefined {
+function quarantineReference(ids: readonly string[], flags: BulkFlags): QuarantineReference | undefined {
   const { outbox = false, inbox = false, override } = flags
   if (outbox && inbox) throw new UsageError('redrive takes --outbox or --inbox, not both')
   if (override === true && !inbox) throw new UsageError('--override needs --inbox')

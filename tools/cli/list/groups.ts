@@ -6,6 +6,7 @@
 
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/inspector.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
+import { stepsForGroups } from './many.ts'
 import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from './next-steps.ts'
 
 type Columns = Record<string, (group: Standstill) => string | number | undefined>
@@ -86,7 +87,10 @@ export function groupTables(standstills: readonly Standstill[], isOnMongo = fals
     )
     const next = Object.entries(isOnMongo ? GROUP_STEPS_ON_MONGO : GROUP_STEPS)
       .filter(([state]) => groups.some((group) => group.state === state))
-      .map(([state, [task, ...commands]]): NextStep => [`${state}: ${task}`, ...commands])
+      .flatMap(([state, [task, ...commands]]): NextStep[] => [
+        [`${state}: ${task}`, ...commands],
+        ...stepsForGroups(groups, state),
+      ])
     return tableOf(title, columns, groups, next)
   })
 }

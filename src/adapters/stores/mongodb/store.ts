@@ -96,6 +96,7 @@ export function storeOn(
     repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),
     evidence: async () => (await import('./admin/evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
+    bulk: async () => (await import('./admin/bulk/store.ts')).mongoBulk(outbox, inbox),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }

@@ -93,6 +93,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     repeats: async () => (await import('./repeat/store.ts')).repeatStore(pool, connections, settings),
     eraser: async () => (await import('./erasure/eraser.ts')).eraser(connections, settings),
     evidence: async () => (await import('./evidence/store.ts')).evidenceStore(connections, settings),
+    bulk: async () => (await import('./bulk/store.ts')).bulkStore(connections, settings),
     shortage: () => connections.shortage(),
     repairs: new PostgresRepairs(connections, settings),
     moves,

@@ -8,7 +8,7 @@
  */
 
 import type { InboxQuarantineEntry } from '../../../contracts/store/inbox.ts'
-import type { QuarantinedView } from '../../../contracts/store/outbox.ts'
+import type { OutboxStore, QuarantinedView } from '../../../contracts/store/outbox.ts'
 import type { Box } from '../../../contracts/store/repair.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { describe, integerOption, refuseUnknownOptions, shown } from '../../../shared/options.ts'
@@ -110,6 +110,25 @@ export async function redriveMessages(
   const { box, ids } = messagesOf('once.admin.redriveMessages', reference)
   const override = 'inbox' in reference && flagOf('once.admin.redriveMessages override', reference.override)
   if (ids.length === 0) return []
+  const answers = await sendBack(store, box, ids, override, act)
+  for (const { id, answer } of answers) {
+    await explain(acting, act, { id, answer }, async () =>
+      answer === 'redriven'
+        ? [MESSAGE_NEXT[`${box}.redrive`], await undoLine(acting, `${box}.redrive`, id)]
+        : [MESSAGE_REFUSED[answer]],
+    )
+  }
+  return answers
+}
+
+/** The redrive itself, without checks and notices. */
+export async function sendBack(
+  store: Store<unknown>,
+  box: Box,
+  ids: readonly string[],
+  override: boolean,
+  act: Parameters<OutboxStore['redrive']>[1],
+): Promise<readonly RedrivenMessage[]> {
   const futile = [...((await store.repairs?.futile(box, ids)) ?? [])].filter(
     ([, why]) => !override || why !== 'needsOverride',
   )
@@ -120,15 +139,7 @@ export async function redriveMessages(
       ? answersOf(sent, await store.outbox.redrive(sent, act), 'redriven')
       : await redriveEntries(store, sent, override, act)
   for (const { id, answer } of done) known.set(id, answer)
-  const answers = ids.map((id) => ({ id, answer: known.get(id) ?? 'notFound' }))
-  for (const { id, answer } of answers) {
-    await explain(acting, act, { id, answer }, async () =>
-      answer === 'redriven'
-        ? [MESSAGE_NEXT[`${box}.redrive`], await undoLine(acting, `${box}.redrive`, id)]
-        : [MESSAGE_REFUSED[answer]],
-    )
-  }
-  return answers
+  return ids.map((id) => ({ id, answer: known.get(id) ?? 'notFound' }))
 }
 
 async function redriveEntries(

@@ -33,7 +33,7 @@ export function isHeld({ job, now }: ReadJob): boolean {
   return job.leaseUntil !== null && job.leaseUntil > now
 }
 
-export function versionOf({ token, state, job }: ReadOperation): string {
+export function versionOf({ token, state, job }: Pick<ReadOperation, 'token' | 'state' | 'job'>): string {
   return hash('sha256', `${token} ${state} ${job?.revision}`, 'hex').slice(0, 12)
 }
 

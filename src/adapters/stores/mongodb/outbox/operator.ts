@@ -5,18 +5,20 @@
  */
 
 import type { Act } from '../../../../contracts/store/act.ts'
-import type { PendingView, QuarantinedView, QuarantineReason } from '../../../../contracts/store/outbox.ts'
+import type { OutboxStore, PendingView, QuarantinedView, QuarantineReason } from '../../../../contracts/store/outbox.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import type { CallOptions, Document } from '../driver.ts'
-import { audit } from '../schema/audit.ts'
+import { AUDIT, audit } from '../schema/audit.ts'
 import { UNDO, undoDocument } from '../schema/undo.ts'
 import { ASIDE_FIELDS, WITHOUT_CONTENT } from './aside.ts'
 import type { OutboxCalls } from './calls.ts'
 import { BY, type FormerMessage, IS_ASIDE, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import type { MongoLanes } from './lanes.ts'
 import { seqOf } from './seq.ts'
+
+type Redriving = Parameters<OutboxStore['redrive']>[1]
 
 export class OutboxOperator {
   readonly #calls: OutboxCalls
@@ -84,7 +86,7 @@ export class OutboxOperator {
   }
 
   /** A message whose key is stopped is parked, which keeps the order of the key; any other returns to its place. */
-  redrive(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'> {
+  redrive(ids: readonly string[], act: Redriving): Promise<readonly string[] | 'busy'> {
     const chosen = { ...withIds(ids), reason: { $exists: true, $ne: 'redriven' } }
     return this.#act('outbox.redrive', act, chosen, WITHOUT_CONTENT, async (message, now, options) => {
       const { _id, lane, state, orderingKey, stopsKey, parkedAt = now } = message
@@ -167,7 +169,7 @@ export class OutboxOperator {
   /** Changes each chosen message, and keeps the former state of those that leave the quarantine. */
   async #act(
     act: 'outbox.redrive' | 'outbox.discard',
-    { actor, reason }: Act,
+    { actor, reason, oncePerReason }: Redriving,
     chosen: Document,
     projection: Document | undefined,
     change: (message: MessageDocument, now: Date, options: CallOptions) => Promise<Omit<FormerMessage, 'idleFence'>>,
@@ -175,7 +177,12 @@ export class OutboxOperator {
     const calls = this.#calls
     const { database } = calls
     const inTransaction = async (options: CallOptions) => {
-      const found = await calls.messages.find(chosen, { ...options, hint: BY.id, projection }).toArray()
+      let found = await calls.messages.find(chosen, { ...options, hint: BY.id, projection }).toArray()
+      if (oncePerReason === true) {
+        const same = { subject: { $in: found.map(({ id }) => id) }, act, reason }
+        const before = await database.collection(AUDIT).find(same, options).toArray()
+        found = found.filter(({ id }) => !before.some(({ subject }) => subject === id))
+      }
       if (found.length === 0) return []
       for (const message of found) refuseNewerFormat(`Message ${message.id}`, message, MESSAGE_FORMAT)
       const idle = (await this.#lanes.registered(options)).filter(({ leaseLeftMs }) => leaseLeftMs === 0)

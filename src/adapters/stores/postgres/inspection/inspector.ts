@@ -18,8 +18,11 @@ import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import * as auditSql from './audit-log.sql.ts'
 import * as backlogsSql from './backlogs.sql.ts'
 import { statements } from './inspector.sql.ts'
+
+const LAST_SEQ = '9223372036854775807'
 
 const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
 const number = (value: unknown): number | undefined =>
@@ -43,17 +46,27 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
       ])
       return Object.fromEntries(entries) as Record<BacklogName, Backlog>
     },
+    async auditLog({ actor = null, act = null, subject = null, after = LAST_SEQ, ...question }) {
+      const values = { ...question, actor, act, subject, after: after.replace(/-.*/, '') }
+      const statement = auditSql.statements(settings.schema).auditLog(values)
+      const { rows } = await withDataIfAllowed(statement, (one) => runner.ask(one, 'reading the audit log'))
+      return rows.map((row) => ({ ...toAuditEntry(row), id: String(row['id']), detail: text(row['detail']) ?? null }))
+    },
     async audit(id) {
       const { rows } = await runner.ask(sql.audit({ id }), 'reading the audit log')
-      return rows.map((row) => ({
-        act: String(row['act']),
-        subject: String(row['subject']),
-        actor: String(row['actor']),
-        reason: String(row['reason']),
-        atMs: number(row['at_ms']),
-        role: text(row['db_user']),
-      }))
+      return rows.map(toAuditEntry)
     },
+  }
+}
+
+function toAuditEntry(row: Record<string, unknown>) {
+  return {
+    act: String(row['act']),
+    subject: String(row['subject']),
+    actor: String(row['actor']),
+    reason: String(row['reason']),
+    atMs: Math.floor(Number(row['at_ms'])),
+    role: text(row['db_user']),
   }
 }
 

@@ -41,11 +41,19 @@ limit :limit::int;
 -- is parked, which keeps the order of the key; any other returns to the outbox. A parked row becomes due.
 -- The audit is never erased, so it gets no error text.
 -- `is true` keeps the lane out of the index conditions: with old statistics the planner would walk that lane instead of
--- searching the ids.
-with chosen as (
-  select lane, id from :schema.outbox_quarantine where id = any(:ids::uuid[])
-  union all
-  select lane, id from :schema.outbox_parked where id = any(:ids::uuid[])
+-- searching the ids. The audit is read in the statement's snapshot, so `oncePerReason` also leaves out a row that has
+-- changed since.
+with chosen as materialized (
+  select * from (
+    select lane, id, null as next_at from :schema.outbox_quarantine where id = any(:ids::uuid[])
+    union all
+    select lane, id, next_at from :schema.outbox_parked where id = any(:ids::uuid[])
+  ) aside
+  where not :oncePerReason::boolean or (
+    select true from :schema.audit
+    where pg_catalog.left(subject, 36) = aside.id::text and act = 'outbox.redrive' and reason = :reason::text
+    limit 1
+  ) is null
 ), lanes as materialized (
   select lane, case when owner is null or lease_until <= pg_catalog.clock_timestamp() then fence end as idle_fence
   from :schema.outbox_lane
@@ -55,6 +63,7 @@ with chosen as (
 ), deleted as (
   delete from :schema.outbox_quarantine quarantine using lanes
   where (quarantine.lane = lanes.lane) is true and quarantine.id = any(:ids::uuid[])
+    and (not :oncePerReason::boolean or quarantine.id in (select id from chosen))
   returning quarantine.*, quarantine.stops_key or exists (
     select 1 from :schema.outbox_parked parked
     where parked.lane = quarantine.lane and parked.ordering_key = quarantine.ordering_key
@@ -84,6 +93,7 @@ with chosen as (
   update :schema.outbox_parked parked set next_at = pg_catalog.clock_timestamp(), attempts = 0, reason = 'redriven'
   from lanes
   where (parked.lane = lanes.lane) is true and parked.id = any(:ids::uuid[])
+    and (not :oncePerReason::boolean or (parked.id, parked.next_at) in (select id, next_at from chosen))
     and (parked.reason <> 'redriven' or parked.next_at > pg_catalog.clock_timestamp())
   returning parked.id, parked.lane, parked.seq
 ), redriven as (

@@ -336,8 +336,11 @@ export class PostgresOutbox implements OutboxStore {
     }))
   }
 
-  redrive(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'> {
-    return this.#act(this.#sql.redrive({ ids, actor: act.actor, reason: act.reason }), 'redriving messages')
+  redrive(
+    ids: readonly string[],
+    { actor, reason, oncePerReason = false }: Parameters<OutboxStore['redrive']>[1],
+  ): Promise<readonly string[] | 'busy'> {
+    return this.#act(this.#sql.redrive({ ids, actor, reason, oncePerReason }), 'redriving messages')
   }
 
   discard(ids: readonly string[], act: Act): Promise<readonly string[] | 'busy'> {

@@ -8,6 +8,7 @@ import type { Inspector, StandstillPlace } from '../../../../../contracts/store/
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'
+import { auditLog } from './audit-log.ts'
 import { backlogs } from './backlogs.ts'
 import { type Group, type Look, toStandstill } from './groups.ts'
 import { effects, operations } from './jobs.ts'
@@ -36,6 +37,7 @@ export function mongoInspector(database: MongoDatabase): Inspector {
         .sort((one, other) => other.oldestMs - one.oldestMs)
     },
     backlogs: (countMax) => backlogs(database, countMax),
+    auditLog: (question) => auditLog(database, question),
     async audit(id) {
       // `0` is the character after `/`, so this range is the id and its effects.
       const filter = { subject: { $gte: id, $lt: `${id}0` } }

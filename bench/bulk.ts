@@ -1,0 +1,55 @@
+/**
+ * Bulk: the rates at which `once.admin.bulk` counts and redrives quarantined messages, and the memory that it keeps.
+ *
+ * @module
+ */
+
+import { startDatabase } from './database.ts'
+import { type Result, valueResult } from './report.ts'
+import { core, stores } from './subject.ts'
+import type { SuiteOptions, SuiteResult } from './suite.ts'
+
+const FILL = {
+  inbox: `insert into effectively_once.inbox_quarantine
+      (mark_id, consumer, message_id, source, fingerprint, reason, queue, topic, transport, body, received_at)
+    select gen_random_uuid(), 'billing', n, '', sha256(n::text::bytea), 'exhausted', 'orders', 'paid', '{}', '{}', now()
+    from generate_series(1, $1::int) n`,
+  outbox: `insert into effectively_once.outbox_quarantine
+      (lane, seq, id, topic, payload, encoding, content_type, headers, created_at, reason)
+    select 0, n, gen_random_uuid(), 'paid', '{}', 'text', 'application/json', '{}', now(), 'invalid'
+    from generate_series(1, $1::int) n`,
+}
+
+export async function bulkSuite({ say, messages = 1_000_000 }: SuiteOptions): Promise<SuiteResult> {
+  const database = await startDatabase()
+  try {
+    const pool = database.pool({ pipeline: true })
+    const once = core.createOnce({ store: stores.postgres(pool), quiet: true })
+    await once.migrate()
+    const results: Result[] = []
+    for (const of of ['inbox', 'outbox'] as const) {
+      await pool.query(FILL[of], [messages])
+      await pool.query('vacuum analyze')
+      const record = (name: string, value: number, unit: string, direction: Result['direction']) =>
+        results.push(
+          valueResult({ name: `bulk-${of}-${name}`, value, unit, direction, quartiles: [value, value], pairs: 1 }, say),
+        )
+      const beganMs = performance.now()
+      let countedMs = 0
+      let rssBytes = 0
+      const onProgress = () => {
+        countedMs ||= performance.now()
+        rssBytes = Math.max(rssBytes, process.memoryUsage.rss())
+      }
+      const options = { actor: 'bench', reason: 'bench', perSecond: 100_000, onProgress }
+      const { done } = await once.admin.bulk('redrive', { of }, options)
+      if (done !== messages) throw new Error(`${done} of ${messages} messages were redriven`)
+      record('count', Math.round((1_000 * done) / (countedMs - beganMs)), 'rows/s', 'higher')
+      record('redrive', Math.round((1_000 * done) / (performance.now() - countedMs)), 'rows/s', 'higher')
+      record('rss', Math.round(rssBytes / 2 ** 20), 'MiB', 'lower')
+    }
+    return { durable: database.durable, versions: { postgres: database.version }, results }
+  } finally {
+    await database.stop()
+  }
+}

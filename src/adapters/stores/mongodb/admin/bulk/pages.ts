@@ -1,0 +1,110 @@
+/**
+ * The pages of `once.admin.bulk` on MongoDB. Each continues in an index, and reads no payload.
+ *
+ * @module
+ */
+
+import type { BulkPage, BulkRow, BulkShelf } from '../../../../../contracts/store/bulk.ts'
+import type { MongoDatabase } from '../../connection/database.ts'
+import { WAITING } from '../../inbox/documents.ts'
+import { JOBS, type JobDocument } from '../../job/documents.ts'
+import { versionOf } from '../../job/rows.ts'
+import { WITHOUT_CONTENT } from '../../outbox/aside.ts'
+import type { OutboxCalls } from '../../outbox/calls.ts'
+import { BY, type MessageDocument } from '../../outbox/documents.ts'
+import { seqOf } from '../../outbox/seq.ts'
+import { AUDIT } from '../../schema/audit.ts'
+
+const DOING = 'reading rows for an act on many'
+
+export function pageOf(calls: OutboxCalls, shelf: BulkShelf, page: BulkPage): Promise<BulkRow[]> {
+  const { database } = calls
+  if (shelf === 'inboxWaiting') return database.run(DOING, () => deliveries(database, page))
+  if (shelf === 'outboxParked') return events(calls, 'parked', page)
+  if (shelf === 'outboxQuarantine') return events(calls, 'quarantined', page)
+  return database.run(DOING, () => operations(database, shelf, page))
+}
+
+export function isRedriveFor(reason: string): (event: object) => boolean {
+  return (event) => Reflect.get(event, 'event') === 'redriven' && Reflect.get(event, 'reason') === reason
+}
+
+async function operations(database: MongoDatabase, state: JobDocument['state'], { after, limit, reason }: BulkPage) {
+  const [atMs, id] = JSON.parse(after ?? '[0,""]') as [number, string]
+  const at = new Date(atMs)
+  const filter = { state, 'job.createdAt': { $gte: at }, $nor: [{ 'job.createdAt': at, _id: { $lte: id } }] }
+  const projection = { 'job.payload': 0, 'job.events': 0 }
+  const options = { hint: 'unfinished', sort: { 'job.createdAt': 1, _id: 1 }, limit, projection }
+  const found = await database.collection(JOBS).find<JobDocument>(filter, options).toArray()
+  const ids = found.map(({ _id }) => _id)
+  const redrivenAt = await lastRedrives(database, 'operation.redrive', ids, reason)
+  return found.map(({ _id, token, job }) => ({
+    id: _id,
+    position: JSON.stringify([job.createdAt.getTime(), _id]),
+    name: job.kind,
+    reason: job.version < 0 ? 'cancelled' : job.failures > 0 || job.claims > 2 ? 'failed' : 'none',
+    lastError: job.reason,
+    sinceMs: job.createdAt.getTime(),
+    version: versionOf({ token, state, job }),
+    wasRedriven: (redrivenAt.get(_id) ?? -1) >= job.createdAt.getTime(),
+  }))
+}
+
+/** Lane by lane, because the index has the state between lane and seq. */
+function events(calls: OutboxCalls, state: string, { after, limit, reason }: BulkPage): Promise<BulkRow[]> {
+  const [afterLane, afterSeq] = JSON.parse(after ?? '[0,0]') as [number, number]
+  return calls.read(DOING, async (reading) => {
+    const lanes = await calls.lanes.find({ _id: { $gte: afterLane } }, { sort: { _id: 1 } }).toArray()
+    const found: MessageDocument[] = []
+    for (const { _id: lane } of lanes) {
+      if (found.length === limit) break
+      const filter = { lane, state, seq: { $gt: calls.stamp(lane === afterLane ? afterSeq : 0) } }
+      const page = { hint: BY.place, sort: { seq: 1 }, limit: limit - found.length, projection: WITHOUT_CONTENT }
+      found.push(...(await calls.messages.find(filter, { ...reading, ...page }).toArray()))
+    }
+    const ids = found.map(({ id }) => id)
+    const redrivenAt = await lastRedrives(calls.database, 'outbox.redrive', ids, reason)
+    return found.map((message) => ({
+      id: message.id,
+      position: JSON.stringify([message.lane, seqOf(message.seq)]),
+      name: message.topic,
+      reason: String(message.reason),
+      lastError: message.lastError ?? null,
+      sinceMs: (message.quarantinedAt ?? message.createdAt).getTime(),
+      wasRedriven: redrivenAt.has(message.id),
+    }))
+  })
+}
+
+async function deliveries(database: MongoDatabase, { after, limit, reason }: BulkPage): Promise<BulkRow[]> {
+  const waiting = database.collection(WAITING)
+  const [seq, id] = JSON.parse(after ?? '[0,""]') as [number, string]
+  // Two processes may have given their rows one seq. So the index finds the end of the page, and the id breaks ties.
+  const filter = { seq: { $gte: seq }, $nor: [{ seq, _id: { $lte: id } }] }
+  const ending = { hint: 'oldest', sort: { seq: 1 }, skip: limit - 1, projection: { seq: 1 } }
+  const last = await waiting.findOne(filter, ending)
+  const options = { hint: 'oldest', sort: { seq: 1, _id: 1 }, limit, projection: { transport: 0, body: 0 } }
+  const range = { $gte: seq, $lte: last?.seq ?? Number.MAX_SAFE_INTEGER }
+  return (await waiting.find({ ...filter, seq: range }, options).toArray()).map((row) => ({
+    id: row._id,
+    position: JSON.stringify([row.seq, row._id]),
+    name: row.topic,
+    type: row.type ?? undefined,
+    consumer: row.consumer,
+    messageId: row.messageId,
+    reason: row.reason,
+    lastError: row.lastError,
+    sinceMs: row.receivedAt.getTime(),
+    wasRedriven: row.history.some(isRedriveFor(reason)),
+  }))
+}
+
+/** By subject: the time of the last redrive with this reason. */
+async function lastRedrives(database: MongoDatabase, act: string, subjects: readonly string[], reason: string) {
+  const options = { hint: 'subject', sort: { at: 1 }, projection: { subject: 1, at: 1 } }
+  const found = await database
+    .collection(AUDIT)
+    .find({ subject: { $in: subjects }, act, reason }, options)
+    .toArray()
+  return new Map(found.map(({ subject, at }) => [subject, at.getTime()]))
+}

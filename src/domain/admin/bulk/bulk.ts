@@ -1,0 +1,174 @@
+/**
+ * The flow of `once.admin.bulk`.
+ *
+ * Nothing records a run. A discarded or cancelled row no longer matches. A redriven one may fail again and return, so the reason
+ * identifies the act: a row is redriven once for each reason, which the store checks again while it holds the row.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../contracts/store/act.ts'
+import type { BulkPage, BulkRow, BulkStore } from '../../../contracts/store/bulk.ts'
+import type { InboxQuarantineEntry } from '../../../contracts/store/inbox.ts'
+import { refuseUnknownOptions, shown } from '../../../shared/options.ts'
+import { withReadableErrors } from '../../encrypted/error-text.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { checkAct, flagOf } from '../act.ts'
+import { asAct } from '../act-event.ts'
+import { cancel } from '../repair/cancel.ts'
+import { discardMessages, sendBack } from '../repair/quarantine.ts'
+import { redrive } from '../repair/resolve.ts'
+import { type BulkAct, type BulkFilter, causeOf, type Shelf, selectionOf, WHERE } from './filter.ts'
+import { PACE_OPTIONS, type PacedReport, type PaceOptions, paceOf, runPaced } from './loop.ts'
+import { bulkNotice } from './notice.ts'
+
+export interface BulkOptions extends Act, PaceOptions {
+  /** For a redrive from the quarantine of the inbox, as in `redriveMessages`. Default false. */
+  readonly override?: boolean | undefined
+  /** For a discard, as in `discardMessages`. Default false. */
+  readonly final?: boolean | undefined
+}
+
+/** An operation or a message that matches. */
+export interface BulkItem extends Pick<BulkRow, 'id' | 'name' | 'consumer' | 'messageId' | 'lastError' | 'sinceMs'> {
+  readonly cause: string
+}
+
+/** `refused` counts the answers of the single acts, and `changed` for a row that another process has changed meanwhile. */
+export interface BulkReport extends PacedReport<BulkItem> {
+  /** The rows that match, but were redriven with this reason before. `total` does not include them. */
+  readonly redrivenBefore: number
+  /** A few lines for a person. The wording may improve. */
+  readonly message: string
+}
+
+type Row = BulkRow & { readonly shelf: Shelf }
+
+const PAGE_ROWS = 500
+const DONE = ['redriven', 'discarded', 'cancelled', 'cancelling']
+const CHANGED = ['notFound', 'decided', 'alreadyDue']
+
+export async function bulk<Tx>(
+  engine: Engine<Tx>,
+  sleepers: { ring(): void },
+  act: BulkAct,
+  filter: BulkFilter,
+  options: BulkOptions,
+): Promise<BulkReport> {
+  if (!['redrive', 'discard', 'cancel'].includes(act))
+    throw new TypeError(`${WHERE} takes redrive | discard | cancel, got ${shown(act)}`)
+  checkAct(options)
+  const { shelves, isWaiting, takes } = selectionOf(act, filter, options.reason)
+  const flag = act === 'discard' ? ['final'] : shelves[0] === 'inboxQuarantine' ? ['override'] : []
+  refuseUnknownOptions(`${WHERE} ${act}`, options, ['actor', 'reason', ...PACE_OPTIONS, ...flag])
+  for (const name of ['final', 'override'] as const) flagOf(`${WHERE} ${name}`, options[name])
+  const pace = paceOf(WHERE, options)
+  const { store } = engine
+  const part = await store.bulk?.()
+  if (part === undefined && shelves.some((shelf) => shelf !== 'inboxQuarantine')) {
+    throw new TypeError(
+      `${WHERE}: the store "${store.name}" has no \`bulk\`, so a filter works only on the quarantine of the inbox. Name the others by their ids`,
+    )
+  }
+  const read = async (shelf: Shelf, page: BulkPage) =>
+    shelf === 'inboxQuarantine'
+      ? (await store.inbox.listQuarantine(page)).map((entry) => rowOf(entry, page.reason))
+      : await (part as BulkStore).page(shelf, page)
+
+  let passes = 0
+  let redrivenBefore = 0
+  // The newest row that was counted. Rows that arrive later are left alone, so the act ends.
+  let newestMs = 0
+  async function* pages(): AsyncIterable<readonly Row[]> {
+    passes += 1
+    for (const shelf of shelves) {
+      for (let after: string | undefined, isFull = true; isFull; ) {
+        const rows = await read(shelf, { after, limit: PAGE_ROWS, reason: options.reason })
+        after = rows.at(-1)?.position
+        isFull = rows.length === PAGE_ROWS
+        const matching = rows
+          .map((row) => ({ ...row, shelf, ...withReadableErrors({ lastError: row.lastError }, engine.ring) }))
+          .filter((row) => takes(shelf, row))
+        const open = matching.filter((row) => act !== 'redrive' || !row.wasRedriven)
+        if (passes === 1) {
+          redrivenBefore += matching.length - open.length
+          newestMs = Math.max(newestMs, ...open.map((row) => row.sinceMs))
+        }
+        yield open.filter((row) => row.sinceMs <= newestMs)
+      }
+    }
+  }
+
+  const name = filter.of === 'operations' ? act : `${act}Messages`
+  const report = await runPaced(pace, {
+    pages,
+    done: DONE,
+    async act(batch) {
+      const perform = () => actOn(engine, part as BulkStore, act, batch, options)
+      const answers = await asAct(engine.reporter.events, name, [], perform)
+      sleepers.ring()
+      return answers.map((answer) => (CHANGED.includes(answer) ? 'changed' : answer))
+    },
+  })
+  const counts = { ...report, sample: report.sample.map(itemOf), redrivenBefore }
+  const canUndo = store.repairs !== undefined && options.final !== true
+  return { ...counts, message: bulkNotice(counts, { act, of: filter.of, isWaiting, canUndo, dryRun: pace.dryRun }) }
+}
+
+/** The rows of a batch are from one shelf. The answers are in any order. */
+async function actOn<Tx>(
+  engine: Engine<Tx>,
+  part: BulkStore,
+  act: BulkAct,
+  rows: readonly Row[],
+  { actor, reason, final, override = false }: BulkOptions,
+): Promise<readonly string[]> {
+  const by = { actor, reason }
+  const { shelf } = rows[0] as Row
+  const ids = rows.map(({ id }) => id)
+  const padded = (answers: readonly string[]) => ids.map((_, index) => answers[index] ?? 'held')
+  if (!shelf.includes('box')) {
+    const answers: string[] = []
+    for (const row of rows) answers.push(await actOnOperation(engine, act, row, by))
+    return answers
+  }
+  const box = shelf.startsWith('inbox') ? 'inbox' : 'outbox'
+  if (act === 'discard') {
+    const entries = shelf.endsWith('Quarantine') ? ids : await part.setAside(box, ids, by)
+    if (entries === 'busy') return ids.map(() => entries)
+    const reference = box === 'inbox' ? { inbox: entries, final } : { outbox: entries, final }
+    return padded((await discardMessages(engine, reference, by)).map(({ answer }) => answer))
+  }
+  if (shelf === 'inboxWaiting') {
+    const due = await part.redriveWaiting(ids, by)
+    return ids.map((id) => (due === 'busy' ? due : due.includes(id) ? 'redriven' : 'changed'))
+  }
+  return (await sendBack(engine.store, box, ids, override, { ...by, oncePerReason: true })).map(({ answer }) => answer)
+}
+
+async function actOnOperation<Tx>(
+  engine: Engine<Tx>,
+  act: BulkAct,
+  { id, shelf, version }: Row,
+  by: Act,
+): Promise<string> {
+  if (act === 'redrive') return await redrive(engine, { id }, { ...by, ifVersion: version })
+  // A job that is being retried changes all the time, and is still meant.
+  const answer = await cancel(engine, { id }, { ...by, ifVersion: shelf === 'processing' ? undefined : version })
+  // For a cancel, this answer is no refusal.
+  return answer === 'needsRetry' ? 'cancelling' : answer
+}
+
+/** An entry gets a new id each time its message returns, so an act on an entry that was read too early finds nothing. */
+function rowOf(entry: InboxQuarantineEntry, actReason: string): BulkRow {
+  const { id, topic, type, consumer, messageId = '', reason, lastError = null } = entry
+  const events = (entry.history ?? []) as readonly { readonly event?: string; readonly reason?: string }[]
+  const wasRedriven = events.some((one) => one.event === 'redriven' && one.reason === actReason)
+  const sinceMs = entry.quarantinedAt.getTime()
+  return { id, position: id, name: topic, type, consumer, messageId, reason, lastError, sinceMs, wasRedriven }
+}
+
+function itemOf(row: Row): BulkItem {
+  const { id, name, consumer, messageId, lastError, sinceMs } = row
+  return { id, name, consumer, messageId: messageId || undefined, cause: causeOf(row.shelf, row), lastError, sinceMs }
+}

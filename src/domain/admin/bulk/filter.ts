@@ -1,0 +1,133 @@
+/**
+ * The filter of `once.admin.bulk`: where it looks, and which rows it takes.
+ *
+ * @module
+ */
+
+import { type BulkRow, type BulkShelf, setAsideError } from '../../../contracts/store/bulk.ts'
+import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../../../shared/options.ts'
+import { EXPIRED } from '../../operation/expired/permit.ts'
+import { periodOf } from '../period.ts'
+
+export type BulkAct = 'redrive' | 'discard' | 'cancel'
+
+/** A row must meet every condition. */
+export interface BulkFilter {
+  readonly of: 'operations' | 'outbox' | 'inbox'
+  /**
+   * Takes jobs and messages that wait for their next attempt, instead of parked operations and quarantined messages. A redrive
+   * takes only those that have failed. Default: true if `cause` is one of theirs.
+   */
+  readonly waiting?: boolean | undefined
+  /** The state or reason that `list` shows, such as `exhausted`, `handler-fails` or `no-queue`. */
+  readonly cause?: string | undefined
+  /** A part of the last error. */
+  readonly error?: string | undefined
+  /** The kind of job. */
+  readonly kind?: string | undefined
+  /** The topic or the type of a message. */
+  readonly topic?: string | undefined
+  /** The consumer, or `listener:NAME`. */
+  readonly consumer?: string | undefined
+  readonly messageIds?: readonly string[] | undefined
+  /** The period in which it was quarantined, or else created. Milliseconds since 1970. */
+  readonly fromMs?: number | undefined
+  readonly toMs?: number | undefined
+}
+
+export type Shelf = BulkShelf | 'inboxQuarantine'
+
+export interface Selection {
+  readonly shelves: readonly Shelf[]
+  readonly isWaiting: boolean
+  takes(shelf: Shelf, row: BulkRow): boolean
+}
+
+export const WHERE = 'once.admin.bulk'
+
+const STOPPED_CAUSES = {
+  operations: ['parked', 'expired', 'unknown'],
+  outbox: ['invalid', 'undecodable', 'poison'],
+  inbox: ['exhausted', 'refused', 'undecodable', 'mismatch', 'expired', 'no-identity'],
+}
+
+/** By stored reason. */
+const WAITING_CAUSES: Record<BulkFilter['of'], Record<string, string>> = {
+  operations: { failed: 'job-fails' },
+  outbox: { returned: 'no-queue', refused: 'broker-refuses', unconfirmed: 'unconfirmed', behind: 'key-stopped' },
+  inbox: { failed: 'handler-fails', 'no-handler': 'no-handler' },
+}
+
+/** A redrive of other waiting rows would achieve nothing, or start a delayed job before its time. */
+export const FAILING: readonly string[] = ['job-fails', 'no-queue', 'broker-refuses', 'unconfirmed', 'handler-fails']
+
+const OWN_MEMBERS = {
+  operations: ['kind'],
+  outbox: ['topic', 'messageIds'],
+  inbox: ['topic', 'messageIds', 'consumer'],
+}
+const PLACES = { redrive: ['operations', 'outbox', 'inbox'], discard: ['outbox', 'inbox'], cancel: ['operations'] }
+
+export function causeOf(shelf: Shelf, { reason, lastError }: BulkRow): string {
+  if (shelf === 'parked' || shelf === 'unknown') return shelf === 'parked' && lastError === EXPIRED ? EXPIRED : shelf
+  if (shelf === 'outboxQuarantine' || shelf === 'inboxQuarantine') return reason
+  const of = shelf === 'processing' ? 'operations' : shelf === 'outboxParked' ? 'outbox' : 'inbox'
+  return WAITING_CAUSES[of][reason] ?? 'waiting'
+}
+
+export function selectionOf(act: BulkAct, filter: BulkFilter, reason: string): Selection {
+  const isWaiting = checked(act, filter)
+  const { of, cause, error, kind, topic, consumer } = filter
+  const { fromMs, toMs } = periodOf(WHERE, filter)
+  const messageIds = filter.messageIds && new Set(filter.messageIds)
+  const isMeant = (row: BulkRow) =>
+    (kind === undefined || row.name === kind) &&
+    (topic === undefined || row.name === topic || row.type === topic) &&
+    (consumer === undefined || row.consumer === consumer) &&
+    (messageIds?.has(row.messageId ?? row.id) ?? true)
+  const takes = (shelf: Shelf, row: BulkRow): boolean => {
+    if (!isMeant(row)) return false
+    // A discard that died half way has replaced the cause and the time of such a message.
+    if (isWaiting && act === 'discard' && row.lastError === setAsideError(reason)) return true
+    if (isWaiting && shelf.endsWith('Quarantine')) return false
+    if (row.sinceMs < fromMs || row.sinceMs >= toMs) return false
+    if (error !== undefined && row.lastError?.includes(error) !== true) return false
+    const own = causeOf(shelf, row)
+    if (cause !== undefined && own !== cause) return false
+    // A running request is not a job that waits.
+    if (shelf === 'processing' && row.name === null) return false
+    if (act === 'cancel') return row.reason !== 'cancelled'
+    // Expired work may have been applied before, so the operator has to name it.
+    return act === 'discard' || (isWaiting ? FAILING.includes(own) : own !== EXPIRED || cause === EXPIRED)
+  }
+  return { shelves: shelvesOf(act, of, isWaiting, cause), isWaiting, takes }
+}
+
+function shelvesOf(act: BulkAct, of: BulkFilter['of'], isWaiting: boolean, cause: string | undefined): Shelf[] {
+  if (of === 'operations') return [isWaiting ? 'processing' : cause === 'unknown' ? cause : 'parked']
+  if (!isWaiting) return [`${of}Quarantine`]
+  const waiting = of === 'outbox' ? 'outboxParked' : 'inboxWaiting'
+  return act === 'discard' ? [`${of}Quarantine`, waiting] : [waiting]
+}
+
+/** Returns whether the filter means waiting rows. A mistake in a filter must never widen it. */
+function checked(act: BulkAct, filter: BulkFilter): boolean {
+  const places = PLACES[act] as readonly BulkFilter['of'][]
+  if (!places.includes(filter?.of))
+    throw new TypeError(`${WHERE}: ${act} takes a filter with of: ${places.join(' | ')}`)
+  const { of, cause, messageIds = [] } = filter
+  const known = ['of', 'waiting', 'cause', 'error', 'fromMs', 'toMs', ...OWN_MEMBERS[of]]
+  refuseUnknownOptions(`${WHERE} on the ${of}`, filter, known)
+  for (const name of ['error', 'kind', 'topic', 'consumer'] as const) {
+    const text: unknown = filter[name]
+    if (text !== undefined && (typeof text !== 'string' || text === ''))
+      throw new TypeError(`${WHERE} ${name} takes text, got ${describe(text)}`)
+  }
+  if (!Array.isArray(messageIds) || messageIds.some((id) => typeof id !== 'string'))
+    throw new TypeError(`${WHERE} messageIds takes a list of texts`)
+  const waitingCauses = Object.values(WAITING_CAUSES[of]).filter((one) => act !== 'redrive' || FAILING.includes(one))
+  const isWaiting = booleanOption(`${WHERE} waiting`, filter.waiting, waitingCauses.includes(cause ?? ''))
+  const causes = [...(isWaiting ? [] : STOPPED_CAUSES[of]), ...(filter.waiting === false ? [] : waitingCauses)]
+  choiceOption(`${WHERE} cause`, cause, causes, '')
+  return isWaiting
+}

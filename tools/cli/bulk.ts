@@ -1,0 +1,83 @@
+/**
+ * The filter of `redrive`, `discard` and `cancel`, and the output of an act on many.
+ *
+ * @module
+ */
+
+import type { Command } from 'commander'
+import type { BulkItem, BulkOptions } from '../../src/domain/admin/bulk/bulk.ts'
+import type { BulkAct, BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
+import type { ActFlags } from './act.ts'
+import { type CliIo, ToldError, UsageError } from './io.ts'
+import { type PaceFlags, paceOptions, withProgress } from './pace.ts'
+import { type PeriodFlags, periodOptions } from './period-flags.ts'
+import { jsonLine, paragraphs, tableText } from './table.ts'
+import { withOnce } from './with-once.ts'
+
+export interface BulkFlags
+  extends ActFlags,
+    PaceFlags,
+    PeriodFlags,
+    Pick<BulkFilter, 'waiting' | 'cause' | 'error' | 'kind' | 'topic' | 'consumer'>,
+    Pick<BulkOptions, 'final' | 'override'> {
+  readonly all?: boolean
+  readonly outbox?: boolean
+  readonly inbox?: boolean
+}
+
+const FILTERS = ['all', 'waiting', 'cause', 'error', 'kind', 'topic', 'consumer', 'from', 'to'] as const
+
+export function bulkOptions(command: Command, act: BulkAct): Command {
+  command
+    .option('--all', 'instead of an id: all that are parked or in quarantine; the next options select some')
+    .option('--waiting', 'those that wait for their next attempt')
+    .option('--cause <cause>', 'the state or reason that `list` shows')
+    .option('--error <text>', 'a part of the last error')
+  if (act !== 'discard') command.option('--kind <kind>', 'the kind of job')
+  if (act !== 'cancel') {
+    command.option('--topic <topic>', 'the topic or type of the messages')
+    command.option('--consumer <name>', 'with --inbox: the consumer, or listener:NAME')
+  }
+  return paceOptions(periodOptions(command))
+}
+
+/** Whether the command line has a filter instead of ids. Only waiting messages take both. */
+export function isBulk(ids: readonly string[], flags: BulkFlags): boolean {
+  const isFiltered = FILTERS.some((name) => flags[name] !== undefined)
+  if (ids.length === 0 && !isFiltered) throw new UsageError("missing required argument 'id', or a filter such as --all")
+  if (ids.length === 0 || (flags.waiting === true && (flags.inbox ?? flags.outbox) === true)) return true
+  const misplaced = [...FILTERS, 'limit' as const, 'rate' as const].find((name) => flags[name] !== undefined)
+  if (misplaced !== undefined) throw new UsageError(`--${misplaced} is for many at once: remove it, or the id`)
+  return false
+}
+
+export async function actOnMany(act: BulkAct, ids: readonly string[], flags: BulkFlags, io: CliIo): Promise<void> {
+  const { actor, reason, final, override, waiting, cause, error, kind, topic, consumer } = flags
+  if (flags.ifVersion !== undefined) throw new UsageError('--if-version is for one operation, not for a filter')
+  const of = flags.inbox === true ? 'inbox' : flags.outbox === true ? 'outbox' : 'operations'
+  if (of === 'operations' && (topic ?? consumer) !== undefined)
+    throw new UsageError('For messages add --inbox or --outbox')
+  const messageIds = ids.length === 0 ? undefined : ids
+  const filter = given({ waiting, cause, error, kind, topic, consumer, messageIds, fromMs: flags.from, toMs: flags.to })
+  const options = { actor, reason, ...given({ final, override }) }
+  const report = await withOnce(flags, io, ({ admin }) =>
+    withProgress(flags, io, (pace) => admin.bulk(act, { ...filter, of }, { ...options, ...pace })),
+  )
+  const sample = flags.dryRun === true ? sampleText(report.sample, report.total) : ''
+  io.out(flags.json === true ? jsonLine(report) : paragraphs([sample, report.message]))
+  if (report.stopped || Object.keys(report.refused).some((answer) => answer !== 'changed')) throw new ToldError()
+}
+
+function given<Members extends object>(members: Members): Partial<Members> {
+  return Object.fromEntries(Object.entries(members).filter(([, value]) => value !== undefined)) as Partial<Members>
+}
+
+function sampleText(sample: readonly BulkItem[], total: number): string {
+  return tableText({
+    title: `The first ${sample.length} of ${total}`,
+    columns: ['SINCE', 'ID', 'CAUSE', 'KIND OR TOPIC', 'CONSUMER', 'MESSAGE ID', 'LAST ERROR'],
+    rows: sample.map(({ sinceMs, id, cause, name, consumer, messageId, lastError }) => {
+      return [new Date(sinceMs).toISOString(), id, cause, name, consumer, messageId, lastError]
+    }),
+  })
+}
