@@ -39,6 +39,7 @@ import type {
 import type { RetireReference } from './domain/admin/repair/retire.ts'
 import type { UndoReference } from './domain/admin/repair/undo.ts'
 import type { FindQuery, Hits } from './domain/admin/search/query.ts'
+import type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'
 import type { Reconciled } from './domain/effect/options.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
 import type { ProcessFilter } from './domain/process/read.ts'
@@ -63,6 +64,11 @@ export interface OnceAdmin {
   find(query: FindQuery): Promise<Hits>
   /** One operation with its steps, calls, history and audit entries; undefined if it does not exist or has expired. */
   show(reference: ShowReference, options?: ShowOptions): Promise<ShownOperation | undefined>
+  /**
+   * The story of a request in plain words, whichever of its jobs or events is named: repeats, jobs, calls, crashes, deliveries
+   * and acts, and what happens next. `unrecorded` names the gaps.
+   */
+  timeline(reference: TimelineReference): Promise<Timeline>
   /**
    * Unfinished jobs and operations of `run`, oldest first. By default those that are parked or have an unknown result.
    */

@@ -17,6 +17,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     standstills: later('standstills'),
     find: later('find'),
     show: later('show'),
+    timeline: later('timeline'),
     unfinished: later('unfinished'),
     history: later('history'),
     evidence: later('evidence'),

@@ -63,6 +63,8 @@ export type {
 export type { RetireReference } from './domain/admin/repair/retire.ts'
 export type { UndoReference } from './domain/admin/repair/undo.ts'
 export type { CustomerQuery, FindQuery, Hit, Hits } from './domain/admin/search/query.ts'
+export type { TimelineEntry } from './domain/admin/timeline/entry.ts'
+export type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
 export {
   type CallContext,

@@ -23,6 +23,7 @@ import { accountFor, redrive, resolve } from './domain/admin/repair/resolve.ts'
 import { retire } from './domain/admin/repair/retire.ts'
 import { undo } from './domain/admin/repair/undo.ts'
 import { find } from './domain/admin/search/find.ts'
+import { timeline } from './domain/admin/timeline/timeline.ts'
 import { withReadableErrors } from './domain/encrypted/error-text.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import { processes } from './domain/process/read.ts'
@@ -42,6 +43,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     standstills: (filter) => listing(() => standstillsAndFindings(store, filter)),
     find: (query) => reading(() => find(engine, query)),
     show: (...given) => listing(() => show(engine, ...given)),
+    timeline: (reference) => reading(() => timeline(engine, reference)),
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),

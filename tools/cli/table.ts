@@ -5,6 +5,8 @@
  * @module
  */
 
+export { age } from '../../src/domain/admin/age.ts'
+
 /** A task for the reader, and the commands that do it. */
 export type NextStep = readonly [task: string, ...commands: string[]]
 
@@ -59,16 +61,4 @@ export function jsonLine(value: unknown): string {
 
 function shortened(text: string): string {
   return text.length > CELL_CHARS_MAX ? `${text.slice(0, CELL_CHARS_MAX).toWellFormed()}...` : text
-}
-
-const UNITS = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-] as const
-
-/** `38 s`, `12 min`, `3 h`: one unit is enough to spot old entries. */
-export function age(ms: number): string {
-  const [unit, unitMs] = UNITS.find(([, length]) => ms >= 2 * length) ?? ['s', 1_000]
-  return `${Math.round(ms / unitMs)} ${unit}`
 }

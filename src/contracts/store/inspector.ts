@@ -5,6 +5,7 @@
  */
 
 import type { Act } from './act.ts'
+import type { Lineages } from './lineage.ts'
 
 /** The part of the store in which work stands still. */
 export type StandstillPlace = 'operations' | 'effects' | 'outbox' | 'inbox' | 'transactions'
@@ -122,7 +123,7 @@ export interface Backlog {
   readonly count: number
 }
 
-export interface Inspector {
+export interface Inspector extends Lineages {
   /** For gauges. Unlike `standstills`, it reads at most `countMax` rows of each backlog, so counts end there. */
   backlogs?(countMax: number): Promise<Readonly<Record<BacklogName, Backlog>>>
   /** The groups of one place at this moment, oldest first. They include backlogs that are moving. */

@@ -186,6 +186,8 @@ export interface NewStep {
   readonly result: string | null
   readonly resultVersion: number
   readonly effect?: EffectIntent | undefined
+  /** Of a transaction, as in `NewRecord`. */
+  readonly links?: string | undefined
 }
 
 export interface StepRecord extends NewStep {

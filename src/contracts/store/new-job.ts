@@ -18,4 +18,6 @@ export interface NewJob extends OperationIdentity {
   readonly payload: string | null
   /** The trace context of its start, at most 600 ASCII characters. A store may ignore it. */
   readonly trace?: string | undefined
+  /** Text that names the operation or message in whose transaction it is started. A store may ignore it. */
+  readonly startedBy?: string | undefined
 }

@@ -75,6 +75,8 @@ export interface NewRecord extends OperationRecord {
   readonly retentionMs: number
   /** Milliseconds from now, by the store's clock, until `response` is no longer given out. Goes with `response`. */
   readonly responseRetentionMs?: number | undefined
+  /** Text that names the jobs and events of its transaction. A store may ignore it. */
+  readonly links?: string | undefined
 }
 
 /** Result of deciding a COMMIT whose answer was lost. `other` = another attempt's record exists. */

@@ -34,6 +34,8 @@ export interface Start<Tx> {
   readonly settings: LeaseSettings
   readonly how: StartSettings
   readonly isOurKey: boolean
+  /** The work to which the job is linked. */
+  readonly starter?: WorkInTransaction | undefined
 }
 
 export interface StartSettings {
@@ -57,7 +59,8 @@ export async function startIn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
   await start.engine.store.operations.assertTransaction(tx)
   const work = workInTransaction()
   if (work !== undefined) work.hasStartedJob = true
-  return await admitted(start, async (how) => startedOf(await storeIn(start, how, tx)), tx)
+  const linked = { ...start, starter: work?.open === true ? work : undefined }
+  return await admitted(linked, async (how) => startedOf(await storeIn(linked, how, tx)), tx)
 }
 
 /** The newest job that a work has started under a key, without its payload. Another connection does not see it. */
@@ -69,7 +72,8 @@ interface OwnJob {
 const ownJobs = /* @__PURE__ */ new WeakMap<object, Map<string, OwnJob>>()
 
 /** If the transaction cannot take the job now, it gets the job just before its commit. */
-export async function startJoined<Tx>(start: Start<Tx>, work: WorkInTransaction): Promise<Started> {
+export async function startJoined<Tx>(given: Start<Tx>, work: WorkInTransaction): Promise<Started> {
+  const start = { ...given, starter: work }
   const { engine, wanted, settings, isOurKey } = start
   const { operations } = engine.store
   const tx = work.tx as Tx
@@ -138,7 +142,7 @@ function startOn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
   return admitted(start, storeWith, tx)
 }
 
-/** Applies `weakKeys` and `whenExpired`. */
+/** Applies `weakKeys` and `whenExpired`, and links the job. */
 async function admitted<Tx>(
   start: Start<Tx>,
   storeWith: (how: StartSettings) => Promise<Started>,
@@ -155,6 +159,8 @@ async function admitted<Tx>(
   const started = await storing.catch((error: unknown) => refuse(start, error))
   engine.repeats.add(wanted.attempt.id, 'job', REPEATS[started])
   engine.followUp.jobs.added()
+  const { starter } = start
+  if (starter?.id !== undefined && started !== 'exists') (starter.jobs ??= []).push([wanted.attempt.id, name])
   return started
 }
 
@@ -201,7 +207,7 @@ async function storeIn<Tx>(
   tx: Tx,
 ): Promise<Started | LatestAnswer> {
   const { engine, wanted, settings } = start
-  const stored = newJob(engine, wanted, settings.version)
+  const stored = { ...newJob(engine, wanted, settings.version), startedBy: nameOf(start.starter) }
   if (latest) return await latestOf(engine.store.jobs, 'latestIn')(tx, stored, delayMs)
   const answer = await engine.store.jobs.enqueueIn(tx, stored, delayMs)
   if (answer !== 'exists') return answer === 'stored' ? 'started' : 'busy'
@@ -210,6 +216,11 @@ async function storeIn<Tx>(
     if (replaced === 'replaced' || replaced === 'busy') return replaced
   }
   return (await existsIn(start, tx)) ? 'exists' : 'busy'
+}
+
+/** In the format of ../transaction/links.ts. */
+function nameOf(starter: WorkInTransaction | undefined): string | undefined {
+  return starter?.messageId === undefined ? starter?.id : JSON.stringify(starter.messageId)
 }
 
 /** @throws {OnceError} IDEMPOTENCY_KEY_REUSED */

@@ -188,13 +188,15 @@ function checkClaim(where: string, claim: Claim): void {
 
 /** One insert for the messages of one call; the caller's COMMIT makes it count. */
 async function addNow<Tx>(engine: Engine<Tx>, tx: Tx, messages: Message): Promise<string> {
-  const buffer = new OutboxBuffer(engine.outboxLimits)
-  const ids = await buffer.outbox.add(workInTransaction()?.withIds?.(messages) ?? messages)
+  const work = workInTransaction()
+  const buffer = new OutboxBuffer(engine.outboxLimits, work?.id)
+  const ids = await buffer.outbox.add(work?.withIds?.(messages) ?? messages)
   const rows = buffer.end()
   if (rows.length > 0) {
     await engine.store.operations.assertTransaction(tx)
     await engine.store.operations.addIn(tx, rows)
     engine.followUp.outbox.added()
+    if (work?.open === true && work.id !== undefined) for (const row of rows) (work.rows ??= []).push(row)
   }
   return ids
 }

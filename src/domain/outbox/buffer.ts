@@ -35,12 +35,14 @@ export class OutboxBuffer {
   /** The user's side. */
   readonly outbox: Outbox
   readonly #limits: OutboxLimits
+  readonly #operationId: string | undefined
   readonly #rows: OutboxRow[] = []
   #bytes = 0
   #ended = false
 
-  constructor(limits: OutboxLimits) {
+  constructor(limits: OutboxLimits, operationId?: string) {
     this.#limits = limits
+    this.#operationId = operationId
     this.outbox = { add: this.#add.bind(this) as Outbox['add'] }
   }
 
@@ -74,7 +76,7 @@ export class OutboxBuffer {
     const rows: OutboxRow[] = []
     let bytes = this.#bytes
     for (const message of messages) {
-      const row = toRow(message, this.#limits)
+      const row = toRow(message, this.#limits, this.#operationId)
       bytes += Buffer.byteLength(row.payload) + row.headers.length
       if (bytes > bytesMax) {
         throw new TypeError(`outbox.add: more than ${bytesMax} bytes of messages in one transaction (outbox.bytesMax)`)

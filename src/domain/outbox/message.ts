@@ -10,6 +10,7 @@
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { choiceOption, describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { SHARED_ID_CHARS } from '../transaction/links.ts'
 import { isPlain, jsonPayload } from './json-payload.ts'
 import { type OutboxLimits, refuseWithDebezium } from './options.ts'
 
@@ -23,7 +24,7 @@ export interface Message {
   readonly orderingKey?: string | undefined
   /** Headers for the broker. At most 64 with 16 KiB in total; names are visible ASCII. */
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** UUID of the message. Default: a random one. It stays the same if the message is sent again. */
+  /** UUID of the message. Default: a new one. It stays the same if the message is sent again. */
   readonly id?: string | undefined
   /** Default `application/json`; required if the payload is bytes. */
   readonly contentType?: string | undefined
@@ -75,14 +76,14 @@ const CONTENT_TYPE = /^[!-~]+\/[!-~](?:[ -~]*[!-~])?$/
  *   reserved or malformed headers, an id that is not a UUID, a payload that JSON cannot keep or that is over
  *   `payloadBytesMax`, bytes without a content type.
  */
-export function toRow(message: Message, limits: OutboxLimits): OutboxRow {
+export function toRow(message: Message, limits: OutboxLimits, operationId?: string): OutboxRow {
   if (typeof message !== 'object' || message === null) {
     throw new TypeError(`outbox.add takes a message or a list of messages, got ${describe(message)}`)
   }
   refuseUnknownOptions('message', message, MEMBERS)
   const topic = shortText('message.topic', message.topic)
   const orderingKey = message.orderingKey === undefined ? null : shortText('message.orderingKey', message.orderingKey)
-  const id = message.id === undefined ? randomUUID() : uuid(message.id)
+  const id = message.id === undefined ? newId(operationId) : uuid(message.id)
   const isOnce = choiceOption('message.delivery', message.delivery, DELIVERIES, 'at-least-once') === 'at-most-once'
   if (isOnce && orderingKey !== null) throw new TypeError('a message that is sent at most once takes no orderingKey')
   const { text, encoding, contentType, bytes } = body(message)
@@ -104,6 +105,11 @@ export function toRow(message: Message, limits: OutboxLimits): OutboxRow {
     headers: withReplyHeaders(headersText(message.headers), message),
   }
   return limits.readBy === 'debezium' ? { ...row, isCaptured: true } : row
+}
+
+function newId(operationId: string | undefined): string {
+  const random = randomUUID()
+  return operationId === undefined ? random : operationId.slice(0, SHARED_ID_CHARS) + random.slice(SHARED_ID_CHARS)
 }
 
 /** Lane of a key: FNV-1a over its UTF-8 bytes, so that any program can compute it. */

@@ -26,6 +26,7 @@ import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import { TransactionContext, type WorkContext } from './context.ts'
 import type { Origin } from './joined.ts'
+import { storedLinks } from './links.ts'
 import { startWork, type WorkInTransaction } from './running.ts'
 
 // ARCHITECTURE.md has the table of ends, with each kind's reaction.
@@ -57,7 +58,7 @@ export interface Guard<
   Result = End<Verdict, Record>,
   T = GuardedTransaction<Tx, Verdict, Record>,
 > {
-  /** The operation that the work must not claim again. */
+  /** The operation that the work must not claim again. With it, the record is an object and gets `links`. */
   readonly id?: string
   readonly stop?: StopSource
   /** Opens the store's transaction, with the question in it. */
@@ -144,7 +145,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     this.#options = options
     this.#transaction = transaction
     this.#report = report
-    this.#outbox = new OutboxBuffer(host.outbox)
+    this.#outbox = new OutboxBuffer(host.outbox, guard.id)
     this.#context = new TransactionContext(transaction, this.#outbox.outbox, guard.id)
   }
 
@@ -201,7 +202,8 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     clearTimeout(this.#timer)
     if (this.#phase !== 'open') return
     const rows = this.#outbox.end()
-    const committing = this.#transaction.commit(record, rows)
+    const links = storedLinks(this.#running, rows)
+    const committing = this.#transaction.commit(links === undefined ? record : { ...record, links }, rows)
     this.#phase = 'committing'
     committing.then(
       (kind) => this.#afterCommit(kind, record, rows),

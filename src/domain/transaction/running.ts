@@ -5,12 +5,14 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { detached, untraced } from '../../shared/detached.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
 import { Joined, type Origin } from './joined.ts'
+import type { Link } from './links.ts'
 
 /** A function of the user. Its timers and promises keep this context after it has ended, so `open` marks the end. */
 interface Running {
@@ -35,6 +37,11 @@ interface Running {
   added?: number
   /** Set by `startIn`. A webhook route then answers 202. */
   hasStartedJob?: boolean
+  /** The jobs that it has started, and the messages of `once.in(tx)`, for its links. */
+  jobs?: Link[] | undefined
+  rows?: OutboxRow[] | undefined
+  /** Set by a consumer that handles one message. */
+  messageId?: string | undefined
   /** Set by a consumer without marks, for the messages of `once.in(tx)`. */
   withIds?: (message: Message) => Message
   /** Called before a work that has returned counts as ended. A pool sets it, to wait for statements still on their way. */
@@ -64,6 +71,8 @@ class Work implements Running {
   joined: Joined | undefined
   isUndone = false
   added = 0
+  jobs: Link[] | undefined
+  messageId: string | undefined
   beforeEnd: (() => Promise<void>) | undefined
   untilIdle: (() => Promise<void>) | undefined
   isLeftOpen: (() => boolean) | undefined
@@ -84,7 +93,7 @@ interface Transaction {
 }
 
 /** A work with a transaction. */
-export type WorkInTransaction = Omit<Running, 'id' | 'stepOf' | 'around'>
+export type WorkInTransaction = Omit<Running, 'stepOf' | 'around'>
 
 const running = /* @__PURE__ */ processWide('running', () => new AsyncLocalStorage<Running | undefined>())
 

@@ -143,7 +143,9 @@ test('R53: show has the resource of a route, of a transaction, and of a run that
     ['route', 'transaction', 'run'].map((name) => once.admin.show({ scope: ['acme', name], key })),
   )
   expect(shown.map((one) => one?.resource)).toEqual(['/orders/1', '/orders/2', '/orders/3'])
-  expect(shown.map((one) => one && operationText(one)).join('\n')).toMatch(/^Resource +\/orders\/3$/m)
+  expect(shown.map((one) => one && operationText(one, { entries: [], next: [], unrecorded: [] })).join('\n')).toMatch(
+    /^Resource +\/orders\/3$/m,
+  )
 })
 
 test("R53: the record of a route with mode: 'run' names the resource of its step, and a rolled-back one names none", async () => {

@@ -136,7 +136,9 @@ test.concurrent('show finds an operation by key, provider key and id, with its h
   expect(out).not.toContain('private')
   expect((await cli('show', id, '--data')).out).toContain('Request of charge: {"card":"private"}')
   await cli('resolve', id, '--effect', 'charge', '--found', '7', '--actor', 'ann', '--reason', 'ticket 1')
-  expect((await cli('show', id)).out).toMatch(/^effect +charge +done .*Z +resolved .*Z +effect.resolve +charge +ann /ms)
+  expect((await cli('show', id)).out).toMatch(
+    /^effect +charge +done .*Z +act +The call charge was resolved.* By ann /ms,
+  )
   const hint = /effectively-once (undo .*)/.exec((await cli('show', id)).out)?.[1] ?? ''
   expect(await cli(...hint.split(' '))).toMatchObject({ code: 0, out: expect.stringContaining('undone') })
   expect(JSON.parse((await byKey('o-2')).out).audit).toEqual([])

@@ -9,12 +9,14 @@ import type { OnceAdmin } from '../../../src/admin.ts'
 import type { ShownOperation, ShowReference } from '../../../src/domain/admin/inspection/show.ts'
 import { UUID } from '../../../src/domain/admin/reference.ts'
 import type { FindQuery, Hit, Hits } from '../../../src/domain/admin/search/query.ts'
+import type { Timeline, TimelineReference } from '../../../src/domain/admin/timeline/timeline.ts'
 import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { hitsText, messageText } from '../list/hits.ts'
 import { operationText } from '../list/operation.ts'
 import { withSameTarget } from '../list/same-target.ts'
+import { timelineText } from '../list/timeline.ts'
 import { type PeriodFlags, periodOptions } from '../period-flags.ts'
 import { SCOPE_EXAMPLE, scopeOf } from '../scope-flag.ts'
 import { jsonLine, paragraphs } from '../table.ts'
@@ -73,7 +75,7 @@ async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags): P
   const { hits, summary, unsearched } = found
   const isList = flags.scope !== undefined && flags.key === undefined
   const only = hits.length === 1 && !isList ? hits[0] : undefined
-  if (only?.type === 'message') return await messageOutput(only)
+  if (only?.type === 'message') return await messageOutput(admin, only)
   let shown: ShownOperation | undefined
   try {
     for (const reference of [exactOf(query), only && { id: only.id }]) {
@@ -84,7 +86,12 @@ async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags): P
     if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
     if (hits.length > 0) return listOutput({ ...found, unsearched: [...unsearched, `No details: ${error.message}`] })
   }
-  if (shown !== undefined) return await operationOutput({ ...shown, key: shown.key ?? flags.key ?? null }, found)
+  if (shown !== undefined) return await operationOutput(admin, { ...shown, key: shown.key ?? flags.key ?? null }, found)
+  if (hits.length === 0 && typeof query === 'string' && UUID.test(query)) {
+    // A published event may have left no trace but the link of its operation.
+    const timeline = await timelineOf(admin, { messageId: query })
+    if (timeline.entries.length > 0) return { json: { ...found, timeline }, text: timelineText(timeline) }
+  }
   if (hits.length === 0 && (!isList || unsearched.length > 0)) throw new Error([summary, ...unsearched].join(' '))
   return listOutput(found)
 }
@@ -98,12 +105,24 @@ function exactOf(query: FindQuery): ShowReference | undefined {
 
 const listOutput = (found: Hits): Output => ({ json: found, text: hitsText(found) })
 
-async function operationOutput(shown: ShownOperation, found: Hits): Promise<Output> {
+async function operationOutput(admin: OnceAdmin, shown: ShownOperation, found: Hits): Promise<Output> {
+  const timeline = await timelineOf(admin, { id: shown.id })
+  const [json, text] = [{ ...shown, timeline }, operationText(shown, timeline)]
   const others = found.hits.filter(({ id }) => id !== shown.id)
-  if (others.length === 0) return { json: shown, text: operationText(shown) }
-  return { json: { ...shown, others }, text: paragraphs([operationText(shown), hitsText(found)]) }
+  return others.length === 0 ? { json, text } : { json: { ...json, others }, text: paragraphs([text, hitsText(found)]) }
 }
 
-async function messageOutput(hit: Hit): Promise<Output> {
-  return { json: hit, text: messageText(hit) }
+async function messageOutput(admin: OnceAdmin, hit: Hit): Promise<Output> {
+  const timeline = await timelineOf(admin, { messageId: hit.id })
+  return { json: { ...hit, timeline }, text: paragraphs([messageText(hit), timelineText(timeline)]) }
+}
+
+/** A role that may not read the whole chain still gets the rest of the output. */
+async function timelineOf(admin: OnceAdmin, reference: TimelineReference): Promise<Timeline> {
+  try {
+    return await admin.timeline(reference)
+  } catch (error) {
+    if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
+    return { entries: [], next: [], unrecorded: [`No timeline: ${error.message}`] }
+  }
 }

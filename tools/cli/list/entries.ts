@@ -7,10 +7,19 @@
 import type { JobSummary } from '../../../src/contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../../src/contracts/store/unaccounted.ts'
 import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
-import { EXPIRED } from '../../../src/domain/operation/expired/permit.ts'
+import {
+  type Advice,
+  CANCELLED_STEP,
+  callerStep,
+  expiredStep,
+  isKept,
+  needsCaller,
+  reasonText,
+  redriveStep,
+  resolveStep,
+} from '../../../src/domain/admin/timeline/advice.ts'
 import { actCommand, age, command, type NextStep, type Table } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
-import { CANCELLED_STEP, callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
 
 export interface Entries extends Quarantined {
   readonly operations: readonly JobSummary[]
@@ -26,39 +35,19 @@ export const ENTRY_TABLES: Record<keyof Entries, (entries: Entries) => Table> = 
   inbox: inboxTable,
 }
 
-/** No process has the operation, and no worker would take it, even after a `resolve` or `redrive`. */
-export function needsCaller(job: Pick<JobSummary, 'kind' | 'leaseLeftMs' | 'dueInMs'> & { state: string }): boolean {
-  return job.leaseLeftMs === null && (job.kind === null || (job.state === 'processing' && job.dueInMs === null))
-}
-
-/** `whenExpired: 'keep'` has parked it. Nothing has failed, and it must not run before a person has checked it. */
-export function isKept({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {
-  return state === 'parked' && reason === EXPIRED
-}
-
-/** Stored reasons that are names of this package's internal errors. */
-const REASONS: ReadonlyMap<string | null, string> = new Map([
-  ['NotFinal', 'the handler threw or answered 5xx'],
-  ['RequestRefused', 'the handler answered a 4xx that is not stored'],
-  ['NotBegun', 'the request stored no call and no transaction'],
-])
-
-export function reasonText(reason: string | null): string | null {
-  return REASONS.get(reason) ?? reason
-}
-
 function operationTable({ operations }: Entries): Table {
   const others = operations.filter((job) => !isKept(job))
+  const advice: Advice[] = [
+    ['See the steps, calls and history of one', 'show ID'],
+    ...(operations.some(({ unknownEffects }) => unknownEffects.length > 0) ? [resolveStep()] : []),
+    ...(operations.some(({ cancelled }) => cancelled) ? [CANCELLED_STEP] : []),
+    ...(operations.some(isKept) ? [expiredStep()] : []),
+    ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
+    ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
+  ]
   return {
     title: 'Unfinished operations',
-    next: [
-      ['See the steps, calls and history of one', command('show ID')],
-      ...(operations.some(({ unknownEffects }) => unknownEffects.length > 0) ? [resolveStep()] : []),
-      ...(operations.some(({ cancelled }) => cancelled) ? [CANCELLED_STEP] : []),
-      ...(operations.some(isKept) ? [expiredStep()] : []),
-      ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
-      ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
-    ],
+    next: advice.map(([task, ...commands]) => [task, ...commands.map(command)]),
     columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'REASON', 'CALLS WITHOUT A KNOWN RESULT'],
     rows: operations.map((job) => [
       job.id,

@@ -88,35 +88,3 @@ export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
   ...GROUP_STEPS,
   'other-cluster': [COPY_ON_MONGO, actCommand('adopt')],
 }
-
-export function resolveStep(id = 'ID', effect = 'NAME'): NextStep {
-  return [
-    'Look up a call without a known result at the provider, then store its result. --not-applied allows a second call, so wait until the first can no longer arrive',
-    actCommand(`resolve ${id} --effect ${effect} --found JSON`),
-    actCommand(`resolve ${id} --effect ${effect} --not-applied`),
-  ]
-}
-
-export const CANCELLED_STEP: NextStep = [
-  'A cancelled operation takes no new step. When it continues, it settles its open calls, compensates, and is rejected with CANCELLED',
-]
-
-export function redriveStep(id = 'ID'): NextStep {
-  return ['Fix the cause of a parked operation, then let it continue', actCommand(`redrive ${id}`)]
-}
-
-export function expiredStep(id = 'ID'): NextStep {
-  return [
-    'An expired key may be a repeat whose record is gone. Look in your own data, then let it run, or close it as done before',
-    actCommand(`redrive ${id}`),
-    actCommand(`resolve ${id} --found JSON`),
-  ]
-}
-
-/** Only an operation that already has a finishing job is sure to have a stored payload. */
-export function callerStep(jobs: readonly { readonly kind: string | null }[], id = 'ID'): NextStep {
-  return [
-    'A request or once.run continues when its caller repeats it with the same key. If the caller does not, let a job finish it',
-    actCommand(`finish ${id} --job KIND${jobs.some(({ kind }) => kind === null) ? ' --payload JSON' : ''}`),
-  ]
-}

@@ -5,18 +5,14 @@
  */
 
 import type { ShownOperation, ShownStep } from '../../../src/domain/admin/inspection/show.ts'
-import { actCommand, age, flattened, type NextStep, paragraphs, stepText, tableText } from '../table.ts'
-import { isKept, needsCaller, reasonText } from './entries.ts'
+import { needsCaller, reasonText } from '../../../src/domain/admin/timeline/advice.ts'
+import type { Timeline } from '../../../src/domain/admin/timeline/timeline.ts'
+import { age, flattened, paragraphs, tableText } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
-import { CANCELLED_STEP, callerStep, expiredStep, redriveStep, resolveStep } from './next-steps.ts'
+import { timelineText } from './timeline.ts'
 
-/** A placeholder, unless the name means the same in every shell. */
-const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
-
-const instant = (ms: number | undefined) => (ms === undefined ? '-' : new Date(ms).toISOString())
-
-export function operationText(operation: ShownOperation): string {
-  const { id, steps, history, audit } = operation
+export function operationText(operation: ShownOperation, timeline: Timeline): string {
+  const { steps } = operation
   return paragraphs([
     factsText(operation),
     tableText({
@@ -33,27 +29,7 @@ export function operationText(operation: ShownOperation): string {
     }),
     steps.flatMap(({ evidence }) => evidence?.known.map(flattened) ?? []).join('\n'),
     steps.flatMap(dataLines).join('\n'),
-    tableText({
-      title: 'History',
-      columns: ['AT', 'EVENT', 'DETAIL'],
-      rows: history.map(({ atMs, event, detail }) => [instant(atMs), event, detail]),
-    }),
-    tableText({
-      title: 'Audit',
-      columns: ['AT', 'ACT', 'EFFECT', 'ACTOR', 'ROLE', 'REASON'],
-      rows: (audit ?? []).map(({ atMs, act, subject, actor, role, reason }) => [
-        instant(atMs),
-        act,
-        subject === id ? undefined : subject.slice(id.length + 1),
-        actor,
-        role,
-        reason,
-      ]),
-    }),
-    audit === null ? 'This store cannot show its audit log.' : '',
-    [...(operation.unfinished?.cancelled ? [CANCELLED_STEP] : []), ...nextSteps(operation), ...undoStep(operation)]
-      .map(stepText)
-      .join('\n'),
+    timelineText(timeline),
   ])
 }
 
@@ -94,33 +70,4 @@ function dataLines({ name, request = 'null', result = 'null' }: ShownStep): stri
   return Object.entries({ Request: request, Result: result })
     .filter(([, json]) => json !== 'null')
     .map(([part, json]) => flattened(`${part} of ${name}: ${json}`))
-}
-
-function nextSteps({ id, state, steps, unfinished: job }: ShownOperation): NextStep[] {
-  if (job === null) return []
-  if (job.leaseLeftMs !== null) {
-    return [[`A process is working on it. If that process has died, its lease ends in ${age(job.leaseLeftMs)}`]]
-  }
-  if (isKept({ ...job, state })) return [expiredStep(id)]
-  const next = steps
-    .filter((step) => step.state === 'unknown' || (step.state === 'intended' && job.dueInMs === null))
-    .map(({ name }) => resolveStep(id, nameInCommand(name)))
-  if (state === 'parked') next.push(redriveStep(id))
-  if (needsCaller({ ...job, state })) next.push(callerStep([job], id))
-  if (job.dueInMs === 0) next.push(['It is due, and waits for a worker with its kind and version'])
-  else if (job.dueInMs !== null) next.push([`A worker can continue it in ${age(job.dueInMs)}`])
-  return next
-}
-
-function undoStep({ id, audit, unfinished }: ShownOperation): NextStep[] {
-  const last = audit?.findLast(({ act }) => act !== 'effect.confirm')
-  if (last === undefined || (unfinished === null && last.act !== 'operation.resolve')) return []
-  const words = {
-    'effect.resolve': `resolve ${id} --effect ${nameInCommand(last.subject.slice(id.length + 1))}`,
-    'operation.resolve': `resolve ${id}`,
-    'operation.redrive': `redrive ${id}`,
-    'operation.finish': `finish ${id}`,
-  }[last.act]
-  if (words === undefined) return []
-  return [['If the last act was a mistake, and no later work depends on it', actCommand(`undo ${words}`)]]
 }

@@ -16,6 +16,7 @@ import { pause } from '../../../shared/waiting.ts'
 import { Contention } from '../../transaction/contention.ts'
 import type { WorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
+import { workInTransaction } from '../../transaction/running.ts'
 import type { BodySettings } from '../message/compression.ts'
 import type { Envelope } from '../message/envelope.ts'
 import type { BatchContext, ConsumerHost } from '../options.ts'
@@ -235,6 +236,8 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     }
     const { unmarked, constraints } = this.#settings
     if (unmarked === true) keepEventIds(context.outbox, fresh, constraints === undefined)
+    const running = fresh.length === 1 ? workInTransaction() : undefined
+    if (running !== undefined) running.messageId = fresh[0]?.mark.messageId
     const value = this.#work(context, (entity, version) => handled(this.#ifNewer(transaction, entity, version)), fresh)
     const { replies } = this.stop
     if (replies === undefined) return value

@@ -8,6 +8,11 @@ import type { JobEvent, JobRecord, JobStore, Lease } from '../../../contracts/st
 
 const GIVEN_BACK: ReadonlySet<JobEvent['event']> = new Set(['released', 'failed', 'unknown', 'parked', 'cancelled'])
 
+/** Whether the attempt with this fence has reported its end, or was ended on purpose. */
+export function wasGivenBack(history: readonly JobEvent[], fence: bigint): boolean {
+  return history.some((entry) => entry.fence === fence && GIVEN_BACK.has(entry.event))
+}
+
 /**
  * Never rejects. It reads the history unless all earlier attempts have failed or all have crashed: counts have no order, and
  * leave out the crash of a worker that had claimed the job ahead.
@@ -23,7 +28,7 @@ export async function followsEndedLease(
   if (crashes >= earlier) return true
   try {
     const history = await jobs.history(lease.id)
-    return history.length > 0 && !history.some(({ event, fence }) => fence === earlier && GIVEN_BACK.has(event))
+    return history.length > 0 && !wasGivenBack(history, earlier)
   } catch {
     return false
   }

@@ -30,6 +30,7 @@ export interface JobFields {
   readonly reason: string | null
   readonly behind: string | null
   readonly trace?: string | undefined
+  readonly startedBy?: string | undefined
   /** Random; distinguishes the operation from a later one that reuses its expired key. */
   readonly life: string
   /** Random; every write except a renewal sets a new one. Writes outside a transaction compare it. */
@@ -82,6 +83,8 @@ export interface StepDocument extends Omit<StepRow, 'fence' | 'effect'> {
   readonly operation: string
   readonly fence: number
   readonly effect?: EffectFields | undefined
+  /** Only of a transaction. Absent if an earlier release wrote it. */
+  readonly createdAt?: Date | undefined
 }
 
 /** An erased `request` is the text `null`. */

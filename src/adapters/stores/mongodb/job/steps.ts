@@ -131,8 +131,10 @@ export class MongoSteps {
   /** False if a step of this name is there. An insert would roll the transaction back then. */
   async #insert(session: MongoSession, { id, fence }: Lease, step: NewStep, nowMs: number): Promise<boolean> {
     const { _id, operation, ...fields } = stepDocumentOf(id, newStepRow(step, fence, nowMs))
+    if (step.links !== undefined) Object.assign(fields, { links: step.links })
     const steps = this.#host.database.collection(STEPS)
-    const updated = await steps.updateOne({ _id, operation }, { $setOnInsert: fields }, { session, upsert: true })
+    const update = { $setOnInsert: fields, ...(step.type === 'transaction' && { $currentDate: { createdAt: true } }) }
+    const updated = await steps.updateOne({ _id, operation }, update, { session, upsert: true })
     return updated.upsertedCount === 1
   }
 

@@ -7,7 +7,7 @@
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import type { StoredFingerprint } from '../../../../fingerprint/stored.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
-import { fromNow, literals, NOW } from '../connection/expressions.ts'
+import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver.ts'
 import { BY_ID, type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
 
@@ -49,6 +49,7 @@ export interface FinishedDocument<Job = unknown> extends Stored<Job> {
   readonly provisional?: true
   readonly outcomeVersion: number
   readonly outcome: string | null
+  readonly links?: string
   /** Absent if an earlier release wrote it. */
   readonly finishedAt?: Date
   readonly expiresAt: Date
@@ -93,6 +94,7 @@ export function finishedFields(record: NewRecord): Document {
   const format = OPERATION_FORMAT
   const fields = literals({ format, token, scope, state, notApplied, fingerprint, outcomeVersion, outcome, response })
   const responseMs = response === undefined ? retentionMs : (record.responseRetentionMs ?? 0)
+  if (record.links !== undefined) fields['links'] = literal(record.links)
   fields['finishedAt'] = fromNow(0)
   fields['expiresAt'] = fromNow(retentionMs)
   fields['purgeAt'] = fromNow(Math.min(retentionMs, responseMs))

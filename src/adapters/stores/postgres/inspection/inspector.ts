@@ -21,6 +21,7 @@ import type { PostgresSettings } from '../connection/settings.ts'
 import * as auditSql from './audit-log.sql.ts'
 import * as backlogsSql from './backlogs.sql.ts'
 import { statements } from './inspector.sql.ts'
+import { lineages } from './lineage.ts'
 
 const LAST_SEQ = '9223372036854775807'
 
@@ -32,6 +33,7 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
   const runner = new StatementRunner(connections, settings)
   const sql = statements(settings.schema)
   return {
+    ...lineages(runner, settings.schema),
     async standstills(of, question) {
       const values = { ...question, callFailsMs: CALL_FAILS_MS }
       const { rows } = await withDataIfAllowed(sql[of](values), (one) => runner.ask(one, `inspecting the ${of}`))

@@ -31,7 +31,10 @@ export function stepGuard(
     verdictOfRow: () => 'held',
     verdictOfError: fencedBy,
     record(step, transactionId) {
-      const values = Object.assign(stepValues(lease, step), { transactionId: transactionId ?? null })
+      const values = Object.assign(stepValues(lease, step), {
+        transactionId: transactionId ?? null,
+        links: step.links ?? null,
+      })
       // `op.transaction` stores only usual steps, but the contract accepts any.
       const isUsual = step.type === 'transaction' && step.state === 'done' && step.effect === undefined
       return isUsual ? [sql.sealStep(values)] : [sql.seal(values), sql.storeStep(values)]

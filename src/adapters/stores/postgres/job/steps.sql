@@ -95,8 +95,9 @@ where earlier.fence < :fence::bigint
 -- name: job.seal_step
 -- job.seal and job.store_step in one, for the usual step. The function runs only if a check fails, and raises the error
 -- that keeps the following COMMIT from running.
-insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result)
-select :id::uuid, :fence::bigint, :name::text, :position::integer, 'transaction', 'done', :resultVersion::smallint, :result::text
+insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, links)
+select :id::uuid, :fence::bigint, :name::text, :position::integer, 'transaction', 'done', :resultVersion::smallint, :result::text,
+  :links::text
 where
   case
     when pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8

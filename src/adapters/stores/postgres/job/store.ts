@@ -147,7 +147,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   enqueue(job: NewJob, delayMs: number): Promise<InsertAnswer> {
-    return this.#inserts.insert(this.#unclaimed(job, delayMs))
+    return this.#inserts.insert(jobValues(job, this.#locks.keyOf(job.id), 0, delayMs))
   }
 
   enqueueIn(tx: C, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
@@ -271,8 +271,9 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   /** @param tx - Not for `latest`, whose jobs have no common primary key and need the lock. */
-  #unclaimed(job: NewJob, delayMs: number | null, tx?: C): JobValues {
-    return jobValues(job, this.#locks.keyOf(jobsIn(tx)?.lockedFor(job.id) ?? job.id), 0, delayMs)
+  #unclaimed(job: NewJob, delayMs: number | null, tx?: C): JobValues & { readonly startedBy: string | null } {
+    const values = jobValues(job, this.#locks.keyOf(jobsIn(tx)?.lockedFor(job.id) ?? job.id), 0, delayMs)
+    return Object.assign(values, { startedBy: job.startedBy ?? null })
   }
 
   #ask<V, Answer>(sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {

@@ -46,24 +46,24 @@ where id = :id::uuid;
 -- transaction that was opened for it. The id is null only if BEGIN travels in the same batch.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
-  outcome_version, outcome, expires_at, response, response_expires_at, member_digests
+  outcome_version, outcome, expires_at, response, response_expires_at, member_digests, links
 )
 select
   :id::uuid, :token::uuid, :state:::schema.operation_state, :fingerprintMode:::schema.operation_fingerprint_mode,
   :fingerprintKey::text, :fingerprint::bytea, :scope::text, :outcomeVersion::smallint,
   :outcome::text, pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond',
   :response::bytea, pg_catalog.clock_timestamp() + :responseRetentionMs::bigint * interval '1 millisecond',
-  :memberDigests::bytea
+  :memberDigests::bytea, :links::text
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: operation.record_usual
 -- The same for the most common kind of record. The server reads a constant once, and a parameter at each run.
 insert into :schema.operation (
-  id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at
+  id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at, links
 )
 select
   :id::uuid, :token::uuid, 'succeeded', 'canonical', :fingerprint::bytea, :scope::text, 1,
-  :outcome::text, pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
+  :outcome::text, pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond', :links::text
 where pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: operation.lookup

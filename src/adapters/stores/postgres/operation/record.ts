@@ -24,10 +24,10 @@ export function isUsual({ state, fingerprint, outcomeVersion, response }: Omit<N
 
 /** Writes the record only in the transaction with this id; null if BEGIN travels in the same batch. */
 export function recordInsert(sql: Statements, record: NewRecord, transactionId: string | null): PgStatement {
-  const { id, token, scope, outcome, retentionMs, response } = record
+  const { id, token, scope, outcome, retentionMs, response, links = null } = record
   const fingerprint = record.fingerprint.value
   if (transactionId !== null && isUsual(record)) {
-    return sql.recordUsual({ id, token, fingerprint, scope, outcome, retentionMs, transactionId })
+    return sql.recordUsual({ id, token, fingerprint, scope, outcome, retentionMs, links, transactionId })
   }
   return sql.record({
     id,
@@ -43,6 +43,7 @@ export function recordInsert(sql: Statements, record: NewRecord, transactionId: 
     retentionMs,
     response: response ?? null,
     responseRetentionMs: response === undefined ? null : (record.responseRetentionMs ?? 0),
+    links,
     transactionId,
   })
 }

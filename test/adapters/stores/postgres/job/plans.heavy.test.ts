@@ -74,7 +74,7 @@ afterAll(() => database.close())
 
 const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
 const job = newJob({ kind: 'k1', payload: '{}' })
-const insert = { ...jobValues(job, '1', 1_000, 0), transactionId: null, waits: true }
+const insert = { startedBy: null, ...jobValues(job, '1', 1_000, 0), transactionId: null, waits: true }
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const act = { actor: 'a', reason: 'r' }
@@ -154,7 +154,7 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['discardPlans', () => sql.discardPlans()],
   ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7 })],
   ['seal', () => sql.seal({ ...step, transactionId: null })],
-  ['sealStep', () => sql.sealStep({ ...step, transactionId: null })],
+  ['sealStep', () => sql.sealStep({ ...step, transactionId: null, links: null })],
   ['enqueueIn', () => sql.enqueueIn(insert)],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],

@@ -12,6 +12,7 @@ import { auditLog } from './audit-log.ts'
 import { backlogs } from './backlogs.ts'
 import { type Group, type Look, toStandstill } from './groups.ts'
 import { effects, operations } from './jobs.ts'
+import { lineages } from './lineage.ts'
 import { inbox, outbox } from './messages.ts'
 
 /** The newest acts on one operation that are shown. */
@@ -28,6 +29,7 @@ const PLACES: Record<StandstillPlace, (look: Look) => Promise<readonly Group[]>>
 
 export function mongoInspector(database: MongoDatabase): Inspector {
   return {
+    ...lineages(database),
     async standstills(of, { stillMs, limit }) {
       await database.checked()
       const now = await database.now()

@@ -13,7 +13,7 @@ import { holdsKey, isUnfinished, stepKey, stepRowOf } from '../../job/rows.ts'
 import { UNDO, type UndoDocument } from '../../schema/undo.ts'
 import type { Undoing, Verdict } from './undoing.ts'
 
-const OUTCOME = ['provisional', 'notApplied', 'outcomeVersion', 'outcome', 'expiresAt', 'purgeAt']
+const OUTCOME = ['provisional', 'notApplied', 'outcomeVersion', 'outcome', 'finishedAt', 'expiresAt', 'purgeAt']
 const WITHOUT_OUTCOME = Object.fromEntries(OUTCOME.map((name) => [name, '$$REMOVE']))
 
 /** A claim and a look-up that makes an outcome final write the operation's document, so both conflict with the undo. (I1) */

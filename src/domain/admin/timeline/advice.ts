@@ -1,0 +1,66 @@
+/**
+ * Advice: the next steps for an unfinished operation. `list` prints the same ones with placeholders.
+ *
+ * @module
+ */
+
+import type { JobSummary } from '../../../contracts/store/job.ts'
+import { EXPIRED } from '../../operation/expired/permit.ts'
+
+/** A task for the reader, and the words after `effectively-once` that do it. */
+export type Advice = readonly [task: string, ...commands: string[]]
+
+export const act = (words: string): string => `${words} --actor YOU --reason WHY`
+
+/** No process has the operation, and no worker would take it, even after a `resolve` or `redrive`. */
+export function needsCaller(job: Pick<JobSummary, 'kind' | 'leaseLeftMs' | 'dueInMs'> & { state: string }): boolean {
+  return job.leaseLeftMs === null && (job.kind === null || (job.state === 'processing' && job.dueInMs === null))
+}
+
+/** `whenExpired: 'keep'` has parked it. Nothing has failed, and it must not run before a person has checked it. */
+export function isKept({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {
+  return state === 'parked' && reason === EXPIRED
+}
+
+/** Stored reasons that are names of this package's internal errors. */
+const REASONS: ReadonlyMap<string | null, string> = new Map([
+  ['NotFinal', 'the handler threw or answered 5xx'],
+  ['RequestRefused', 'the handler answered a 4xx that is not stored'],
+  ['NotBegun', 'the request stored no call and no transaction'],
+])
+
+export function reasonText(reason: string | null): string | null {
+  return REASONS.get(reason) ?? reason
+}
+
+export function resolveStep(id = 'ID', effect = 'NAME'): Advice {
+  return [
+    'Look up a call without a known result at the provider, then store its result. --not-applied allows a second call, so wait until the first can no longer arrive',
+    act(`resolve ${id} --effect ${effect} --found JSON`),
+    act(`resolve ${id} --effect ${effect} --not-applied`),
+  ]
+}
+
+export const CANCELLED_STEP: Advice = [
+  'A cancelled operation takes no new step. When it continues, it settles its open calls, compensates, and is rejected with CANCELLED',
+]
+
+export function redriveStep(id = 'ID'): Advice {
+  return ['Fix the cause of a parked operation, then let it continue', act(`redrive ${id}`)]
+}
+
+export function expiredStep(id = 'ID'): Advice {
+  return [
+    'An expired key may be a repeat whose record is gone. Look in your own data, then let it run, or close it as done before',
+    act(`redrive ${id}`),
+    act(`resolve ${id} --found JSON`),
+  ]
+}
+
+/** Only an operation that already has a finishing job is sure to have a stored payload. */
+export function callerStep(jobs: readonly { readonly kind: string | null }[], id = 'ID'): Advice {
+  return [
+    'A request or once.run continues when its caller repeats it with the same key. If the caller does not, let a job finish it',
+    act(`finish ${id} --job KIND${jobs.some(({ kind }) => kind === null) ? ' --payload JSON' : ''}`),
+  ]
+}

@@ -1,0 +1,106 @@
+/**
+ * History: the attempts at one operation and the acts on it, in words.
+ *
+ * @module
+ */
+
+import type { AuditEntry } from '../../../contracts/store/inspector.ts'
+import type { JobEvent } from '../../../contracts/store/job.ts'
+import { wasGivenBack } from '../../job/owner/taken-over.ts'
+import { reasonText } from './advice.ts'
+import type { TimelineEntry } from './entry.ts'
+import { entryOf, type Member } from './member.ts'
+
+/** The newest entries of each history, and of each audit, that are told. */
+export const HISTORY_MAX = 100
+/** An act writes the history and the audit in one transaction. */
+const SAME_ACT_MS = 5_000
+
+/** The audit's names for the acts that the history has too. */
+const AUDITED: Partial<Record<JobEvent['event'], RegExp>> = {
+  resolved: /\.resolve$/,
+  redriven: /\.(redrive|finish)$/,
+  cancelled: /\.cancel$/,
+  undone: /\.undo$/,
+  unaccounted: /\.unaccounted$/,
+}
+
+const PROOFS: Readonly<Record<string, string>> = {
+  done: 'has taken effect',
+  refused: 'was refused',
+  notApplied: 'was not applied',
+  succeeded: 'has succeeded',
+  rejected: 'is rejected',
+}
+
+export function historyEntries(member: Member): TimelineEntry[] {
+  const { history, job, noun } = member
+  const acts = new Set(member.audit.slice(-HISTORY_MAX))
+  const entries = history.slice(-HISTORY_MAX).map((happened) => {
+    const { atMs, event } = happened
+    const act = [...acts].find(
+      (one) => AUDITED[event]?.test(one.act) === true && Math.abs((one.atMs ?? atMs) - atMs) < SAME_ACT_MS,
+    )
+    if (act === undefined) return entryOf(member, ...told(member, happened), { atMs })
+    acts.delete(act)
+    const [code, text] = told(member, happened, act)
+    return entryOf(member, code, `${text}. ${by(act)}`, { atMs, part: 'act' })
+  })
+  for (const act of acts) {
+    const effect = act.subject.slice(member.id.length + 1)
+    const subject = effect === '' ? noun : `the call ${effect}`
+    const what =
+      act.act === 'effect.confirm'
+        ? `the result of ${subject} was confirmed`
+        : `the audit has ${act.act} for ${subject}`
+    const text = `${what}. ${by(act)}`
+    entries.push(entryOf(member, 'audited', text, { atMs: act.atMs, part: 'act' }))
+  }
+  if (job?.state === 'processing' && job.fence > 0n && job.leaseLeftMs === null && !wasGivenBack(history, job.fence)) {
+    entries.push(entryOf(member, 'crashed', `the process that ran ${noun} has crashed or stalled: its lease is over`))
+  }
+  return entries
+}
+
+function told({ noun, history }: Member, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
+  const { event, detail, fence } = happened
+  const why = detail === null ? '' : ` (${reasonText(detail)})`
+  switch (event) {
+    case 'takenOver':
+      // MongoDB drops the oldest entries, which would show how the attempt before has ended.
+      return wasGivenBack(history, fence - 1n) || (happened === history[0] && fence > 2n)
+        ? ['retried', `attempt ${fence} of ${noun} began`]
+        : ['crashed', `the process that ran ${noun} had crashed or stalled. Attempt ${fence} took over`]
+    case 'failed':
+      return [event, `attempt ${fence} of ${noun} failed${why}`]
+    case 'released':
+      return [event, `attempt ${fence} of ${noun} ended early, without a failure${why}`]
+    case 'unknown':
+      return ['inDoubt', `attempt ${fence} of ${noun} ended without knowing the result of a call${why}`]
+    case 'parked':
+      return [event, `${noun} was parked${detail === 'claims' ? ', because its process has crashed too often' : why}`]
+    case 'replaced':
+      return [event, detail === null ? `a later start gave ${noun} a new payload` : `${noun} was replaced${why}`]
+    case 'cancelled':
+      return [event, `${noun} was cancelled`]
+    case 'redriven':
+      return act?.act === 'operation.finish'
+        ? ['handedOver', `${noun} was handed to a job that finishes it`]
+        : [event, `${noun} was redriven`]
+    case 'undone':
+      return [event, `an act on ${noun} was undone${why}`]
+    case 'unaccounted':
+      return [event, `a call of ${noun} may have taken effect in addition to the recorded one${why}`]
+    case 'resolved': {
+      const [, effect, proof = ''] = /^(?:(.*): )?(\w+)$/s.exec(detail ?? '') ?? []
+      const subject = effect === undefined ? noun : `the call ${effect}`
+      return [event, `${subject} was resolved${Object.hasOwn(PROOFS, proof) ? `: it ${PROOFS[proof]}` : ''}`]
+    }
+    default:
+      return [event, `the history of ${noun} has ${String(event)}${why}`]
+  }
+}
+
+function by({ actor, role, reason }: AuditEntry): string {
+  return `By ${actor}${role === undefined ? '' : ` (role ${role})`}: ${reason.replace(/\.$/, '')}`
+}

@@ -1,0 +1,83 @@
+/**
+ * Next: what happens to one operation from now on, and when.
+ *
+ * @module
+ */
+
+import { isCancelled } from '../../../contracts/store/cancel.ts'
+import { type JobRecord, LOOKS_PROVEN } from '../../../contracts/store/job.ts'
+import { age } from '../age.ts'
+import {
+  type Advice,
+  act,
+  CANCELLED_STEP,
+  callerStep,
+  expiredStep,
+  isKept,
+  needsCaller,
+  redriveStep,
+  resolveStep,
+} from './advice.ts'
+import type { TimelineEntry } from './entry.ts'
+import { entryOf, type Member } from './member.ts'
+
+type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntry>]
+
+/** A placeholder, unless the name means the same in every shell. */
+const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
+
+export function nextOf(member: Member): TimelineEntry[] {
+  const { job } = member
+  const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
+  return [...cancelled, ...(job === undefined ? [] : steps(member, job)), ...undoStep(member)].map(
+    ([event, [text, ...commands], more]) =>
+      entryOf(member, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
+  )
+}
+
+function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord): Next[] {
+  const { leaseLeftMs, dueInMs } = job
+  if (leaseLeftMs !== null) {
+    const text = `a process is working on ${noun}. If that process has died, its lease ends in ${age(leaseLeftMs)}`
+    return [['leaseEnds', [text], { atMs: Math.round(nowMs + leaseLeftMs) }]]
+  }
+  if (isKept(job)) return [['needsCheck', expiredStep(id)]]
+  const next = steps
+    .filter(
+      ({ state, effect }) =>
+        state === 'unknown' || (state === 'intended' && dueInMs === null && effect?.looks !== LOOKS_PROVEN),
+    )
+    .map(
+      ({ name, effect }): Next => [
+        'needsProof',
+        resolveStep(id, nameInCommand(name)),
+        { part: 'call', name, providerKey: effect?.providerKey },
+      ],
+    )
+  if (job.state === 'parked') next.push(['needsRedrive', redriveStep(id)])
+  if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
+  if (dueInMs === 0) next.push(['due', [`${noun} is due, and waits for a worker with its kind and version`]])
+  else if (dueInMs !== null) {
+    next.push(['due', [`a worker can continue ${noun} in ${age(dueInMs)}`], { atMs: Math.round(nowMs + dueInMs) }])
+  }
+  return next
+}
+
+function undoStep({ id, audit, job }: Member): Next[] {
+  const last = audit.findLast(({ act }) => /\.(resolve|redrive|finish|cancel|undo|unaccounted)$/.test(act))
+  if (last === undefined || (job === undefined && last.act !== 'operation.resolve')) return []
+  const words = {
+    'effect.resolve': `resolve ${id} --effect ${nameInCommand(last.subject.slice(id.length + 1))}`,
+    'operation.resolve': `resolve ${id}`,
+    'operation.redrive': `redrive ${id}`,
+    'operation.finish': `finish ${id}`,
+  }[last.act]
+  if (words === undefined) return []
+  return [
+    [
+      'mayUndo',
+      ['If the last act was a mistake, and no later work depends on it, undo it', act(`undo ${words}`)],
+      { part: 'act' },
+    ],
+  ]
+}

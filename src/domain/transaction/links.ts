@@ -1,0 +1,32 @@
+/**
+ * Links: the jobs and events of one transaction, as its record or step stores them. ../admin/timeline/chain.ts reads them.
+ *
+ * A job names its starter in `startedBy`: the id of an operation, or the id of a message as a JSON string. An event is deleted
+ * when it is published, so its id leads back: it begins like the id of its operation.
+ *
+ * @module
+ */
+
+import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { WorkInTransaction } from './running.ts'
+
+/** The name is a kind or a topic. */
+export type Link = readonly [id: string, name: string]
+
+/** Stored as JSON. Later releases may append members. */
+export type Links = readonly [jobs: readonly Link[], events: readonly Link[], omitted: number]
+
+/** Of jobs, and of events. */
+export const LINKS_MAX = 20
+
+/** These 16 bits leave 15 candidates among a million operations, and 106 random bits in the event's id. */
+export const SHARED_ID_CHARS = 4
+
+export function storedLinks(work: WorkInTransaction | undefined, rows: readonly OutboxRow[]): string | undefined {
+  if (work?.id === undefined || (rows.length === 0 && work.jobs === undefined && work.rows === undefined)) return
+  const { jobs = [] } = work
+  const added = work.rows?.concat(rows) ?? rows
+  const events = added.slice(0, LINKS_MAX).map(({ id, topic }): Link => [id, topic])
+  const omitted = Math.max(0, jobs.length - LINKS_MAX) + added.length - events.length
+  return JSON.stringify([jobs.slice(0, LINKS_MAX), events, omitted] satisfies Links)
+}
