@@ -1,9 +1,13 @@
 /** `show` with anything, on PostgreSQL: what it prints, and what it finds in tables that are larger than a sample. */
 import { expect, test } from 'vitest'
+import { messageEntries } from '../../../src/domain/admin/search/message-entries.ts'
 import { markId } from '../../../src/domain/inbox/message/identity.ts'
+import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify, type ScopeInput } from '../../../src/domain/operation/identity.ts'
+import { createOnce } from '../../../src/index.ts'
 import { markOf, quarantineOf } from '../../../tools/conformance/store/inbox-setup.ts'
-import { onPostgres, type Scene } from '../../support/scenes/list.ts'
+import { ACT, KEYS } from '../../support/scenes/encrypted-shop.ts'
+import { onPostgres, type Scene, UNTIL } from '../../support/scenes/list.ts'
 
 const store = ({ once }: Scene, scope: ScopeInput, key: string) => once.transaction({ scope, key, payload: 1 }, () => 1)
 const said = (code: number, text: RegExp) => ({ code, out: expect.stringMatching(text) })
@@ -65,4 +69,29 @@ test.concurrent('in large tables, known names find what the sample lacks, and th
   await once.migrate({ index: 'scope' })
   const { hits, unsearched } = await once.admin.find({ scope: 'acme', key: 'k-1' })
   expect([hits[0]?.id, hits.length, unsearched]).toEqual([identify(['acme', 'unheard-of'], 'k-1').id, 4, []])
+})
+
+test.concurrent('with encryption, listeners that fail or start a job are found, also after an erasure', async (context) => {
+  const scene = await onPostgres(context)
+  const once = createOnce({ store: scene.store, encryption: KEYS, quiet: true })
+  const job = once.define('mail', { handler: () => 1 })
+  const fail = () => Promise.reject(Object.assign(new Error('no'), { code: 'NO_STOCK' }))
+  const listeners = await once.listen({
+    mail: { topics: ['paid'], job },
+    stock: { topics: ['paid'], handle: fail, attemptsMax: 1 },
+  })
+  context.onTestFinished(() => listeners.stop())
+  const { value: id = '' } = await once.transaction(
+    { scope: ['acme', 'orders'], key: 'k-1', payload: 1 },
+    ({ outbox }) => outbox.add({ topic: 'paid', payload: 1 }),
+  )
+  const told = async () => (await messageEntries(engineOf('test', once), [id])).entries.map(({ text }) => text)
+  await context.expect
+    .poll(told, UNTIL)
+    .toEqual(
+      expect.arrayContaining(['The listener mail applied the message.', expect.stringMatching(/stock .*NO_STOCK/)]),
+    )
+  expect((await once.admin.find(id)).hits).toMatchObject([{ type: 'message', state: 'quarantined' }])
+  await once.admin.erase({ scope: 'acme' }, ACT)
+  expect((await once.admin.find({ scope: 'acme', key: 'k-1' })).hits).toMatchObject([{ name: 'orders' }])
 })
