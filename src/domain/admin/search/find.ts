@@ -14,6 +14,13 @@ import { ofCustomer, ofKey } from './operations.ts'
 import { afterOf, type FindQuery, HITS_DEFAULT, type Hit, type Hits, type Question, questionOf } from './query.ts'
 import { Search } from './search.ts'
 
+interface Matches {
+  readonly operations: readonly OperationRow[]
+  readonly messages?: readonly Hit[]
+}
+
+/** A text of this length does not match twice by chance. Trying it as a key is the slowest search. */
+const UNIQUE_CHARS = 24
 const BY_URGENCY: readonly PlacedRow['place'][] = [
   'unsendable',
   'quarantined',
@@ -30,35 +37,43 @@ export async function find(engine: Engine<unknown>, query: FindQuery): Promise<H
   const finder = await engine.store.finder?.()
   if (finder === undefined) return await withoutFinder(engine, question)
   const search = new Search(engine, finder)
-  const rows = [...new Map((await operationsFor(search, question)).map((row) => [row.id, row])).values()]
+  const { operations, messages = [] } = await matchesOf(search, question)
+  const rows = [...new Map(operations.map((row) => [row.id, row])).values()]
   rows.sort((one, other) => (other.atMicros ?? 0) - (one.atMicros ?? 0) || (one.id < other.id ? 1 : -1))
   const limit = question.by === 'customer' ? question.limit : HITS_DEFAULT
   const last = rows.length > limit ? rows[limit - 1] : undefined
   if (last !== undefined && question.by !== 'customer') {
     search.unsearched.add(`More than ${limit} operations match, and the others are left out.`)
   }
-  const messages = question.by === 'text' ? await messagesFor(search, question.text) : []
   const hits = [...messages, ...rows.slice(0, limit).map(operationHit)]
   hits.sort((one, other) => (other.atMs ?? 0) - (one.atMs ?? 0))
   const after = last !== undefined && question.by === 'customer' ? { after: afterOf(last) } : {}
   return { ...answer(question, hits, [...search.unsearched]), ...after }
 }
 
-async function operationsFor(search: Search, question: Question): Promise<readonly OperationRow[]> {
-  if (question.by === 'customer') return await ofCustomer(search, question.tenant, question.period, question)
-  if (question.by === 'key') return await ofKey(search, question.tenant, question.key)
-  const { finder, engine } = search
+async function matchesOf(search: Search, question: Question): Promise<Matches> {
+  if (question.by === 'customer')
+    return { operations: await ofCustomer(search, question.tenant, question.period, question) }
+  if (question.by === 'key') return { operations: await ofKey(search, question.tenant, question.key) }
   const { by, text } = question
-  const ids = [...((await search.ifAllowed("providers' keys", () => finder.callers(text, HITS_DEFAULT + 1))) ?? [])]
-  if (by === 'providerKey') return await finder.operations(ids)
-  if (UUID.test(text.toLowerCase())) ids.push(text.toLowerCase())
-  if (REFERENCE.test(text)) {
-    const id = await search.ifAllowed('references', () => findId(engine.store, { id: text }))
-    if (id !== undefined) ids.push(id)
+  const named = by === 'text' ? await ofId(search, text) : []
+  if (named.length > 0) return { operations: named }
+  const ids = await search.ifAllowed("providers' keys", () => search.finder.callers(text, HITS_DEFAULT + 1))
+  const callers = await search.finder.operations(ids ?? [])
+  if (by === 'providerKey') return { operations: callers }
+  const messages = await messagesFor(search, text)
+  if (text.length < UNIQUE_CHARS || callers.length + messages.length === 0) {
+    return { operations: [...callers, ...(await ofKey(search, [], text))], messages }
   }
-  // The key of a listener's job is the id of its message, which is the hit.
-  const keyed = (await ofKey(search, [], text)).filter(({ scope }) => !scope.startsWith('["listener:'))
-  return [...(await finder.operations(ids)), ...keyed]
+  search.unsearched.add('The text has matched, so it was not also tried as a key.')
+  return { operations: callers, messages }
+}
+
+async function ofId(search: Search, text: string): Promise<readonly OperationRow[]> {
+  const id = REFERENCE.test(text)
+    ? await search.ifAllowed('references', () => findId(search.engine.store, { id: text }))
+    : text.toLowerCase()
+  return id !== undefined && UUID.test(id) ? await search.finder.operations([id]) : []
 }
 
 async function messagesFor(search: Search, text: string): Promise<Hit[]> {

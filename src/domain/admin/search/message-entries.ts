@@ -31,6 +31,9 @@ const VERBS: Readonly<Record<string, string>> = {
   redrive: 'redrove the message',
   discard: 'discarded the message',
   erase: 'erased the message',
+  quarantine: 'moved the message into quarantine',
+  read: 'read the content of the message',
+  resend: 'sent the message again',
   'redrive.undo': 'took back the redrive',
   'discard.undo': 'took back the discard',
 }

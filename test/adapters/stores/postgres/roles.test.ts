@@ -120,6 +120,6 @@ test('the read-only role finds operations and messages, and names the tables tha
   expect(await admin.find({ scope: 'acme', key: 'read' })).toMatchObject({ hits: [{ name: 'orders' }], unsearched: [] })
   expect(await admin.find(String(id))).toMatchObject({
     hits: [{ name: 'paid', state: 'pending' }],
-    unsearched: [expect.stringContaining('the audit log')],
+    unsearched: expect.arrayContaining([expect.stringContaining('the audit log')]),
   })
 })
