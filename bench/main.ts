@@ -23,6 +23,7 @@ import type { Report } from './report.ts'
 import { runSuite } from './run.ts'
 import { scaleSuite } from './scale.ts'
 import { showSuite } from './show.ts'
+import { statementSuite } from './statement.ts'
 import type { Suite, SuiteResult } from './suite.ts'
 
 const SUITES: Readonly<Record<string, Suite>> = {
@@ -40,6 +41,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   repeats: repeatsSuite,
   show: showSuite,
   bulk: bulkSuite,
+  statement: statementSuite,
   import: importSuite,
   // It runs the sources, which the other suites must not have in their process.
   capacity: async (options) => (await import('./capacity.ts')).capacitySuite(options),

@@ -5,6 +5,7 @@
  */
 
 import type { VersionedAct } from './contracts/store/act.ts'
+import type { AccountedRows } from './contracts/store/calls.ts'
 import type { CancelAnswer } from './contracts/store/cancel.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
 import type { Adoption, CopyReset } from './contracts/store/move.ts'
@@ -15,6 +16,8 @@ import type { ActOptions, VersionedActOptions } from './domain/admin/act.ts'
 import type { AuditedAct, AuditFilter } from './domain/admin/audit/audit.ts'
 import type { BulkOptions, BulkReport } from './domain/admin/bulk/bulk.ts'
 import type { BulkAct, BulkFilter } from './domain/admin/bulk/filter.ts'
+import type { CompareOptions, CompareReport } from './domain/admin/comparison/report.ts'
+import type { StatementRow } from './domain/admin/comparison/row.ts'
 import type { EraseReference } from './domain/admin/erasure/erase.ts'
 import type { EraseReport } from './domain/admin/erasure/erasing.ts'
 import type { EraseOptions } from './domain/admin/erasure/options.ts'
@@ -114,6 +117,19 @@ export interface OnceAdmin {
   unaccounted(filter?: UnaccountedFilter): Promise<readonly UnaccountedEffect[]>
   /** Marks such a call as handled, because it was refunded or accepted. Written to the audit log. */
   accountFor(effect: { readonly providerKey: string }, act: ActOptions): Promise<'accounted' | 'notFound' | 'busy'>
+  /**
+   * Holds the calls of an effect in a period against the rows of a provider's statement. It changes nothing.
+   *
+   * @throws {TypeError} A wrong option or row, or a store that cannot list calls.
+   * @example
+   * const { total, differences } = await once.admin.compare(rows, { effect: 'charge', fromMs, toMs })
+   */
+  compare(rows: AsyncIterable<StatementRow> | Iterable<StatementRow>, options: CompareOptions): Promise<CompareReport>
+  /**
+   * Marks a difference as handled: `compare` accepts that the statement has this many rows for the call. Pass the `call` of
+   * the difference. Written to the audit log.
+   */
+  accountForRows(call: AccountedRows, act: ActOptions): Promise<'accounted' | 'notFound' | 'busy'>
   /** Messages in quarantine: those that could not be published, and those that a consumer could not process. */
   quarantined(filter?: QuarantineFilter): Promise<Quarantined>
   /**

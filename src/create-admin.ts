@@ -27,6 +27,8 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     cancel: later('cancel'),
     unaccounted: later('unaccounted'),
     accountFor: later('accountFor'),
+    compare: later('compare'),
+    accountForRows: later('accountForRows'),
     quarantined: later('quarantined'),
     redriveMessages: later('redriveMessages'),
     discardMessages: later('discardMessages'),

@@ -21,6 +21,7 @@ export type {
   SubscriptionOptions,
 } from './contracts/broker/contract.ts'
 export type { Act, VersionedAct } from './contracts/store/act.ts'
+export type { AccountedRows } from './contracts/store/calls.ts'
 export type { CancelAnswer } from './contracts/store/cancel.ts'
 export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/inspector.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
@@ -35,6 +36,16 @@ export type { AuditedAct, AuditFilter } from './domain/admin/audit/audit.ts'
 export type { BulkItem, BulkOptions, BulkReport } from './domain/admin/bulk/bulk.ts'
 export type { BulkAct, BulkFilter } from './domain/admin/bulk/filter.ts'
 export type { BulkProgress } from './domain/admin/bulk/loop.ts'
+export type {
+  ApartReason,
+  ComparedCall,
+  CompareOptions,
+  CompareProgress,
+  CompareReport,
+  Difference,
+  DifferenceKind,
+} from './domain/admin/comparison/report.ts'
+export type { StatementRow } from './domain/admin/comparison/row.ts'
 export type { EraseReference } from './domain/admin/erasure/erase.ts'
 export type { EraseReport } from './domain/admin/erasure/erasing.ts'
 export type { NotErased } from './domain/admin/erasure/left.ts'
@@ -66,6 +77,7 @@ export type { CustomerQuery, FindQuery, Hit, Hits } from './domain/admin/search/
 export type { TimelineEntry } from './domain/admin/timeline/entry.ts'
 export type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
+export type { CallFacts } from './domain/effect/options.ts'
 export {
   type CallContext,
   type Delivery,

@@ -174,6 +174,8 @@ export interface EffectIntent {
   readonly providerKey: string
   /** Text without data of users, for `once.admin.evidence`. Kept until the owner writes the answer. A store may ignore it. */
   readonly evidence?: string | undefined
+  /** JSON text that stays until the operation is erased. Only a store with `calls` needs to keep it. */
+  readonly facts?: string | undefined
 }
 
 export interface NewStep {

@@ -5,6 +5,7 @@
  */
 
 import type { BulkStore } from './bulk.ts'
+import type { CallStore } from './calls.ts'
 import type { Check } from './checks.ts'
 import type { Eraser } from './eraser.ts'
 import type { EvidenceStore } from './evidence.ts'
@@ -58,6 +59,8 @@ export interface Store<Tx> {
   evidence?(): Promise<EvidenceStore>
   /** Loads the pages and acts of `once.admin.bulk`, which takes only the quarantine of the inbox without them. */
   bulk?(): Promise<BulkStore>
+  /** Loads the statements of `once.admin.compare`, which is refused without them. */
+  calls?(): Promise<CallStore>
   /** If handlers hold all connections: sentences for a warning, which name them and the next step. */
   shortage?(): string | undefined
   /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */

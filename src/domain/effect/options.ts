@@ -58,6 +58,16 @@ export function isReconciled(value: unknown): value is Reconciled<unknown> {
   return typeof value === 'object' && value !== null && BRAND in value
 }
 
+/** What a call is about, for `once.admin.compare`. */
+export interface CallFacts {
+  /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency`. */
+  readonly amount?: number | bigint | string | undefined
+  /** Three letters, such as `EUR`. */
+  readonly currency?: string | undefined
+  /** Your name for this one payment, as the provider's statement shows it. At most 255 characters. */
+  readonly reference?: string | undefined
+}
+
 export interface EffectOptions<Request, Result> {
   /** Plain JSON data. It is stored before the first call, and every attempt sends exactly this request. */
   readonly request: Request
@@ -101,6 +111,8 @@ export interface EffectOptions<Request, Result> {
   readonly warnAfterMs?: number | undefined
   /** Classifies an error that `call` threw. Return undefined to use the rules of the profile. */
   readonly classify?: ((error: unknown) => AnswerKind | undefined) | undefined
+  /** Amount, currency and reference for `once.admin.compare`. Stored with the request, and kept after it is erased. */
+  readonly facts?: CallFacts | undefined
   /** Selects the part of the response to store. Default: the whole response as JSON. */
   readonly keep?: ((result: Result) => unknown) | undefined
 }

@@ -163,7 +163,14 @@ class Effect<Request, Result> {
   /** Commits the intent. Returns the stored step if it already exists, and undefined otherwise. */
   async #intend(): Promise<StepRecord | undefined> {
     const { delivery, request, requestHash } = this.#settings
-    const effect = { delivery, request, requestHash, providerKey: this.#firstKey(), evidence: this.#evidence() }
+    const effect = {
+      delivery,
+      request,
+      requestHash,
+      providerKey: this.#firstKey(),
+      evidence: this.#evidence(),
+      ...this.#settings.stored,
+    }
     const intent = { name: this.#name, position: this.#position, type: 'effect', state: 'intended', effect } as const
     const answer = await writeStep(this.#port, { ...intent, result: null, resultVersion: OUTCOME_VERSION })
     // An existing step is our own write, repeated after a lost answer. No call was made in between.

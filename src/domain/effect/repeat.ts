@@ -35,7 +35,8 @@ export async function repeatEffect<Request, Result>(
     held.check()
     held.signal.throwIfAborted()
     const providerKey = keyOf(generation)
-    const step = { name, position, type: 'effect', effect: { delivery, request, requestHash, providerKey } } as const
+    const effect = { delivery, request, requestHash, providerKey, ...settings.stored }
+    const step = { name, position, type: 'effect', effect } as const
     /** @returns whether it is this answer that is stored. */
     const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
       (await writeStep(port, { ...step, ...answer })) === 'stored'

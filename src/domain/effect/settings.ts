@@ -10,11 +10,12 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import { AS_GIVEN, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 import { shown } from '../../shared/options.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
+import { encodeFacts } from './facts.ts'
 import type { Delivery, EffectOptions } from './options.ts'
 import { checkedOwnKey } from './own-key.ts'
 import { checkProfile, keyLifetimeOf, type ProviderName, type ProviderProfile, providers } from './provider/index.ts'
 
-type Unset = 'key' | 'reconcile' | 'provider' | 'keyLifetimeMs' | 'classify' | 'keep'
+type Unset = 'key' | 'reconcile' | 'provider' | 'keyLifetimeMs' | 'classify' | 'facts' | 'keep'
 
 const KEY_LIFETIME = /* @__PURE__ */ integer(1_000, 3_650 * 86_400_000, undefined)
 
@@ -37,16 +38,22 @@ export const EFFECT_OPTIONS: OptionTable<EffectOptions<unknown, unknown>, Unset>
     patienceMs: integer(0, 600_000, 10_000),
     warnAfterMs: integer(100, 3_600_000, WARN_AFTER_MS),
     classify: AS_GIVEN,
+    facts: AS_GIVEN,
     keep: AS_GIVEN,
   }),
 )
 
 export interface EffectSettings<Request, Result>
-  extends Settings<Omit<EffectOptions<Request, Result>, 'request' | 'provider' | 'keyLifetimeMs' | 'keep'>, Unset> {
+  extends Settings<
+    Omit<EffectOptions<Request, Result>, 'request' | 'provider' | 'keyLifetimeMs' | 'facts' | 'keep'>,
+    Unset
+  > {
   readonly name: string
   /** Canonical JSON. */
   readonly request: string
   readonly requestHash: string
+  /** Empty without the option, so that it can be spread into an intent. */
+  readonly stored: { readonly facts?: string }
   readonly profile: ProviderProfile
   /** null if the provider never forgets a key. */
   readonly keyAgeMaxMs: number | null
@@ -104,6 +111,7 @@ function checkedSettings<Request, Result>(
     classify,
     request,
     requestHash: hash('sha256', request, 'hex'),
+    stored: checked.facts === undefined ? {} : { facts: encodeFacts(where, checked.facts) },
     profile,
     keyAgeMaxMs: keyAgeMax(checked.keyLifetimeMs === undefined ? keyLifetimeOf(profile) : checked.keyLifetimeMs),
     keep: options.keep ?? ((result) => result),

@@ -62,7 +62,7 @@ type Result = Pick<StepRecord, 'result' | 'resultVersion'>
 
 export const payloadPlace = (kind: string, scope: string): string => `payload ${kind} ${scope}`
 export const outcomePlace = (id: string): string => `outcome ${id}`
-export const stepPlace = (part: 'result' | 'request' | 'hash', id: string, name: string): string =>
+export const stepPlace = (part: 'result' | 'request' | 'hash' | 'facts', id: string, name: string): string =>
   `${part} ${id} ${name}`
 
 export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | undefined): OwnerEngine<Tx> {
@@ -123,7 +123,8 @@ function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
   if (effect === undefined) return { ...step, ...result }
   const request = encryptText(effect.request, stepPlace('request', id, name), ring)
   const requestHash = encryptText(effect.requestHash, stepPlace('hash', id, name), ring)
-  return { ...step, ...result, effect: { ...effect, request, requestHash } }
+  const facts = effect.facts && { facts: encryptText(effect.facts, stepPlace('facts', id, name), ring) }
+  return { ...step, ...result, effect: { ...effect, request, requestHash, ...facts } }
 }
 
 /** The request stays as it is: it is not read again. */

@@ -149,7 +149,7 @@ export class MemoryRecords {
     const outcomeVersion = finished.notApplied === true ? finished.outcomeVersion : ERASED
     const steps = [...(job?.steps ?? [])].map(([name, { effect, ...step }]): [string, StepRow] => [
       name,
-      { ...step, result: null, effect: effect && { ...effect, request: 'null', requestHash: '' } },
+      { ...step, result: null, effect: effect && { ...effect, request: 'null', requestHash: '', facts: undefined } },
     ])
     const events = (job?.events ?? []).map((one) => (OWN_DETAIL.includes(one.event) ? one : { ...one, detail: null }))
     this.#rows.set(id, {

@@ -97,6 +97,7 @@ export function storeOn(
     evidence: async () => (await import('./admin/evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     bulk: async () => (await import('./admin/bulk/store.ts')).mongoBulk(outbox, inbox),
+    calls: async () => (await import('./admin/calls.ts')).mongoCalls(database),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }

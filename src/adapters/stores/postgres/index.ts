@@ -94,6 +94,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     eraser: async () => (await import('./erasure/eraser.ts')).eraser(connections, settings),
     evidence: async () => (await import('./evidence/store.ts')).evidenceStore(connections, settings),
     bulk: async () => (await import('./bulk/store.ts')).bulkStore(connections, settings),
+    calls: async () => (await import('./comparison/calls.ts')).callStore(connections, settings),
     shortage: () => connections.shortage(),
     repairs: new PostgresRepairs(connections, settings),
     moves,

@@ -4,7 +4,7 @@
  * @module
  */
 
-/** One movement of money, or one other thing that the provider has done. It needs `id` or `providerKey`. */
+/** One movement of money, or one other thing that the provider has done. It needs `id`, `providerKey` or `reference`. */
 export interface StatementRow {
   /** The provider's own id, such as `ch_3Mq`. */
   readonly id?: string | undefined

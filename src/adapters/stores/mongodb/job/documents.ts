@@ -92,7 +92,10 @@ export interface EffectFields extends Omit<EffectRow, 'firstAttemptAtMs' | 'last
   readonly firstAttemptAt: Date
   readonly lastAttemptAt: Date
   readonly unknownSince: Date | null
+  readonly accountedRows?: number | undefined
 }
+
+const CALLED = { name: 1, 'effect.lastAttemptAt': 1, operation: 1 } as const
 
 /** The steps of one operation share a shard, so `_id` is unique. */
 export const STEPS: CollectionDeclaration<StepDocument> = {
@@ -102,6 +105,13 @@ export const STEPS: CollectionDeclaration<StepDocument> = {
     { name: 'position', key: { operation: 1, position: 1 } },
     { name: 'providerKey', key: { 'effect.providerKey': 1 }, sparse: true },
     { name: 'formerKeys', key: { 'effect.formerKeys': 1 }, sparse: true },
+    { name: 'called', key: CALLED, partialFilterExpression: { 'effect.lastAttemptAt': { $exists: true } } },
+    // The further field only makes its key differ from that of `called`.
+    {
+      name: 'calledAgain',
+      key: { ...CALLED, 'effect.attempts': 1 },
+      partialFilterExpression: { 'effect.attempts': { $gt: 1 } },
+    },
   ],
 }
 

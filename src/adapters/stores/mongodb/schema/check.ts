@@ -12,7 +12,7 @@ import { type Document, VERSIONS } from '../driver.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
 
 /** Raise it with each new collection or index. */
-export const SCHEMA_VERSION = 2
+export const SCHEMA_VERSION = 3
 /** The oldest `SCHEMA_VERSION` whose release can work with this one's documents. */
 export const COMPATIBLE_FROM = 1
 

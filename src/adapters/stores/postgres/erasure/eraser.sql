@@ -38,7 +38,7 @@ with page as materialized (
 ), steps as (
   -- States and provider keys stay, so that a late webhook still finds its call decided.
   update :schema.step
-  set result = null, request = null, request_hash = case when delivery is not null then '' end
+  set result = null, request = null, facts = null, request_hash = case when delivery is not null then '' end
   where operation_id = any(array(select id from erased))
 ), events as (
   update :schema.job_event set detail = null

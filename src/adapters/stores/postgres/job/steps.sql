@@ -38,7 +38,7 @@ with owned as materialized (
 ), stored as (
   insert into :schema.step (
     operation_id, fence, name, position, type, state, result_version, result, delivery, request, request_hash, provider_key,
-    evidence, key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since)
+    evidence, key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since, facts)
   select :id::uuid, :fence::bigint, :name::text, :position::integer, :type:: :schema.step_type, :state:: :schema.step_state,
     :resultVersion::smallint, :result::text, :delivery::text, :request::text, :requestHash::text, :providerKey::text,
     :evidence::text,
@@ -47,7 +47,8 @@ with owned as materialized (
     case when :delivery::text is not null then 0 end,
     case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
     case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
-    case when :state:: :schema.step_state = 'unknown' then pg_catalog.clock_timestamp() end
+    case when :state:: :schema.step_state = 'unknown' then pg_catalog.clock_timestamp() end,
+    :facts::text
   from owned
   on conflict (operation_id, name) do nothing
   returning 1

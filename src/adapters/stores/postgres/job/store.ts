@@ -249,7 +249,9 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {
-    return this.#steps.add(stepValues(lease, step))
+    const values = stepValues(lease, step)
+    // The function for groups, which earlier releases share, has no parameter for facts.
+    return values.facts === null ? this.#steps.add(values) : this.#writeStep(values)
   }
 
   async changeEffect(lease: Lease, name: string, change: EffectChange): Promise<EffectAnswer> {

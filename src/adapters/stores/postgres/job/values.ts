@@ -68,6 +68,7 @@ export function stepValues({ id, token, fence }: Lease, step: NewStep): StepValu
     requestHash: effect?.requestHash ?? null,
     providerKey: effect?.providerKey ?? null,
     evidence: effect?.evidence ?? null,
+    facts: effect?.facts ?? null,
   }
 }
 

@@ -69,7 +69,9 @@ const EMPTIED_JOB = {
 /** States and provider keys stay, so that a late webhook still finds its call decided. */
 const EMPTIED_STEP = {
   result: null,
-  effect: { $cond: ['$effect', { $mergeObjects: ['$effect', { request: 'null', requestHash: '' }] }, '$$REMOVE'] },
+  effect: {
+    $cond: ['$effect', { $mergeObjects: ['$effect', { request: 'null', requestHash: '', facts: null }] }, '$$REMOVE'],
+  },
 }
 
 export async function eraseOperations(

@@ -1,0 +1,124 @@
+/**
+ * Call table: our side of a comparison, in about 80 bytes for each call. A call is its number in the table.
+ *
+ * @module
+ */
+
+import { Column, HashColumn, hashOf } from './columns.ts'
+import { decimalOf, isSameAmount } from './money.ts'
+import type { ComparedCall } from './report.ts'
+import type { StatementRow } from './row.ts'
+
+/** `notApplied`: the call will be made again. `failed`: it will not. */
+const STATES = ['done', 'inDoubt', 'notApplied', 'failed'] as const
+/** Where the attempts of a call lie in the period. */
+const ZONES = ['inside', 'edge', 'outside'] as const
+export const ROWS_MAX = 32_767
+
+/** The three texts by which a row can name a call. */
+export type Name = 'providerKey' | 'id' | 'reference'
+export const NAMES: readonly Name[] = ['providerKey', 'id', 'reference']
+export type Hashes = Readonly<Record<Name, number>>
+
+export interface Call extends Pick<StatementRow, Name | 'currency'> {
+  readonly operation: string
+  readonly effect: string
+  readonly state: (typeof STATES)[number]
+  readonly zone: (typeof ZONES)[number]
+  readonly formerKeys: readonly string[]
+  readonly amount: number | undefined
+  readonly atMs: number
+  readonly accountedRows: number | null
+}
+
+export class CallTable {
+  size = 0
+  /** How many rows each call has so far, and the line of its first. */
+  readonly rows: Column = new Column(Uint16Array)
+  readonly firstLine: Column = new Column(Uint32Array)
+  readonly #seed = Math.floor(Math.random() * 2 ** 31)
+  readonly #names = { providerKey: new HashColumn(), id: new HashColumn(), reference: new HashColumn() }
+  /** Few calls have one. */
+  readonly #formerKeys = new Map<number, number>()
+  readonly #operation = new Column(Uint32Array)
+  readonly #flags = new Column(Uint8Array)
+  readonly #atSeconds = new Column(Uint32Array)
+  readonly #amount = new Column(Float64Array)
+  readonly #accountedRows = new Column(Uint16Array)
+  /** Effects and currencies are stored as their place in `#words`. */
+  readonly #words: string[] = ['']
+  readonly #effect = new Column(Uint16Array)
+  readonly #currency = new Column(Uint16Array)
+  readonly #uuid = Buffer.alloc(16)
+
+  add(call: Call): void {
+    const at = this.size++
+    for (const name of NAMES) this.#names[name].set(at, hashOf(call[name], this.#seed))
+    for (const key of call.formerKeys) this.#formerKeys.set(hashOf(key, this.#seed), at)
+    this.#uuid.write(call.operation.replaceAll('-', ''), 'hex')
+    for (let part = 0; part < 4; part++) this.#operation.set(4 * at + part, this.#uuid.readUInt32BE(4 * part))
+    const hasAmount = call.amount === undefined ? 0 : 16
+    this.#flags.set(at, STATES.indexOf(call.state) + 4 * ZONES.indexOf(call.zone) + hasAmount)
+    this.#atSeconds.set(at, call.atMs / 1_000)
+    this.#amount.set(at, call.amount ?? 0)
+    this.#accountedRows.set(at, (call.accountedRows ?? -1) + 1)
+    this.#effect.set(at, this.#placeOf(call.effect))
+    this.#currency.set(at, this.#placeOf(call.currency ?? ''))
+  }
+
+  hashesOf({ providerKey, id, reference }: StatementRow): Hashes {
+    const seed = this.#seed
+    return { providerKey: hashOf(providerKey, seed), id: hashOf(id, seed), reference: hashOf(reference, seed) }
+  }
+
+  /** 0 if the call has no such text. */
+  hash(call: number, name: Name): number {
+    return this.#names[name].get(call)
+  }
+
+  find(name: Name, hash: number): number[] {
+    const found = this.#names[name].find(hash, this.size)
+    const former = name === 'providerKey' ? this.#formerKeys.get(hash) : undefined
+    if (former !== undefined) found.push(former)
+    return found
+  }
+
+  state(call: number): Call['state'] {
+    return STATES[this.#flags.get(call) & 3] ?? 'done'
+  }
+
+  zone(call: number): Call['zone'] {
+    return ZONES[(this.#flags.get(call) >> 2) & 3] ?? 'inside'
+  }
+
+  /** -1 if no person has accounted for the call. */
+  accountedRows(call: number): number {
+    return this.#accountedRows.get(call) - 1
+  }
+
+  /** An amount or currency that one side lacks is no difference. */
+  hasSameMoney(call: number, { amount, currency }: StatementRow): boolean {
+    const ours = this.#words[this.#currency.get(call)]
+    if (!ours) return true
+    if (currency && currency.toUpperCase() !== ours) return false
+    return amount === undefined || this.#flags.get(call) < 16 || isSameAmount(amount, this.#amount.get(call), ours)
+  }
+
+  shown(call: number): ComparedCall {
+    for (let part = 0; part < 4; part++) this.#uuid.writeUInt32BE(this.#operation.get(4 * call + part), 4 * part)
+    const currency = this.#words[this.#currency.get(call)] || undefined
+    return {
+      id: this.#uuid.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
+      effect: this.#words[this.#effect.get(call)] ?? '',
+      atMs: 1_000 * this.#atSeconds.get(call),
+      amount: this.#flags.get(call) < 16 ? undefined : decimalOf(this.#amount.get(call), currency ?? ''),
+      currency,
+      rows: this.rows.get(call),
+    }
+  }
+
+  #placeOf(word: string): number {
+    const place = this.#words.indexOf(word)
+    return place < 0 ? this.#words.push(word) - 1 : place
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Reads the calls that a statement could list, a page at a time, and opens their results and facts.
+ *
+ * @module
+ */
+
+import type { CallQuery, CallStore, StoredCall } from '../../../contracts/store/calls.ts'
+import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { decryptText, isEncrypted } from '../../../encryption/text.ts'
+import { parseExactly } from '../../../shared/exact-json.ts'
+import type { StoredFacts } from '../../effect/facts.ts'
+import { stepPlace } from '../../job/encrypted.ts'
+import type { Period } from '../period.ts'
+import type { Call } from './call-table.ts'
+
+export interface Reading extends Period {
+  readonly effects: readonly string[]
+  readonly edgeMs: number
+  readonly resultPath: readonly string[]
+  readonly rings: readonly KeyRing[]
+  /** Called for each result or facts that none of the rings opens. */
+  readonly onUnreadable: () => void
+}
+
+/** A result can have 256 KiB, so the size of a page follows that of the results so far. */
+const PAGE = { callsMin: 50, callsMax: 1_000, characters: 1_000_000 }
+
+export async function* readCalls(store: CallStore, reading: Reading): AsyncGenerator<readonly Call[]> {
+  const fromMs = reading.fromMs - reading.edgeMs
+  const toMs = reading.toMs + reading.edgeMs
+  for (const effect of reading.effects) {
+    for (const lastAttempt of ['within', 'later'] as const) {
+      let after: CallQuery['after']
+      let limit = PAGE.callsMin
+      do {
+        const page = await store.page({ effect, lastAttempt, fromMs, toMs, after, limit })
+        yield page.map((stored) => callOf(stored, effect, reading))
+        after = page[limit - 1]?.place
+        const characters = page.reduce((sum, { result }) => sum + (result?.length ?? 0), 1)
+        limit = Math.min(PAGE.callsMax, Math.max(PAGE.callsMin, Math.floor((limit * PAGE.characters) / characters)))
+      } while (after !== undefined)
+    }
+  }
+}
+
+function callOf(stored: StoredCall, effect: string, reading: Reading): Call {
+  const { id: operation, providerKey, formerKeys, accountedRows, accountedCalls } = stored
+  const state = stateOf(stored)
+  const facts = opened(stored, 'facts', effect, reading) as StoredFacts | undefined
+  let id = stored.state === 'done' ? opened(stored, 'result', effect, reading) : undefined
+  // A result that is only an id has no fields.
+  for (const field of typeof id === 'object' ? reading.resultPath : [])
+    id = (id as Record<string, unknown> | null)?.[field]
+  const ownRows = state === 'done' ? 1 : 0
+  return {
+    operation,
+    effect,
+    state,
+    zone: zoneOf(stored, reading),
+    providerKey,
+    formerKeys,
+    id: typeof id === 'string' || typeof id === 'number' || typeof id === 'bigint' ? String(id) : undefined,
+    reference: facts?.reference,
+    amount: facts?.amount,
+    currency: facts?.currency,
+    atMs: stored.lastAtMs,
+    accountedRows: accountedCalls === 0 ? accountedRows : Math.max(accountedRows ?? 0, ownRows + accountedCalls),
+  }
+}
+
+function stateOf({ state, looks, ended }: StoredCall): Call['state'] {
+  if (state === 'done') return state
+  if (state === 'refused' || ended === 'rejected') return 'failed'
+  // A person can end an operation as succeeded while its call is open.
+  if (isInDoubt(state, looks)) return ended === null ? 'inDoubt' : 'done'
+  return ended === null ? 'notApplied' : 'failed'
+}
+
+function zoneOf({ firstAtMs, lastAtMs }: StoredCall, { fromMs, toMs, edgeMs }: Reading): Call['zone'] {
+  if (lastAtMs < fromMs || firstAtMs >= toMs) return 'outside'
+  return firstAtMs >= fromMs + edgeMs && lastAtMs < toMs - edgeMs ? 'inside' : 'edge'
+}
+
+function opened(stored: StoredCall, part: 'result' | 'facts', effect: string, reading: Reading): unknown {
+  const text = stored[part]
+  if (text === null) return undefined
+  if (!isEncrypted(text)) return parseExactly(text)
+  for (const ring of reading.rings) {
+    try {
+      return parseExactly(decryptText(text, stepPlace(part, stored.id, effect), ring) ?? 'null')
+    } catch {
+      // Another ring may have its key.
+    }
+  }
+  reading.onUnreadable()
+  return undefined
+}

@@ -1,0 +1,32 @@
+/**
+ * Facts: the amount, currency and reference of a call, which stay after its request is erased.
+ *
+ * @module
+ */
+
+import { refuseUnknownOptions } from '../../shared/options.ts'
+import type { CallFacts } from './options.ts'
+
+/** The stored form, as JSON. `amount` is a safe integer, and `currency` is in upper case. */
+export interface StoredFacts extends CallFacts {
+  readonly amount?: number | undefined
+}
+
+const REFERENCE_LENGTH_MAX = 255
+
+/** @throws {TypeError} The message does not quote a value. */
+export function encodeFacts(where: string, facts: CallFacts): string {
+  refuseUnknownOptions(`${where} facts`, facts, ['amount', 'currency', 'reference'])
+  const { amount, currency, reference } = facts
+  if (amount !== undefined && !(/^-?\d+$/.test(String(amount)) && Number.isSafeInteger(Number(amount)))) {
+    throw new TypeError(`${where} facts.amount takes whole minor units, such as 1250 for 12.50 EUR`)
+  }
+  if ((amount ?? currency) !== undefined && !(typeof currency === 'string' && /^[a-z]{3}$/i.test(currency))) {
+    throw new TypeError(`${where} facts.currency takes three letters, such as EUR; an amount needs it`)
+  }
+  if (reference !== undefined && !(typeof reference === 'string' && reference.length <= REFERENCE_LENGTH_MAX)) {
+    throw new TypeError(`${where} facts.reference takes text of at most ${REFERENCE_LENGTH_MAX} characters`)
+  }
+  const minor = amount === undefined ? undefined : Number(amount)
+  return JSON.stringify({ amount: minor, currency: currency?.toUpperCase(), reference } satisfies StoredFacts)
+}
