@@ -73,7 +73,7 @@ const program: Command = new Command('bench')
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option(
     '--messages <n>',
-    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, repeats, capacity, show)',
+    'fewer messages than the goals are about (relay, inbox, listeners, compare, scale, repeats, capacity, show, statement)',
     atLeast(1_000),
   )
   .option('--only <name>', 'only the result of this name')

@@ -16,6 +16,7 @@ import { PROMETHEUS_OPTIONS } from '../../src/adapters/prometheus/options.ts'
 import { COSMOS_OPTIONS } from '../../src/adapters/stores/cosmos/options.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
+import { COMPARE_OPTIONS } from '../../src/domain/admin/comparison/compare.ts'
 import { ERASE_OPTIONS } from '../../src/domain/admin/erasure/options.ts'
 import { PURGE_OPTIONS } from '../../src/domain/admin/purge/options.ts'
 import { EFFECT_OPTIONS } from '../../src/domain/effect/settings.ts'
@@ -127,6 +128,10 @@ const SECTIONS: readonly Section[] = [
   { title: 'sqsQueue', options: ['src/adapters/brokers/sqs/options.ts', 'SqsQueueOptions', SQS_QUEUE_OPTIONS] },
   { title: 'prometheus', options: ['src/adapters/prometheus/options.ts', 'PrometheusOptions', PROMETHEUS_OPTIONS] },
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
+  {
+    title: 'once.admin.compare',
+    options: ['src/domain/admin/comparison/report.ts', 'CompareOptions', COMPARE_OPTIONS],
+  },
   { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
   { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
 ]

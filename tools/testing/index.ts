@@ -5,6 +5,7 @@
  * @module
  */
 
+export type { CallStore } from '../../src/contracts/store/calls.ts'
 export type { Eraser } from '../../src/contracts/store/eraser.ts'
 export type { InboxMark, InboxOpenOptions, InboxRun } from '../../src/contracts/store/inbox.ts'
 export type { Inspector } from '../../src/contracts/store/inspector.ts'

@@ -13,8 +13,13 @@ const DECIMALS: ReadonlyMap<string, number> = new Map(
   }).flatMap(([decimals, codes]) => codes.split(' ').map((code) => [code, Number(decimals)] as const)),
 )
 
+/** @param currency - In upper case. */
+export function decimalsOf(currency: string): number {
+  return DECIMALS.get(currency) ?? 2
+}
+
 export function decimalOf(minor: number, currency: string): string {
-  const decimals = DECIMALS.get(currency) ?? 2
+  const decimals = decimalsOf(currency)
   const digits = String(Math.abs(minor)).padStart(decimals + 1, '0')
   const text = decimals === 0 ? digits : `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}`
   return minor < 0 ? `-${text}` : text
@@ -22,7 +27,7 @@ export function decimalOf(minor: number, currency: string): string {
 
 /** Ignores the signs: a refund is positive in most requests, and negative in most statements. */
 export function isSameAmount(decimal: string, minor: number, currency: string): boolean {
-  const decimals = DECIMALS.get(currency) ?? 2
+  const decimals = decimalsOf(currency)
   const [whole = '', fraction = ''] = decimal.split('.')
   const digits = whole + fraction.slice(0, decimals).padEnd(decimals, '0')
   // `minor` is a safe integer, so digits that a number has to round cannot equal it.

@@ -4,13 +4,15 @@
  * @module
  */
 
-import type { Period } from '../period.ts'
 import type { StatementRow } from './row.ts'
 
-/** The period is the one that the statement covers. */
-export interface CompareOptions extends Period {
+export interface CompareOptions {
   /** The name in `op.effect`, or the names of all effects whose calls the statement lists. */
   readonly effect: string | readonly string[]
+  /** Start of the period that the statement covers, milliseconds since 1970. */
+  readonly fromMs: number
+  /** End of that period, which is not part of it. */
+  readonly toMs: number
   /** The field of the stored result that holds the `id` of a row, with points for a path: `charge.id`. Default `id`. */
   readonly resultField?: string | undefined
   /** Which rows are compared: `negative` for refunds that the statement shows with a minus. Default `positive`. */
