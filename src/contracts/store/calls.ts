@@ -5,7 +5,7 @@
  */
 
 import type { Act } from './act.ts'
-import type { StepState } from './job.ts'
+import type { StepState, StoredEffect } from './job.ts'
 
 export interface CallStore {
   /** At most `limit` calls, in the order of their last attempts. */
@@ -30,15 +30,14 @@ export interface CallQuery {
   readonly limit: number
 }
 
-export interface StoredCall {
+export interface StoredCall
+  extends Pick<StoredEffect, 'providerKey' | 'looks' | 'attempts' | 'keyGeneration' | 'evidence'> {
   /** Id of the operation. */
   readonly id: string
   readonly place: readonly [time: number, id: string]
   readonly state: StepState
-  readonly looks: number
   /** How the operation has ended. Only needed while the call has no answer. */
   readonly ended: 'succeeded' | 'rejected' | null
-  readonly providerKey: string
   readonly formerKeys: readonly string[]
   readonly result: string | null
   readonly facts: string | null

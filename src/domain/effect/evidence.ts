@@ -38,7 +38,12 @@ export function encodeEvidence(evidence: StoredEvidence, call?: string): string 
 }
 
 /** Without findings about an earlier call, and without a proof that another one has overtaken. */
-export function evidenceOf({ state, effect }: Pick<StepRecord, 'state' | 'effect'>): StoredEvidence {
+export function evidenceOf({
+  state,
+  effect,
+}: Pick<StepRecord, 'state'> & {
+  readonly effect?: (Call & Pick<StoredEffect, 'looks' | 'evidence'>) | undefined
+}): StoredEvidence {
   if (effect?.evidence === undefined) return {}
   const { call, proof, isContradicted, ...stored } = JSON.parse(effect.evidence) as StoredEvidence & {
     readonly call?: string

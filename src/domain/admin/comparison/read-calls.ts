@@ -9,6 +9,7 @@ import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { parseExactly } from '../../../shared/exact-json.ts'
+import { evidenceOf } from '../../effect/evidence.ts'
 import type { StoredFacts } from '../../effect/facts.ts'
 import { stepPlace } from '../../job/encrypted.ts'
 import type { Period } from '../period.ts'
@@ -48,7 +49,7 @@ function callOf(stored: StoredCall, effect: string, reading: Reading): Call {
   const { id: operation, providerKey, formerKeys, accountedRows, accountedCalls } = stored
   const state = stateOf(stored)
   const facts = opened(stored, 'facts', effect, reading) as StoredFacts | undefined
-  let id = stored.state === 'done' ? opened(stored, 'result', effect, reading) : undefined
+  let id = state === 'done' ? opened(stored, 'result', effect, reading) : undefined
   // A result that is only an id has no fields.
   for (const field of typeof id === 'object' ? reading.resultPath : [])
     id = (id as Record<string, unknown> | null)?.[field]
@@ -69,9 +70,13 @@ function callOf(stored: StoredCall, effect: string, reading: Reading): Call {
   }
 }
 
-function stateOf({ state, looks, ended }: StoredCall): Call['state'] {
+function stateOf(stored: StoredCall): Call['state'] {
+  const { state, looks, ended } = stored
   if (state === 'done') return state
   if (state === 'refused' || ended === 'rejected') return 'failed'
+  // A person's proof counts while it waits for its check, or the difference would outlast its command.
+  const { proof, isContradicted } = evidenceOf({ state, effect: stored })
+  if (proof !== undefined && isContradicted !== true) return proof === 'found' ? 'done' : 'notApplied'
   // A person can end an operation as succeeded while its call is open.
   if (isInDoubt(state, looks)) return ended === null ? 'inDoubt' : 'done'
   return ended === null ? 'notApplied' : 'failed'

@@ -66,7 +66,8 @@ function wordsOf(finding: Finding, call: ComparedCall): [DifferenceKind, sentenc
       return [
         'failed-but-charged',
         `The call is recorded as not applied, but it took effect. Resolve it now, or it is made again. ${AS_JSON}`,
-        '--found JSON',
+        // The statement overrules the stored answer.
+        '--found JSON --against-evidence',
       ]
     case 'applied':
       return [

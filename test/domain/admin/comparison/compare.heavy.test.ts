@@ -13,6 +13,7 @@ import {
   found,
   notApplied,
   type StatementRow,
+  stillUnknown,
 } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
@@ -59,8 +60,11 @@ function shopOn(store: Store<unknown>, encryption?: typeof KEYS) {
 const kinds = ({ differences }: CompareReport) => differences.map(({ kind, call }) => [kind, call?.id])
 
 /** Runs the command of a difference as a person would. */
-async function mend({ command }: Difference, url: string): Promise<string> {
-  const words = command.replace('JSON', '{"id":"ch_found"}').split(' ').slice(3)
+async function mend({ command, row }: Difference, url: string): Promise<string> {
+  const words = command
+    .replace('JSON', JSON.stringify({ id: row?.id }))
+    .split(' ')
+    .slice(3)
   const lines: string[] = []
   const print = (text: string) => lines.push(text)
   const io = { out: print, err: print, env: {}, cwd: process.cwd(), signal: new AbortController().signal }
@@ -85,7 +89,7 @@ describe.each([
     await charge('declined', REFUSED)
     const rejected = await charge('rejected', LOST)
     const denied = await charge('denied', LOST)
-    const applied = await charge('applied', LOST)
+    const applied = await charge('applied', { ...LOST, delivery: 'reconciled', reconcile: stillUnknown })
     const unapplied = await charge('unapplied', LOST)
     await once.admin.resolve({ id: rejected, wholeOperation: true }, notApplied(), ACT)
     await once.admin.resolve({ id: denied, effect: 'charge' }, notApplied(), ACT)

@@ -4,7 +4,7 @@
 -- name: calls.within
 -- prepared: no
 select operation_id as id, state, looks, provider_key, pg_catalog.to_json(former_keys)::text as former_keys, result, facts,
-  accounted_rows, pg_catalog.date_part('epoch', created_at) * 1000 as first_at_ms,
+  attempts, key_generation, evidence, accounted_rows, pg_catalog.date_part('epoch', created_at) * 1000 as first_at_ms,
   (extract(epoch from last_attempt_at) * 1000000)::bigint as last_at_us,
   case when state in ('intended', 'unknown') then (
     select case when job.state in ('succeeded', 'rejected') then job.state::text
@@ -23,7 +23,7 @@ limit :limit::int;
 -- name: calls.later
 -- prepared: no
 select operation_id as id, state, looks, provider_key, pg_catalog.to_json(former_keys)::text as former_keys, result, facts,
-  accounted_rows, pg_catalog.date_part('epoch', created_at) * 1000 as first_at_ms,
+  attempts, key_generation, evidence, accounted_rows, pg_catalog.date_part('epoch', created_at) * 1000 as first_at_ms,
   (extract(epoch from last_attempt_at) * 1000000)::bigint as last_at_us,
   case when state in ('intended', 'unknown') then (
     select case when job.state in ('succeeded', 'rejected') then job.state::text
