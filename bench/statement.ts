@@ -1,15 +1,21 @@
 /**
- * Statement: time and memory of `once.admin.compare`, if all rows match and if all differ. `--messages` is the number of calls
- * and of rows. Each comparison has a process of its own, which loads only the built package.
+ * Statement: time and memory of `once.admin.compare`, if all rows match and if all differ, and of the command.
+ * `--messages` is the number of calls and of rows. Each comparison has a process of its own, which loads only the built package.
  *
  * @module
  */
 
 import { execFile } from 'node:child_process'
+import { createWriteStream } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { startDatabase } from './database.ts'
 import { type Result, valueResult } from './report.ts'
-import { core, stores } from './subject.ts'
+import { core, DIST, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 const CHILD = `
@@ -28,6 +34,9 @@ const period = { fromMs: Date.now() - 86_400_000, toMs: Date.now() + 86_400_000 
 const { total } = await createOnce({ store: postgres(pool) }).admin.compare(rows(), { effect: 'charge', ...period })
 await pool.end()
 console.log(JSON.stringify({ total, seconds: process.uptime(), mebibytes: process.resourceUsage().maxRSS / 1024 }))`
+
+const USAGE = `data:text/javascript,process.on('exit', () =>
+  console.log(JSON.stringify({ seconds: process.uptime(), mebibytes: process.resourceUsage().maxRSS / 1024 })))`
 
 const CALLS = `
 with made as (
@@ -50,9 +59,16 @@ export async function statementSuite({ say, messages: size = 1_000_000 }: SuiteO
     await pool.query('vacuum analyze')
     await database.settle()
     const results: Result[] = []
-    for (const [name, prefix, differences] of [['equal', '', 0] as const, ['different', 'x', 2 * size] as const]) {
+    const ofFunction = async (prefix: string) => {
       const words = ['--input-type=module', '--eval', CHILD, database.url, String(size), prefix]
-      const { total, seconds, mebibytes } = JSON.parse((await promisify(execFile)(process.execPath, words)).stdout)
+      return JSON.parse((await promisify(execFile)(process.execPath, words)).stdout)
+    }
+    for (const [name, measure, differences] of [
+      ['equal', () => ofFunction(''), 0],
+      ['different', () => ofFunction('x'), 2 * size],
+      ['command', () => ofCommand(database.url, size), 0],
+    ] as const) {
+      const { total, seconds, mebibytes } = await measure()
       if (total !== differences) throw new Error(`the comparison found ${total} differences, not ${differences}`)
       for (const [what, value, unit] of [['time', seconds, 's'] as const, ['memory', mebibytes, 'MiB'] as const]) {
         const measured = { value, unit, direction: 'lower', quartiles: [value, value], pairs: 1 } as const
@@ -62,5 +78,39 @@ export async function statementSuite({ say, messages: size = 1_000_000 }: SuiteO
     return { durable: database.durable, versions: { postgres: database.version }, results }
   } finally {
     await database.stop()
+  }
+}
+
+/** The whole command, with a file in the form of Stripe's balance report. */
+async function ofCommand(url: string, size: number) {
+  const folder = await mkdtemp(join(tmpdir(), 'effectively-once-statement-'))
+  const [file, now] = [join(folder, 'balance.csv'), new Date().toJSON().slice(0, 19).replace('T', ' ')]
+  function* text() {
+    yield 'balance_transaction_id,created_utc,available_on_utc,currency,gross,fee,net,reporting_category,source_id,description\n'
+    for (let n = 1; n <= size; n++) {
+      yield `txn_3MiN3gLkdIwHu7ix${n},${now},${now},eur,12.50,0.43,12.07,charge,ch_${n},"Order ${n}, web shop"\n`
+    }
+  }
+  try {
+    await pipeline(text, createWriteStream(file))
+    const period = ['--from', '1d', '--to', new Date(Date.now() + 86_400_000).toJSON()]
+    const words = [fileURLToPath(new URL('cli/main.js', DIST)), 'compare', file, '--effect', 'charge', ...period]
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      '--import',
+      USAGE,
+      ...words,
+      '--json',
+      '--database',
+      url,
+    ])
+    return Object.assign(
+      {},
+      ...stdout
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line)),
+    )
+  } finally {
+    await rm(folder, { recursive: true })
   }
 }

@@ -19,10 +19,13 @@ export interface CliIo {
 }
 
 /** The exit codes. */
-export const EXIT = { done: 0, failed: 1, usage: 2 } as const
+export const EXIT = { done: 0, failed: 1, usage: 2, differences: 3 } as const
 
 /** Wrong arguments or configuration. The message says what to change; exit code 2. */
 export class UsageError extends Error {}
 
 /** A failure that was already printed. Exit code 1. */
 export class ToldError extends Error {}
+
+/** `compare` has printed differences. Exit code 3. */
+export class DifferencesFound extends Error {}

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { decimalsOf } from '../../src/domain/admin/comparison/money.ts'
 import type { DECIMALS } from './options.ts'
 
 export interface WrittenAmount {
@@ -15,14 +16,6 @@ export interface WrittenAmount {
 }
 
 const AMOUNT_CHARS_MAX = 64
-/** ISO 4217. All other currencies have two decimals. */
-const EXPONENTS = new Map(
-  Object.entries({
-    0: 'BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF',
-    3: 'BHD IQD JOD KWD LYD OMR TND',
-    4: 'CLF UYW',
-  }).flatMap(([exponent, codes]) => codes.split(' ').map((code) => [code, Number(exponent)] as const)),
-)
 /** Only signs of one currency: many share $, ¥ and kr. */
 const SIGNS = new Map(Object.entries({ '€': 'EUR', '£': 'GBP', '₹': 'INR', US$: 'USD', R$: 'BRL', zł: 'PLN' }))
 const SIGN = /^(?:|[A-Z]{3}|[A-Z]{0,3}\p{Sc}|kr\.?|S?Fr\.?|zł|Kč|Ft|円)$/u
@@ -31,8 +24,6 @@ const PARTS = /^(\D*?)((?<!\p{L})[.,]\d+|\d(?:[\d.,'’\s]*\d)?)(\D*)$/u
 const grouped = (mark: string, decimal: string) =>
   new RegExp(`^(\\d*|[1-9]\\d{0,2}([${mark}'’\\s])(?:(?:\\d{3}\\2)*|(?:\\d{2}\\2)+)\\d{3})(?:[${decimal}](\\d+))?$`)
 const NUMBERS = { point: grouped(',', '.'), comma: grouped('.', ',') }
-
-export const exponentOf = (currency: string): number => EXPONENTS.get(currency) ?? 2
 
 export function currencyOf(text: string): string | undefined {
   return /^[a-z]{3}$/i.test(text) ? text.toUpperCase() : SIGNS.get(text)
@@ -54,7 +45,7 @@ export function numberOf(digits: string, decimal: (typeof DECIMALS)[number], cur
   const [, whole, , fraction = ''] = NUMBERS[decimal].exec(digits) ?? []
   if (whole === undefined) return undefined
   // 1,234 yen cannot be a fraction.
-  if (/^[1-9]\d{0,2}$/.test(whole) && /^(?!000)\d{3}$/.test(fraction) && exponentOf(currency ?? '') === 0)
+  if (/^[1-9]\d{0,2}$/.test(whole) && /^(?!000)\d{3}$/.test(fraction) && decimalsOf(currency ?? '') === 0)
     return undefined
   return shifted(`${whole.replace(/\D/g, '')}.${fraction}`, 0)
 }

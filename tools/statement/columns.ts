@@ -126,7 +126,7 @@ export function chooseColumns(header: readonly string[], { column = {}, where = 
     at[role] = position(name, 'column')
     taken.push(plain(name))
   }
-  if (at.id === undefined && at.key === undefined) {
+  if (at.id === undefined && at.key === undefined && !column.reference) {
     throw refusal("Name the column of the provider's ids with --column id=NAME, or of its keys with key=NAME", 'column')
   }
   const wanted = where.map(([name, value]) => ({ at: position(name, 'where'), value: plain(value) }))

@@ -37,6 +37,7 @@ export interface Reading {
 const HELD_ROWS_MAX = 50_000
 const HELD_CHARS_MAX = 10_000_000
 const REASONS_MAX = 30
+const NAMING = ['id', 'key', 'reference'] as const
 const NO_PAYMENT = 'totals and notes'
 const TOTAL = /^(?:(?:grand |sub-?)?totals?|sum|summe|gesamt\p{L}*|totaal|totale|somme|suma)(?:$|[\s:(])/iu
 const LACKING = {
@@ -98,7 +99,8 @@ function paymentTest({ header }: Table, values: Values, options: StatementOption
   function reasonToSkip(row: Cells): string | undefined {
     const { at, filters } = values.columns
     const { cells } = row
-    const [id, date] = [values.cell(row, 'id') || values.cell(row, 'key'), values.cell(row, 'date')]
+    const naming = NAMING.find((role) => role in at) ?? 'id'
+    const [id, date] = [values.cell(row, naming) || values.cell(row, 'key'), values.cell(row, 'date')]
     const hasTotal = () => cells.some((cell) => TOTAL.test(cell ?? ''))
     const isDated = /\d/.test(date)
     if (TOTAL.test(id) || ((id === '' || ('date' in at && !isDated)) && hasTotal())) return NO_PAYMENT
@@ -109,7 +111,7 @@ function paymentTest({ header }: Table, values: Values, options: StatementOption
     if (filter !== undefined) return `${header[filter.at]} ${quoted(cells[filter.at] ?? '')}`
     if (id !== '') return undefined
     if (!isDated) return 'no id'
-    const column = values.name('id') || values.name('key')
+    const column = values.name(naming)
     throw new StatementError('the row has no id. Use --column id=NAME or --where', {
       line: row.line,
       column,

@@ -75,22 +75,18 @@ async function* csvRows(
 ): AsyncGenerator<Cells[], void> {
   let rows: Cells[] = []
   let [filledLines, unfinishedChars] = [0, 0]
+  const parser = new Parser({ ...DIALECT, delimiter, skip_empty_lines: true, max_record_size: LINE_BYTES_MAX })
   const nextLine = () => above + filledLines + parser.info.empty_lines + 1
-  const parser: Parser = new Parser({
-    ...DIALECT,
-    delimiter,
-    skip_empty_lines: true,
-    max_record_size: LINE_BYTES_MAX,
-    on_record(cells: string[], { lines, empty_lines }) {
-      const line = nextLine()
-      // `relax_quotes` lets 5" stand in a cell, but would also let a stray quote swallow the rows up to the next one.
-      if (above + lines > line && cells.some((cell) => cell.startsWith('"') && cell.includes('\n')))
-        throw badQuote(line)
-      filledLines = lines - empty_lines
-      rows.push({ cells, line })
-      return null
-    },
-  })
+  // `on_record` would give the line too, but copies all counters for each row, which takes a third of the parser's time.
+  parser.push = (cells: string[] | null) => {
+    if (cells === null) return false
+    const line = nextLine()
+    // `relax_quotes` lets 5" stand in a cell, but would also let a stray quote swallow the rows up to the next one.
+    if (above + parser.info.lines > line && cells.some((cell) => /^".*\n/.test(cell))) throw badQuote(line)
+    filledLines = parser.info.lines - parser.info.empty_lines
+    rows.push({ cells, line })
+    return true
+  }
   // The callbacks of `write` and `end` get the error.
   parser.on('error', () => {})
   const feed = async (text?: string): Promise<Cells[]> => {

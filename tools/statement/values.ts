@@ -7,8 +7,9 @@
  * @module
  */
 
+import { decimalsOf } from '../../src/domain/admin/comparison/money.ts'
 import type { StatementRow } from '../../src/domain/admin/comparison/row.ts'
-import { currencyOf, exponentOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
+import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
 import type { Cells } from './cells.ts'
 import { type Columns, plain } from './columns.ts'
 import { dayOf, writtenDate } from './date.ts'
@@ -23,6 +24,11 @@ const ASKED = {
   decimal: ['an amount', 'the decimal separator', '--decimal point or --decimal comma'],
   dateOrder: ['a date', 'the order of day, month and year', '--date-order dmy, mdy or ymd'],
 } as const
+const NOTES = {
+  utc: 'Times without a zone are read as UTC. --zone names another.',
+  whole: 'No amount has decimals. If they are cents, add --minor-units.',
+  noAmount: 'Some rows have no amount, so theirs is not compared.',
+}
 
 export class Values {
   /** Assumptions that the reader should know of. */
@@ -33,6 +39,7 @@ export class Values {
   readonly #decimals: Set<(typeof DECIMALS)[number]>
   readonly #orders: Set<(typeof DATE_ORDERS)[number]>
   readonly #zones = new Map<string, Zone | undefined>()
+  #hasFractions = false
 
   constructor(header: readonly string[], columns: Columns, options: StatementOptions) {
     const { decimal, dateOrder, zone, currency } = options
@@ -61,7 +68,8 @@ export class Values {
   }
 
   cell({ cells }: Cells, role: Role): string {
-    const text = cells[this.columns.at[role] ?? -1]?.trim() ?? ''
+    const at = this.columns.at[role]
+    const text = at === undefined ? '' : (cells[at]?.trim() ?? '')
     // Exports write ="007" so that a spreadsheet keeps the text.
     return text.startsWith('="') && text.endsWith('"') ? text.slice(2, -1) : text
   }
@@ -72,7 +80,8 @@ export class Values {
 
   #id(row: Cells, role: Role): string | undefined {
     const text = this.cell(row, role)
-    if (!/^\d(?:[.,]\d+E\+?|E\+)\d+$/i.test(text)) return text.replace(/^'(?=\d+$)/, '') || undefined
+    // Programs that took the id for a number have written '007 or 4711.0.
+    if (!/^\d(?:[.,]\d+E\+?|E\+)\d+$/i.test(text)) return text.replace(/^'(\d+)$|^(\d{3,15})\.0$/, '$1$2') || undefined
     throw this.#error(row, role, 'has lost digits in a spreadsheet. Use the file as it was downloaded')
   }
 
@@ -85,6 +94,7 @@ export class Values {
     if (currency === undefined && stated !== '') {
       throw this.#error(row, 'currency', 'is not the code of a currency. Give one with --currency', 'currency')
     }
+    if (text === '' && 'amount' in this.columns.at) this.notes.add(NOTES.noAmount)
     if (text === '') return { currency }
     if (written === undefined) throw this.#error(row, 'amount', 'is not an amount')
     if (signed !== undefined && signed !== currency) throw this.#error(row, 'amount', `is not in ${currency}`)
@@ -97,7 +107,10 @@ export class Values {
     if (isMinor && number.includes('.')) throw this.#error(row, 'amount', 'is not in minor units', 'minorUnits')
     if (isMinor && currency === undefined)
       throw this.#error(row, 'amount', 'in minor units needs --currency', 'currency')
-    const exponent = currency === undefined ? 0 : exponentOf(currency)
+    const exponent = currency === undefined ? 0 : decimalsOf(currency)
+    this.#hasFractions ||= isMinor || /[.,]/.test(text)
+    if (this.#hasFractions) this.notes.delete(NOTES.whole)
+    else if (exponent > 0) this.notes.add(NOTES.whole)
     const sign = written.isNegative && number !== '0' ? '-' : ''
     return { amount: sign + shifted(number, isMinor ? -exponent : 0, exponent), currency }
   }
@@ -124,8 +137,7 @@ export class Values {
     const stated =
       written || this.cell(row, 'zone') || (/utc\W*$/i.test(this.name('date') + this.name('time')) ? 'UTC' : '')
     const { zone: given } = this.#options
-    if (stated === '' && given === undefined)
-      this.notes.add('Times without a zone are read as UTC. --zone names another.')
+    if (stated === '' && given === undefined) this.notes.add(NOTES.utc)
     if (this.#zones.size > ZONES_KEPT_MAX) this.#zones.clear()
     const zone = this.#zones.get(stated) ?? zoneOf(stated) ?? zoneOf(given ?? (stated || 'UTC'))
     this.#zones.set(stated, zone)

@@ -82,6 +82,17 @@ test('a date without a time begins at midnight in the zone, and an assumed zone 
   expect((await read(file)).reading.notes).toEqual([expect.stringContaining('--zone')])
 })
 
+test('amounts that may be cents, and rows without an amount, get a note', async () => {
+  const notes = async (...rows: string[]) => (await read(lines('id,amount,currency', ...rows))).reading.notes.join()
+  expect(await notes('a,1250,EUR', 'b,,EUR')).toMatch(/--minor-units.*no amount/)
+  expect(await notes('a,1250,EUR', 'b,1.50,EUR', 'c,3,EUR')).not.toMatch(/--minor-units|no amount/)
+})
+
+test('a file without ids is read by a reference that a flag names', async () => {
+  const { rows } = await read(lines('Order,amount', '4711.0,5', 'Total,5'), { column: { reference: 'order' } })
+  expect(rows).toEqual([{ reference: '4711', amount: '5', line: 2 }])
+})
+
 test('JSON numbers keep digits that a float would lose', async () => {
   const { rows } = await read('{"id":9007199254740993,"amount":90071992547409.93}')
   expect(rows).toMatchObject([{ id: '9007199254740993', amount: '90071992547409.93' }])

@@ -1,0 +1,71 @@
+/**
+ * The run of `compare`: from the file to the printed report and the exit code.
+ *
+ * @module
+ */
+
+import { createReadStream } from 'node:fs'
+import { stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import type { CompareOptions, CompareProgress, Difference } from '../../../src/domain/admin/comparison/report.ts'
+import { checkSize } from '../../statement/lines.ts'
+import type { StatementOptions } from '../../statement/options.ts'
+import { openStatement } from '../../statement/read.ts'
+import { type CliIo, DifferencesFound, ToldError, UsageError } from '../io.ts'
+import { withSameTarget } from '../list/same-target.ts'
+import type { PeriodFlags } from '../period-flags.ts'
+import { jsonLine } from '../table.ts'
+import { type OnceFlags, withOnce } from '../with-once.ts'
+import { withCsvFile } from './csv.ts'
+import { readingText, reportText } from './text.ts'
+
+const SHOWN_MAX = 20
+
+export interface CompareFlags
+  extends OnceFlags,
+    PeriodFlags,
+    StatementOptions,
+    Pick<CompareOptions, 'effect' | 'resultField' | 'sign' | 'edgeMs'> {
+  readonly csv?: string
+}
+
+export async function compareFile(name: string, flags: CompareFlags, io: CliIo): Promise<void> {
+  const { from: fromMs, to: toMs, effect, resultField, sign, edgeMs } = flags
+  if (fromMs === undefined || toMs === undefined) {
+    throw new UsageError('compare needs --from and --to: the period that the statement covers')
+  }
+  const [path, csv] = [resolve(io.cwd, name), flags.csv === undefined ? undefined : resolve(io.cwd, flags.csv)]
+  const [file, replaced] = await Promise.all([path, csv ?? ''].map((one) => stat(one).catch(() => undefined)))
+  if (file === undefined || file.isDirectory()) throw new UsageError(`${name} is not a file that can be read`)
+  if (replaced !== undefined && (!replaced.isFile() || (replaced.ino === file.ino && replaced.dev === file.dev))) {
+    throw new UsageError('--csv needs the name of a file other than the statement')
+  }
+  checkSize(file.size)
+  const bytes = createReadStream(path, { signal: io.signal })
+  const onProgress = ({ calls, rows, differences }: CompareProgress) => {
+    const share = file.size > 0 ? ` (${Math.floor((100 * bytes.bytesRead) / file.size)} %)` : ''
+    io.progress?.(`${calls} calls, ${rows} rows${rows > 0 ? share : ''}, ${differences} differences`)
+  }
+  try {
+    const statement = await openStatement(bytes, flags)
+    const options = { fromMs, toMs, effect, resultField, sign, edgeMs, onProgress, signal: io.signal }
+    // By kind, because a flood of one kind must not hide the only double charge.
+    const shown = new Map<string, Difference[]>()
+    const report = await withCsvFile(csv, (write) => {
+      const onDifference = (difference: Difference) => {
+        const alike = shown.get(difference.kind) ?? []
+        if (alike.length < SHOWN_MAX) shown.set(difference.kind, [...alike, difference])
+        return write?.(difference)
+      }
+      return withOnce(flags, io, ({ admin }) => admin.compare(statement.rows, { ...options, onDifference }))
+    })
+    io.err(readingText(statement.reading()))
+    withSameTarget(io, flags).out(
+      flags.json === true ? jsonLine(report) : reportText(report, [...shown.values()].flat()),
+    )
+    if (report.isInconclusive) throw new ToldError()
+    if (report.total > 0) throw new DifferencesFound()
+  } finally {
+    bytes.destroy()
+  }
+}
