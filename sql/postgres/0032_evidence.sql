@@ -6,6 +6,8 @@
 
 -- JSON without data of users (src/domain/effect/evidence.ts).
 alter table :schema.step add column evidence text;
+-- The option `facts` of an effect, for a comparison with a statement (R47): JSON text, encrypted like the request.
+alter table :schema.step add column facts text;
 
 -- Changes with each claim, step, proof and act, but not with the renewal of a lease. Null if there is no such operation.
 create function :schema.operation_version(p_id uuid) returns text language sql stable as $version$
@@ -32,11 +34,11 @@ begin
 end
 $require$;
 
--- As in 0005, with p_evidence.
+-- As in 0005, with p_evidence and p_facts.
 create function :schema.job_write_steps(
   p_id uuid[], p_token uuid[], p_fence bigint[], p_name text[], p_position integer[], p_type :schema.step_type[],
   p_state :schema.step_state[], p_result_version smallint[], p_result text[], p_delivery text[], p_request text[],
-  p_request_hash text[], p_provider_key text[], p_evidence text[]
+  p_request_hash text[], p_provider_key text[], p_evidence text[], p_facts text[]
 ) returns text language plpgsql volatile
   set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off
 as $job_write_steps$
@@ -47,24 +49,25 @@ begin
     select u.id, u.token, coalesce(u.fence, p_fence[1]) as fence, coalesce(u.name, p_name[1]) as name,
       coalesce(u.position, p_position[1]) as position, coalesce(u.type, p_type[1]) as type,
       coalesce(u.state, p_state[1]) as state, coalesce(u.result_version, p_result_version[1]) as result_version,
-      u.result, u.delivery, u.request, u.request_hash, u.provider_key, u.evidence, u.n
+      u.result, u.delivery, u.request, u.request_hash, u.provider_key, u.evidence, u.facts, u.n
     from rows from (
       pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_name),
       pg_catalog.unnest(p_position), pg_catalog.unnest(p_type), pg_catalog.unnest(p_state),
       pg_catalog.unnest(p_result_version), pg_catalog.unnest(p_result), pg_catalog.unnest(p_delivery),
       pg_catalog.unnest(p_request), pg_catalog.unnest(p_request_hash), pg_catalog.unnest(p_provider_key),
-      pg_catalog.unnest(p_evidence)
+      pg_catalog.unnest(p_evidence), pg_catalog.unnest(p_facts)
     ) with ordinality as u(id, token, fence, name, position, type, state, result_version, result, delivery, request,
-      request_hash, provider_key, evidence, n)
+      request_hash, provider_key, evidence, facts, n)
   ), mine as materialized (
     select u.n from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence
       and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
     for share of o skip locked
   ), stored as (
     insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, delivery, request,
-      request_hash, provider_key, evidence, key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since)
+      request_hash, provider_key, evidence, facts, key_generation, attempts, looks, first_attempt_at, last_attempt_at,
+      unknown_since)
     select u.id, u.fence, u.name, u.position, u.type, u.state, u.result_version, u.result, u.delivery, u.request,
-      u.request_hash, u.provider_key, u.evidence, case when u.delivery is not null then 0 end,
+      u.request_hash, u.provider_key, u.evidence, u.facts, case when u.delivery is not null then 0 end,
       case when u.delivery is not null then 1 end, case when u.delivery is not null then 0 end,
       case when u.delivery is not null then pg_catalog.clock_timestamp() end,
       case when u.delivery is not null then pg_catalog.clock_timestamp() end,

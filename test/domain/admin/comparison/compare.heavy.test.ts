@@ -202,6 +202,7 @@ describe.each([
   test('no call is lost or repeated between pages', async () => {
     const { charge, compare } = shopOn((await open()).store)
     const ids = await Promise.all(Array.from({ length: 60 }, (_, n) => charge(`n${n}`)))
+    expect(await compare(ids.map((_id, n) => ({ reference: `n${n}` })))).toMatchObject({ matched: 60 })
     expect((await compare([])).differences.map(({ call }) => call?.id).sort()).toEqual(ids.sort())
   })
 })

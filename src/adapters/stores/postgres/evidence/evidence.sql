@@ -10,7 +10,7 @@ select :schema.operation_version(:id::uuid) as version;
 with newest as materialized (
   select operation_id, last_attempt_at, result, result_version
   from :schema.step
-  where name = :name::text and delivery is not null
+  where name = :name::text and key_generation is not null
   order by last_attempt_at desc
   limit :effectsMax::integer
 )

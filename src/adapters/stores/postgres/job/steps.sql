@@ -22,7 +22,7 @@ order by position, name;
 select :schema.job_write_steps(
   :id::uuid[], :token::uuid[], :fence::bigint[], :name::text[], :position::integer[], :type:: :schema.step_type[],
   :state:: :schema.step_state[], :resultVersion::smallint[], :result::text[], :delivery::text[], :request::text[],
-  :requestHash::text[], :providerKey::text[], :evidence::text[]
+  :requestHash::text[], :providerKey::text[], :evidence::text[], :facts::text[]
 ) as flags
 where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null;
 

@@ -249,9 +249,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {
-    const values = stepValues(lease, step)
-    // The function for groups, which earlier releases share, has no parameter for facts.
-    return values.facts === null ? this.#steps.add(values) : this.#writeStep(values)
+    return this.#steps.add(stepValues(lease, step))
   }
 
   async changeEffect(lease: Lease, name: string, change: EffectChange): Promise<EffectAnswer> {

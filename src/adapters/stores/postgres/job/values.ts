@@ -96,6 +96,7 @@ const BINARY: Readonly<Record<string, PgArray['type']>> = {
   request: 'text',
   requestHash: 'text',
   providerKey: 'text',
+  facts: 'text',
   evidence: 'text',
 }
 
