@@ -10,7 +10,7 @@ import { isInDoubt } from '../../contracts/store/effect-resolution.ts'
 import type { StepRecord, StoredEffect } from '../../contracts/store/job.ts'
 import type { Reconciliation } from './call.ts'
 
-export interface Findings {
+interface Findings {
   /** The last answer of `reconcile`. A failure is no answer. */
   readonly answer?: Reconciliation['kind'] | undefined
   /** Milliseconds from the start of the last attempt to that answer. */
@@ -28,13 +28,37 @@ export interface StoredEvidence extends Findings {
 
 type Call = Pick<StoredEffect, 'attempts' | 'keyGeneration'>
 
-export function callName({ attempts, keyGeneration }: Call): string {
+function callName({ attempts, keyGeneration }: Call): string {
   return `${attempts}/${keyGeneration}`
 }
 
-/** @param call - From `callName`; needed with findings. */
-export function encodeEvidence(evidence: StoredEvidence, call?: string): string {
-  return JSON.stringify({ ...evidence, call })
+export function encodeEvidence(evidence: StoredEvidence, call: Call | undefined): string {
+  return JSON.stringify({ ...evidence, call: call && callName(call) })
+}
+
+/** The evidence that an owner writes with each change of its effect. */
+export class Notes {
+  readonly #settings: StoredEvidence
+  #findings: Findings = {}
+  #call: string | undefined
+
+  constructor(settleAfterMs: number, hasReconcile: boolean) {
+    this.#settings = { settleAfterMs, hasReconcile }
+  }
+
+  about(call: Call): Findings {
+    return callName(call) === this.#call ? this.#findings : {}
+  }
+
+  add(call: Call, findings: Findings): void {
+    this.#findings = { ...this.about(call), ...findings }
+    this.#call = callName(call)
+  }
+
+  /** @param call - Absent for the intent. */
+  encode(call?: Call): string {
+    return encodeEvidence({ ...(call && this.about(call)), ...this.#settings }, call)
+  }
 }
 
 /** Without findings about an earlier call, and without a proof that another one has overtaken. */

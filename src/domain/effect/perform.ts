@@ -15,7 +15,7 @@ import { downstreamKey } from '../transaction/downstream-key.ts'
 import { askReconcile, attemptCall, type CallEnd, type Reconciliation } from './call.ts'
 import { judgeNotApplied, nextAct } from './decide.ts'
 import { emitUnknown } from './events.ts'
-import { callName, encodeEvidence, evidenceOf, type Findings, judgeProof } from './evidence.ts'
+import { evidenceOf, judgeProof, Notes } from './evidence.ts'
 import { EffectRefused } from './failure.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
 import { keyAfterFailure } from './own-key.ts'
@@ -74,15 +74,13 @@ class Effect<Request, Result> {
   readonly #settings: EffectSettings<Request, Result>
   readonly #keyOf: (generation: number) => string
   readonly #patience: Patience
+  readonly #notes: Notes
   /** An attempt of this owner that has failed and was not followed by a pause yet. */
   #failed: Extract<CallEnd, { readonly kind: 'failed' }> | undefined
   /** The key for which this owner got a stored failure. */
   #failingKey: string | undefined
   /** The first refusal in doubt is not reported: the provider may mark the next one as a replay. */
   #wasRefused = false
-  #findings: Findings = {}
-  /** The call that the findings are about. */
-  #findingsOf: string | undefined
 
   constructor(
     port: EffectPort,
@@ -97,6 +95,7 @@ class Effect<Request, Result> {
     this.#settings = settings
     this.#keyOf = keyOf
     this.#patience = new Patience(port, settings.patienceMs)
+    this.#notes = new Notes(settings.settleAfterMs, settings.reconcile !== undefined)
   }
 
   async run(stored: StepRecord | undefined): Promise<unknown> {
@@ -110,8 +109,8 @@ class Effect<Request, Result> {
     // Written by this owner a moment ago: its first attempt is counted and has not started.
     fresh &&= step === undefined || step.fence === this.#port.held.lease.fence
     const known = fresh ? beginning(this.#firstKey(), performance.now()) : this.#resumed(step as StepRecord)
-    this.#note(known, step === undefined ? {} : evidenceOf(step))
-    let turn = await (this.#findings.proof === undefined
+    this.#notes.add(known, step === undefined ? {} : evidenceOf(step))
+    let turn = await (this.#notes.about(known).proof === undefined
       ? this.#turn(known, fresh)
       : this.#checkProof(known, step as StepRecord))
     while (!('value' in turn)) turn = await this.#turn(turn, false)
@@ -168,7 +167,7 @@ class Effect<Request, Result> {
       request,
       requestHash,
       providerKey: this.#firstKey(),
-      evidence: this.#evidence(),
+      evidence: this.#notes.encode(),
       ...this.#settings.stored,
     }
     const intent = { name: this.#name, position: this.#position, type: 'effect', state: 'intended', effect } as const
@@ -269,23 +268,9 @@ class Effect<Request, Result> {
     if (answer === 'decided') await submitProof(this.#port, this.#name, providerKey, NOT_APPLIED)
   }
 
-  #note(known: Known, findings: Findings): void {
-    this.#findings = { ...(this.#findingsOf === callName(known) && this.#findings), ...findings }
-    this.#findingsOf = callName(known)
-  }
-
-  #evidence(known?: Known): string {
-    const { settleAfterMs, reconcile } = this.#settings
-    const call = known && callName(known) === this.#findingsOf ? this.#findingsOf : undefined
-    return encodeEvidence(
-      { ...(call !== undefined && this.#findings), settleAfterMs, hasReconcile: reconcile !== undefined },
-      call,
-    )
-  }
-
   /** Asks the provider before anything builds on a person's proof. If both have a result, the provider's is stored. */
   async #checkProof(known: Known, { result, resultVersion }: StepRecord): Promise<Turn> {
-    const before = this.#findings
+    const before = this.#notes.about(known)
     const answer = await this.#ask(known)
     const found =
       answer.kind === 'found' &&
@@ -293,10 +278,10 @@ class Effect<Request, Result> {
     const verdict = judgeProof(before, answer, found ? [result, found.stored.result] : [])
     const leftMs = Math.ceil(known.lastAttemptMs + this.#settings.settleAfterMs - performance.now())
     if (verdict === 'unchecked') {
-      this.#note(known, before)
+      this.#notes.add(known, before)
       return await this.#unknown(known, 'reconcile could not check the proof of a person', undefined)
     }
-    this.#note(known, { isContradicted: verdict === 'contradicted' || undefined })
+    this.#notes.add(known, { isContradicted: verdict === 'contradicted' || undefined })
     if (verdict === 'contradicted') {
       // A call that is still on its way may confirm the person later.
       const dueInMs = answer.kind === 'notApplied' && leftMs > 0 ? leftMs : null
@@ -308,12 +293,16 @@ class Effect<Request, Result> {
       return await this.#decided()
     }
     if (leftMs > 0) return await this.#unknown(known, 'too early to believe', leftMs)
-    this.#note(known, { proof: undefined })
+    this.#notes.add(known, { proof: undefined })
     return await this.#looked(after(known, { kind: 'proven' }))
   }
 
   async #looked(known: Known): Promise<Known> {
-    await changeEffect(this.#port, this.#name, { to: 'looked', looks: known.looks, evidence: this.#evidence(known) })
+    await changeEffect(this.#port, this.#name, {
+      to: 'looked',
+      looks: known.looks,
+      evidence: this.#notes.encode(known),
+    })
     return known
   }
 
@@ -326,7 +315,10 @@ class Effect<Request, Result> {
     })
     this.#port.held.check()
     if (!('hasFailed' in answer)) {
-      this.#note(known, { answer: answer.kind, answerAfterMs: Math.floor(performance.now() - known.lastAttemptMs) })
+      this.#notes.add(known, {
+        answer: answer.kind,
+        answerAfterMs: Math.floor(performance.now() - known.lastAttemptMs),
+      })
     }
     return answer
   }
@@ -358,7 +350,7 @@ class Effect<Request, Result> {
 
   /** @param dueInMs - undefined: by the age of the doubt; null: never, because only a person or a webhook can help. */
   async #unknown(known: Known, reason: string, dueInMs: number | null | undefined): Promise<Answered> {
-    const change = { to: 'unknown', evidence: this.#evidence(known) } as const
+    const change = { to: 'unknown', evidence: this.#notes.encode(known) } as const
     if ((await changeEffect(this.#port, this.#name, change)) === 'decided') return await this.#decided()
     if (known.unknownSinceMs === null)
       emitUnknown(this.#port, this.#name, this.#settings.reconcile === undefined ? 'no-reconcile' : 'no-proof')

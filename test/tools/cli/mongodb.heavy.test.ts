@@ -149,7 +149,7 @@ relay.broker.queue('archive', { topics: ['paid'] })`,
       cliIn(process.cwd(), { DATABASE_URL: `${NOWHERE}/shop` }, ...words, '--database', address)
     const outputs = [
       await withFlag('show', id),
-      await withFlag('resolve', id, '--effect', 'charge', '--not-applied', ...ACT),
+      await withFlag('resolve', id, '--effect', 'charge', '--not-applied', '--against-evidence', ...ACT),
     ]
     expect(outputs).toEqual([said(0, '--reason WHY --database URL'), said(0, '--database URL --actor YOU')])
     expect(JSON.stringify(outputs)).not.toContain('127.0.0.1')

@@ -81,6 +81,10 @@ export function objectionsTo(proof: 'found' | 'notApplied', step: StepRecord): O
       message: `The provider has said that ${name} took effect. Look its result up there.`,
     })
   }
+  if (proof === 'notApplied' && call.proof?.kind === 'found' && !call.proof.isContradicted) {
+    const message = `A person has already found a result for ${name}. If that was a wrong resolve, undo it first.`
+    objections.push({ code: 'contradicted', message })
+  }
   if (proof === 'found' && said === 'notApplied') {
     const message =
       looks === LOOKS_PROVEN

@@ -9,7 +9,7 @@
 
 import type { ProofAct } from '../../../contracts/store/act.ts'
 import type { EffectProof, ResolveAnswer, StepRecord } from '../../../contracts/store/job.ts'
-import { callName, encodeEvidence, evidenceOf } from '../../effect/evidence.ts'
+import { encodeEvidence, evidenceOf } from '../../effect/evidence.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { flagOf, type VersionedActOptions } from '../act.ts'
 import type { ResolveReference, WholeOperation } from '../reference.ts'
@@ -36,7 +36,7 @@ const TO_BE_CHECKED =
 
 type Send = (act: ProofAct) => Promise<ResolveAnswer>
 
-export interface Checked {
+interface Checked {
   readonly answer: ResolveAnswer
   /** For the notice of `resolved` and `againstEvidence`. */
   readonly lines: readonly string[]
@@ -107,7 +107,7 @@ function overriding({ objections }: Pick<Evidence, 'objections'>, reason: string
 
 function withProof(step: StepRecord, { state }: EffectProof): string {
   const proof = state === 'done' ? 'found' : 'notApplied'
-  return encodeEvidence({ ...evidenceOf(step), proof, isContradicted: undefined }, step.effect && callName(step.effect))
+  return encodeEvidence({ ...evidenceOf(step), proof, isContradicted: undefined }, step.effect)
 }
 
 async function sendAndWarn<Tx>(

@@ -31,7 +31,7 @@ export interface Evidence {
 }
 
 /** The operation that a reference names, and the steps that a proof would be about. */
-export interface Subject {
+interface Subject {
   readonly id: string
   readonly job: JobRecord | undefined
   readonly steps: readonly StepRecord[]

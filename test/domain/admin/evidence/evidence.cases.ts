@@ -90,9 +90,13 @@ function isResting(job: { leaseLeftMs: number | null; dueInMs: number | null } |
   return job === null || (job.leaseLeftMs === null && job.dueInMs !== 0)
 }
 
-export async function unknownOrder(place: Place, says?: Order['says']): Promise<Order> {
+export async function unknownOrder(
+  place: Place,
+  says?: Order['says'],
+  more?: Partial<EffectOptions<null, unknown>>,
+): Promise<Order> {
   const order = new Order(place, says)
-  expect(await order.pay()).toMatchObject(UNKNOWN)
+  expect(await order.pay(order.once, more)).toMatchObject(UNKNOWN)
   return order
 }
 
@@ -199,6 +203,37 @@ export function evidenceCases(open: () => Place): void {
     await work()
     const evidence = { proof: { isContradicted: true } }
     expect([await order.shown(), order.calls]).toMatchObject([{ state: 'unknown', steps: [{ evidence }] }, 1])
+  })
+
+  test('"not applied" does not replace the result that a colleague has just found', async () => {
+    const place = open()
+    const order = await unknownOrder(place, stillUnknown)
+    await place.advance(SETTLE_MS)
+    await order.resolve(found({ id: order.chargeId }))
+    expect([await order.resolve(notApplied()), await order.pay()]).toEqual(['againstEvidence', { id: order.chargeId }])
+  })
+
+  test('I11: in any order of a wrong proof, its undo, a retry and a webhook, one charge is made and stored', async () => {
+    const place = open()
+    for (let round = 0; round < 8; round++) {
+      const order = await unknownOrder(place, stillUnknown, { settleAfterMs: 0 })
+      const { admin } = order.once
+      const real = found({ id: order.chargeId })
+      // Each round trip lets the others get one statement further.
+      const after = async (trips: number, act: () => Promise<unknown>) => {
+        for (let trip = 0; trip < trips; trip++) await place.store.jobs.find(order.id)
+        await act()
+      }
+      const webhook = () => admin.resolve(order.charge, real, { actor: 'provider', reason: 'webhook' })
+      order.says = () => real
+      await Promise.all([
+        order.resolve(round % 2 === 0 ? notApplied() : found({ id: randomUUID() })),
+        after(round * 2, () => order.pay(order.once, { settleAfterMs: 0 })),
+        after(14 - round, () => admin.undo({ resolve: order.charge }, ACT)),
+        after((round * 5) % 16, webhook),
+      ])
+      expect([await order.pay(), order.calls]).toEqual([{ id: order.chargeId }, 1])
+    }
   })
 
   test('a corrected proof ends a contradiction', async () => {
