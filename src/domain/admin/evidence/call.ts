@@ -58,6 +58,12 @@ export function callEvidence(step: StepRecord): CallEvidence | undefined {
   return { effect: name, settleAfterMs, hasReconcile, settlesInMs, lastAnswer, proof: waiting, known }
 }
 
+/** The call has a person's proof, and needs no other. */
+export function awaitsCheck(step: StepRecord): boolean {
+  const { proof, isContradicted } = evidenceOf(step)
+  return proof !== undefined && isContradicted !== true
+}
+
 export function objectionsTo(proof: 'found' | 'notApplied', step: StepRecord): Objection[] {
   const call = callEvidence(step)
   if (call === undefined) return []

@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { EffectReference, StepRecord } from '../../../contracts/store/job.ts'
+import type { EffectReference } from '../../../contracts/store/job.ts'
 import { isOpenCall, type UndoableAct } from '../../../contracts/store/repair.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { tell } from '../../../shared/listener.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
-import { evidenceOf } from '../../effect/evidence.ts'
 import type { ActOptions } from '../act.ts'
+import { awaitsCheck } from '../evidence/call.ts'
 import { CALLED_AGAIN, howToUndo, nextOf, UNLISTED } from './notices.ts'
 
 export interface Acting {
@@ -54,11 +54,6 @@ export async function nextLine({ store: { jobs } }: Acting, id: string): Promise
     job,
     open.map(({ name }) => name),
   )
-}
-
-function awaitsCheck(step: StepRecord): boolean {
-  const { proof, isContradicted } = evidenceOf(step)
-  return proof !== undefined && isContradicted !== true
 }
 
 export async function undoLine({ store }: Acting, act: UndoableAct, subject: string): Promise<string> {

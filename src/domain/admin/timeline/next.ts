@@ -7,6 +7,7 @@
 import { isCancelled } from '../../../contracts/store/cancel.ts'
 import { type JobRecord, LOOKS_PROVEN } from '../../../contracts/store/job.ts'
 import { age } from '../age.ts'
+import { awaitsCheck } from '../evidence/call.ts'
 import {
   type Advice,
   act,
@@ -43,6 +44,7 @@ function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord):
   }
   if (isKept(job)) return [['needsCheck', expiredStep(id)]]
   const next = steps
+    .filter((step) => !awaitsCheck(step))
     .filter(
       ({ state, effect }) =>
         state === 'unknown' || (state === 'intended' && dueInMs === null && effect?.looks !== LOOKS_PROVEN),
