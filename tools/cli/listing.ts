@@ -5,9 +5,10 @@
  */
 
 import type { ProcessRow } from '../../src/contracts/store/process.ts'
+import { isKept } from '../../src/domain/admin/timeline/advice.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
-import { ENTRY_LISTS, ENTRY_TABLES, type Entries, isKept } from './list/entries.ts'
+import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
 import { findingTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
 import { stepsForEntries } from './list/many.ts'
