@@ -27,6 +27,8 @@ import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspect
 import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
 import type { PurgeOptions } from './domain/admin/purge/options.ts'
 import type { PurgeReport } from './domain/admin/purge/purge.ts'
+import type { ReadOptions } from './domain/admin/reading/audited.ts'
+import type { ShownMessage } from './domain/admin/reading/message.ts'
 import type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
 import type { CancelOptions } from './domain/admin/repair/cancel.ts'
 import type { FinishAnswer, FinishingJob } from './domain/admin/repair/hand-over.ts'
@@ -41,6 +43,9 @@ import type {
 } from './domain/admin/repair/quarantine.ts'
 import type { RetireReference } from './domain/admin/repair/retire.ts'
 import type { UndoReference } from './domain/admin/repair/undo.ts'
+import type { DeadLetterReference } from './domain/admin/resend/dead-letters.ts'
+import type { PublishedEvent, PublishedFilter } from './domain/admin/resend/published.ts'
+import type { ResendOptions, ResendReport } from './domain/admin/resend/resending.ts'
 import type { FindQuery, Hits } from './domain/admin/search/query.ts'
 import type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'
 import type { Reconciled } from './domain/effect/options.ts'
@@ -164,6 +169,29 @@ export interface OnceAdmin {
    * @throws {TypeError} An invalid filter, or a store that cannot list its log.
    */
   audit(filter?: AuditFilter): Promise<readonly AuditedAct[]>
+  /**
+   * The body and headers of each stored copy of a message: waiting, in quarantine or in the history. Written to the audit log;
+   * if that fails, it warns and still returns them.
+   *
+   * @param reference.id - A message id, or the id of an entry in the quarantine of the inbox.
+   */
+  message(reference: { readonly id: string }, options?: ReadOptions): Promise<readonly ShownMessage[]>
+  /**
+   * Events that a relay with `history: true` has published.
+   *
+   * @param filter.limit - Default 100; 1 to 10_000.
+   */
+  published(filter?: PublishedFilter & { readonly limit?: number | undefined }): Promise<readonly PublishedEvent[]>
+  /**
+   * Returns published events to the outbox, with their first ids and headers. One `reason` sends an event only once, so the
+   * call may be repeated. Sends nothing if an event needs `override`. Cannot be undone. Written to the audit log.
+   */
+  resend(
+    filter: PublishedFilter,
+    options: ResendOptions,
+  ): Promise<ResendReport & { readonly sample: readonly PublishedEvent[] }>
+  /** Puts RabbitMQ's dead letters back into their queue, with their ids and headers. Written to the audit log. */
+  resendDeadLetters(reference: DeadLetterReference, options: ResendOptions): Promise<ResendReport>
   /**
    * Takes back a resolve, redrive, finish, discard or account of the last 24 hours, unless later work depends on it. An outcome
    * that a caller may have got is never taken back. Written to the audit log.

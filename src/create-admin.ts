@@ -10,9 +10,13 @@ import { FirstUse } from './shared/first-use.ts'
 
 export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): OnceAdmin {
   const upkeep = new FirstUse(async () => (await import('./upkeep.ts')).createUpkeep(engine, workers))
-  const later = <Name extends Exclude<keyof OnceAdmin, 'routeCounts'>>(name: Name) =>
-    (async (...given: unknown[]): Promise<unknown> =>
-      await Reflect.apply((await upkeep.get())[name], undefined, given)) as OnceAdmin[Name]
+  // `never` fits every result. With `OnceAdmin[Name]` the compiler gives up on the union of all signatures (TS2590).
+  const later =
+    (name: Exclude<keyof OnceAdmin, 'routeCounts'>) =>
+    async (...given: unknown[]): Promise<never> => {
+      const method = Reflect.get(await upkeep.get(), name as string) as (...values: unknown[]) => Promise<never>
+      return await method(...given)
+    }
   return {
     standstills: later('standstills'),
     find: later('find'),
@@ -34,6 +38,10 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
     discardMessages: later('discardMessages'),
     bulk: later('bulk'),
     audit: later('audit'),
+    message: later('message'),
+    published: later('published'),
+    resend: later('resend'),
+    resendDeadLetters: later('resendDeadLetters'),
     undo: later('undo'),
     purge: later('purge'),
     retire: later('retire'),

@@ -10,6 +10,7 @@ export { type OnceAdmin } from './admin.ts'
 export type {
   Broker,
   ConnectionState,
+  DeadLetterQueue,
   Delivery as BrokerDelivery,
   Depth,
   OutgoingMessage,
@@ -59,6 +60,8 @@ export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './do
 export type { AutoPurgeOptions } from './domain/admin/purge/auto-options.ts'
 export type { PurgeOptions } from './domain/admin/purge/options.ts'
 export type { PurgeReport } from './domain/admin/purge/purge.ts'
+export type { ReadOptions } from './domain/admin/reading/audited.ts'
+export type { ShownMessage } from './domain/admin/reading/message.ts'
 export type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
 export type { CancelOptions } from './domain/admin/repair/cancel.ts'
 export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/admin/repair/hand-over.ts'
@@ -73,6 +76,9 @@ export type {
 } from './domain/admin/repair/quarantine.ts'
 export type { RetireReference } from './domain/admin/repair/retire.ts'
 export type { UndoReference } from './domain/admin/repair/undo.ts'
+export type { DeadLetterReference } from './domain/admin/resend/dead-letters.ts'
+export type { PublishedEvent, PublishedFilter } from './domain/admin/resend/published.ts'
+export type { ResendOptions, ResendReport } from './domain/admin/resend/resending.ts'
 export type { CustomerQuery, FindQuery, Hit, Hits } from './domain/admin/search/query.ts'
 export type { TimelineEntry } from './domain/admin/timeline/entry.ts'
 export type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'

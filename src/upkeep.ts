@@ -16,6 +16,7 @@ import { listHorizons } from './domain/admin/inspection/horizons.ts'
 import { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
 import { show } from './domain/admin/inspection/show.ts'
 import { purge } from './domain/admin/purge/purge.ts'
+import { message } from './domain/admin/reading/message.ts'
 import { cancel } from './domain/admin/repair/cancel.ts'
 import { finish } from './domain/admin/repair/hand-over.ts'
 import { adopt, resetCopy } from './domain/admin/repair/move.ts'
@@ -23,6 +24,9 @@ import { discardMessages, quarantined, redriveMessages } from './domain/admin/re
 import { accountFor, redrive, resolve } from './domain/admin/repair/resolve.ts'
 import { retire } from './domain/admin/repair/retire.ts'
 import { undo } from './domain/admin/repair/undo.ts'
+import { resendDeadLetters } from './domain/admin/resend/dead-letters.ts'
+import { resend } from './domain/admin/resend/history.ts'
+import { published } from './domain/admin/resend/published.ts'
 import { find } from './domain/admin/search/find.ts'
 import { timeline } from './domain/admin/timeline/timeline.ts'
 import { withReadableErrors } from './domain/encrypted/error-text.ts'
@@ -64,6 +68,10 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     bulk: (act, filter, options) =>
       reading(() => bulk(engine, filter?.of === 'outbox' ? relays : workers, act, filter, options)),
     audit: (filter) => reading(() => audit(store, filter)),
+    message: (...given) => reading(() => message(engine, ...given)),
+    published: (filter) => reading(() => published(engine, filter)),
+    resend: (...given) => acting('resend', given, () => reading(() => resend(engine, ...given))),
+    resendDeadLetters: (...given) => acting('resendDeadLetters', given, () => resendDeadLetters(engine, ...given)),
     undo: async (...given) => waking(workers, await acting('undo', given, () => undo(engine, ...given))),
     purge: (options) => reading(() => purge(engine, options)),
     retire: (reference) => reading(() => retire(engine, reference)),

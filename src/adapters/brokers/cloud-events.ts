@@ -57,6 +57,7 @@ export function asCloudEvents(broker: Broker, options: CloudEventsOptions): Brok
     burstMax: broker.burstMax,
     refusesAtMostOnce: (message) => broker.refusesAtMostOnce?.(message) ?? false,
     advise: (reason) => broker.advise?.(reason),
+    ...(broker.openDeadLetters && { openDeadLetters: broker.openDeadLetters.bind(broker) }),
     openPublisher(publisherOptions) {
       const publisher = broker.openPublisher(publisherOptions)
       return {

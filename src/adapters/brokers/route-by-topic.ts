@@ -50,7 +50,10 @@ export function routeByTopic(routes: Readonly<Record<string, Broker>>, otherwise
   })
   const bursts = brokers.flatMap(({ burstMax }) => burstMax ?? [])
   const brokerOf = (topic: string) => byTopic.get(topic) ?? otherwise
+  // The name of a queue does not say which of two such brokers has it.
+  const [keeper, another] = brokers.filter((broker) => broker.openDeadLetters !== undefined)
   return {
+    ...(keeper?.openDeadLetters && !another && { openDeadLetters: keeper.openDeadLetters.bind(keeper) }),
     name: brokers.map(({ name }) => name).join(' and '),
     burstMax: bursts.length === 0 ? undefined : Math.min(...bursts),
     refusesAtMostOnce: (message) => brokerOf(message.topic).refusesAtMostOnce?.(message) ?? false,

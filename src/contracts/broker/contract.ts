@@ -97,6 +97,20 @@ export interface Broker {
   refusesAtMostOnce?(message: OutgoingMessage): boolean
   /** The next step for a `reason` of this adapter, as a sentence for a warning. Must not throw. */
   advise?(reason: string): string | undefined
+  /** For `once.admin.resendDeadLetters`: the messages of this queue that the broker has given up. */
+  openDeadLetters?(queue: string): Promise<DeadLetterQueue>
+}
+
+/** The dead letters of one queue. Each call has a time limit, and a failed call is followed only by `close`. */
+export interface DeadLetterQueue {
+  /** When it was opened. */
+  readonly count: number
+  /** The next dead letter, which no other reader gets until `close`; undefined if there is none. */
+  take(): Promise<Delivery | undefined>
+  /** Sends it to its queue with its id and headers, and removes the dead letter after the broker has confirmed that. */
+  putBack(delivery: Delivery): Promise<void>
+  /** The dead letters that were not put back stay where they are. */
+  close(): Promise<void>
 }
 
 /** A delivered message. */

@@ -7,9 +7,11 @@
 import type { BulkStore } from './bulk.ts'
 import type { CallStore } from './calls.ts'
 import type { Check } from './checks.ts'
+import type { ContentStore } from './content.ts'
 import type { Eraser } from './eraser.ts'
 import type { EvidenceStore } from './evidence.ts'
 import type { Finder } from './finder.ts'
+import type { HistoryStore } from './history.ts'
 import type { InboxStore } from './inbox.ts'
 import type { Inspector } from './inspector.ts'
 import type { JobStore } from './job.ts'
@@ -61,6 +63,10 @@ export interface Store<Tx> {
   bulk?(): Promise<BulkStore>
   /** Loads the statements of `once.admin.compare`, which is refused without them. */
   calls?(): Promise<CallStore>
+  /** Loads the reading of messages and its audit. Without it, only the quarantine of the inbox can be read, with a warning. */
+  contents?(): Promise<ContentStore>
+  /** Loads the statements of `once.admin.published` and `resend`, which are refused without them. */
+  history?(): Promise<HistoryStore>
   /** If handlers hold all connections: sentences for a warning, which name them and the next step. */
   shortage?(): string | undefined
   /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */

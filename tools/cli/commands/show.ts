@@ -14,6 +14,7 @@ import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { hitsText, messageText } from '../list/hits.ts'
+import { type ReadFlags, readerOf, readOptions, withMessageData } from '../list/message-data.ts'
 import { operationText } from '../list/operation.ts'
 import { withSameTarget } from '../list/same-target.ts'
 import { timelineText } from '../list/timeline.ts'
@@ -23,13 +24,12 @@ import { jsonLine, paragraphs } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
-interface ShowFlags extends OnceFlags, PeriodFlags {
+interface ShowFlags extends OnceFlags, PeriodFlags, ReadFlags {
   readonly scope?: string
   readonly key?: string
   readonly providerKey?: string
   readonly limit?: number
   readonly after?: string
-  readonly data?: boolean
 }
 
 interface Output {
@@ -45,13 +45,12 @@ export function show(program: Command, io: CliIo): void {
     .option('--scope <scope>', `the tenant, or a list such as ${SCOPE_EXAMPLE}; without --key, list its operations`)
     .option('--key <key>', 'the idempotency key, or the key of the job')
     .option('--provider-key <key>', 'only a key that a provider got')
-  onceOptions(periodOptions(command))
+  readOptions(onceOptions(periodOptions(command)))
     .option('--limit <n>', 'most operations of a scope (default: 100)', wholeNumber)
     .option('--after <position>', 'continue the list of a scope')
-    .option('--data', 'also print the payload or outcome and the data of steps, which may contain personal data')
     .action(async (anything: string | undefined, flags: ShowFlags) => {
       const query = queryOf(anything, flags)
-      const { json, text } = await withOnce(flags, io, ({ admin }) => outputOf(admin, query, flags))
+      const { json, text } = await withOnce(flags, io, ({ admin }) => outputOf(admin, query, flags, io))
       withSameTarget(io, flags).out(flags.json === true ? jsonLine(json) : text)
     })
 }
@@ -70,16 +69,19 @@ function queryOf(anything: string | undefined, flags: ShowFlags): FindQuery {
   return providerKey === undefined ? (anything ?? '') : { providerKey }
 }
 
-async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags): Promise<Output> {
+async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags, io: CliIo): Promise<Output> {
   const found = await admin.find(query)
   const { hits, summary, unsearched } = found
   const isList = flags.scope !== undefined && flags.key === undefined
   const only = hits.length === 1 && !isList ? hits[0] : undefined
-  if (only?.type === 'message') return await messageOutput(admin, only)
+  // A listener's job has the id of its message as its key, so that id has two hits.
+  const message = only ?? hits.find(({ type, id }) => flags.data === true && type === 'message' && id === query)
+  if (message?.type === 'message')
+    return await withMessageData(await messageOutput(admin, message), admin, message.id, flags, io)
   let shown: ShownOperation | undefined
   try {
     for (const reference of [exactOf(query), only && { id: only.id }]) {
-      shown ??= reference && (await admin.show(reference, { data: flags.data }))
+      shown ??= reference && (await admin.show(reference, { data: flags.data, ...readerOf(flags, io) }))
     }
   } catch (error) {
     // The read-only role may find an operation that it may not read.

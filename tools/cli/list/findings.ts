@@ -5,7 +5,7 @@
  */
 
 import type { Finding, FindingState } from '../../../src/domain/standstill/finding.ts'
-import { age, command, type NextStep, type Table } from '../table.ts'
+import { actCommand, age, command, type NextStep, type Table } from '../table.ts'
 
 export const FINDING_STEPS: Record<FindingState, NextStep> = {
   'purge-overdue': [
@@ -23,7 +23,8 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     'No process reads this queue. Start its consumer; if it runs, read its log. A consumer that you have removed on purpose leaves this list within 6 hours',
   ],
   'dead-letters': [
-    "The broker has given up these messages, and no consumer gets them. Fix the cause, then move them back to the queue or delete them, with the broker's own tools",
+    'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',
+    actCommand('resend --dead-letters NAME'),
   ],
 }
 

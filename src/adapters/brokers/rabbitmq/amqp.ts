@@ -67,6 +67,7 @@ export interface AmqpChannel {
   checkExchange(exchange: string): Promise<unknown>
   assertQueue(queue: string, options: AmqpDeclareOptions): Promise<unknown>
   checkQueue?(queue: string): Promise<{ readonly messageCount: number; readonly consumerCount: number }>
+  get?(queue: string, options: { readonly noAck: boolean }): Promise<AmqpMessage | false>
   bindQueue(queue: string, exchange: string, pattern: string): Promise<unknown>
   prefetch(count: number): Promise<unknown>
   consume(

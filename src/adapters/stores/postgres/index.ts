@@ -95,6 +95,8 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     evidence: async () => (await import('./evidence/store.ts')).evidenceStore(connections, settings),
     bulk: async () => (await import('./bulk/store.ts')).bulkStore(connections, settings),
     calls: async () => (await import('./comparison/calls.ts')).callStore(connections, settings),
+    contents: async () => (await import('./content/store.ts')).contentStore(connections, settings),
+    history: async () => (await import('./outbox/history.ts')).historyStore(connections, settings),
     shortage: () => connections.shortage(),
     repairs: new PostgresRepairs(connections, settings),
     moves,

@@ -29,6 +29,7 @@ import { refuseWrongPartition } from '../../operation/store-parts.ts'
 import { type CallEvidence, callEvidence } from '../evidence/call.ts'
 import { versionOf } from '../evidence/version.ts'
 import { peek } from '../peek.ts'
+import { auditRead, checkRead, READ_OPTIONS, type ReadOptions } from '../reading/audited.ts'
 import { checkReference, findId, isName, type OperationReference } from '../reference.ts'
 
 /** Names an operation, also by any key that a provider got for one of its effects. */
@@ -38,10 +39,10 @@ export type ShowReference =
   /** In a partitioned store. */
   | { readonly scope: ScopeInput; readonly key: string; readonly partition: string }
 
-export interface ShowOptions {
+export interface ShowOptions extends ReadOptions {
   /**
    * Includes the payload or outcome, and the requests and results of steps, which may contain personal data. With `encryption` of createOnce they are
-   * decrypted, which needs their key; other encrypted ones stay so. Default false.
+   * decrypted, which needs their key; other encrypted ones stay so. Written to the audit log. Default false.
    */
   readonly data?: boolean | undefined
 }
@@ -90,11 +91,12 @@ export interface ShownOperation {
 }
 
 export async function show(
-  { store, ring }: Pick<Engine<unknown>, 'store' | 'ring'>,
+  { store, ring, reporter }: Pick<Engine<unknown>, 'store' | 'ring' | 'reporter'>,
   reference: ShowReference,
   options: ShowOptions = {},
 ): Promise<ShownOperation | undefined> {
-  refuseUnknownOptions('once.admin.show', options, ['data'])
+  refuseUnknownOptions('once.admin.show', options, ['data', ...READ_OPTIONS])
+  checkRead(options)
   const { data = false } = options
   if (typeof data !== 'boolean') throw new TypeError(`once.admin.show data takes true or false, got ${describe(data)}`)
   const id = await find(store, reference)
@@ -105,7 +107,7 @@ export async function show(
   if (record === undefined) return undefined
   const steps = await store.jobs.steps(id, { mayBeStale: true })
   const resource = resourceOf(record, steps, id, ring)
-  return {
+  const shown = {
     id,
     scope: record.scope,
     key: 'key' in reference ? reference.key : keyInPayload(job?.payload ?? null),
@@ -120,6 +122,8 @@ export async function show(
     history: (await store.jobs.history(id)).map(({ atMs, event, detail }) => ({ atMs, event, detail })),
     audit: (await (await store.inspector?.())?.audit(id)) ?? null,
   }
+  if (data) await auditRead({ store, reporter }, 'operation.read', [id], options)
+  return shown
 }
 
 async function find(store: Store<unknown>, reference: ShowReference): Promise<string | undefined> {

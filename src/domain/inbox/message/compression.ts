@@ -37,7 +37,10 @@ const FORMATS: ReadonlyMap<string, Inflate | undefined> = new Map<string, Inflat
  *
  * @throws {UndecodableBody} The body is damaged, too large, or in a format that is not supported.
  */
-export function inflatedBody(delivery: Delivery, { decode, inflatedBytesMax }: BodySettings): Uint8Array {
+export function inflatedBody(
+  delivery: Pick<Delivery, 'body' | 'headers' | 'contentEncoding'>,
+  { decode, inflatedBytesMax }: BodySettings,
+): Uint8Array {
   const { body, headers } = delivery
   const named =
     formatNamed(delivery.contentEncoding) ??

@@ -122,7 +122,7 @@ function plainBody(delivery: Delivery, settings: BodySettings): Uint8Array {
   }
 }
 
-export function contentFingerprint(delivery: Delivery): Uint8Array {
+export function contentFingerprint(delivery: Pick<Delivery, 'type' | 'body'>): Uint8Array {
   const type = delivery.type ?? ''
   const head = `${Buffer.byteLength(type)}:${type}:`
   const bytes = Buffer.allocUnsafe(Buffer.byteLength(head) + delivery.body.byteLength)
