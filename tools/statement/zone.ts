@@ -11,11 +11,10 @@ export type Zone = (clockMs: number) => number
 
 /** Hours ahead of UTC. CST and IST are left out, because each names several zones. */
 const ABBREVIATIONS = new Map(
-  Object.entries({
-    ...{ Z: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, BST: 1, CET: 1, CEST: 2, MEZ: 1, MESZ: 2, EET: 2, EEST: 3 },
-    ...{ EST: -5, EDT: -4, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7, BRT: -3 },
-    ...{ HKT: 8, SGT: 8, JST: 9, AEST: 10, AEDT: 11, NZST: 12, NZDT: 13 },
-  }),
+  [
+    'Z+0 UTC+0 GMT+0 WET+0 WEST+1 BST+1 CET+1 CEST+2 MEZ+1 MESZ+2 EET+2 EEST+3',
+    'EST-5 EDT-4 CDT-5 MST-7 MDT-6 PST-8 PDT-7 BRT-3 HKT+8 SGT+8 JST+9 AEST+10 AEDT+11 NZST+12 NZDT+13',
+  ].flatMap((line) => [...line.matchAll(/([A-Z]+)(\S+)/g)].map(([, name, hours]) => [name, Number(hours)] as const)),
 )
 const OFFSET = /^(?:GMT|UTC)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?(?: [A-Z]+)?$/
 const DAYS_KEPT_MAX = 1_000

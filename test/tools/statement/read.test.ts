@@ -158,7 +158,7 @@ const REFUSED: [string, string | Buffer, RegExp, StatementOptions?][] = [
   ['control characters', 'id,amount\na,\x1b[2J\x9b', /" \[2J "/],
 ]
 
-test.each(REFUSED)('a file with %s is refused', async (_, file, message, options = undefined) => {
+test.each(REFUSED)('a file with %s is refused', async (...[, file, message, options]) => {
   await expect(read(file, options)).rejects.toThrow(message)
 })
 
@@ -238,7 +238,7 @@ test('damaged files give well-formed rows or a StatementError, however their byt
   const outcome = (file: Buffer, chunkBytes: number) =>
     read(file, {}, chunkBytes).then(
       ({ rows }) => rows,
-      (error: unknown) => void expect(error).toBeInstanceOf(StatementError),
+      (error: unknown) => (error instanceof StatementError ? undefined : Promise.reject(error)),
     )
   const property = fc.asyncProperty(
     fc.constantFrom(...samples),

@@ -32,7 +32,8 @@ function fileOf(variant: Variant): Buffer {
   const { cell = (text) => (text.includes(separator) || /["\n]/.test(text) ? inQuotes(text) : text) } = variant
   const rows = PAYMENTS.map((one) => [one.id, one.reference, amount(one), one.currency, date(new Date(one.atMs))])
   const text = [[...header], ...rows].map((cells, index) => `${row(cells, index).map(cell).join(separator)}\n`).join('')
-  return (variant.bytes ?? Buffer.from)(variant.text?.(text) ?? text)
+  const saved = variant.text?.(text) ?? text
+  return variant.bytes?.(saved) ?? Buffer.from(saved)
 }
 
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
