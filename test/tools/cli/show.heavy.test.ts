@@ -81,7 +81,7 @@ test.concurrent('with encryption, listeners that fail or start a job are found, 
     stock: { topics: ['paid'], handle: fail, attemptsMax: 1 },
   })
   context.onTestFinished(() => listeners.stop())
-  const { value: id = '' } = await once.transaction(
+  const { value: id } = await once.transaction(
     { scope: ['acme', 'orders'], key: 'k-1', payload: 1 },
     ({ outbox }) => outbox.add({ topic: 'paid', payload: 1 }),
   )

@@ -5,6 +5,7 @@
  */
 
 import type { Engine } from '../../operation/engine.ts'
+import { actSentence } from '../audit/sentence.ts'
 import type { Entries, TimelineEntry } from '../timeline/entry.ts'
 import { type PlacedRow, type Whereabouts, whereabouts } from './messages.ts'
 import { Search } from './search.ts'
@@ -26,16 +27,6 @@ const CAUSES: Readonly<Record<string, string>> = {
   mismatch: 'its id came before with other content',
   expired: 'it is older than the marks, so it may be a repeat',
   exhausted: 'all attempts failed',
-}
-const VERBS: Readonly<Record<string, string>> = {
-  redrive: 'redrove the message',
-  discard: 'discarded the message',
-  erase: 'erased the message',
-  quarantine: 'moved the message into quarantine',
-  read: 'read the content of the message',
-  resend: 'sent the message again',
-  'redrive.undo': 'took back the redrive',
-  'discard.undo': 'took back the discard',
 }
 
 /** An id of which the store has no trace gets no entry. */
@@ -131,11 +122,10 @@ function nextOf(row: PlacedRow): Said[] {
   }
 }
 
-function actEntry({ act, actor, reason, atMs, messageId, consumer }: Whereabouts['acts'][number]): TimelineEntry {
-  const verb = VERBS[act.slice(act.indexOf('.') + 1)] ?? `did ${act}`
-  const where = consumer === undefined ? '' : ` at the ${whoOf({ consumer })}`
-  const text = `The operator ${actor} ${verb}${where}. Reason: ${reason}`
-  return { part: 'act', event: act, id: messageId, name: consumer, atMs, text }
+function actEntry(entry: Whereabouts['acts'][number]): TimelineEntry {
+  const { act, atMs, messageId, consumer } = entry
+  const where = consumer === undefined ? '' : `At the ${whoOf(entry)}: `
+  return { part: 'act', event: act, id: messageId, name: consumer, atMs, text: where + actSentence(entry) }
 }
 
 function whoOf({ consumer = '' }: Pick<PlacedRow, 'consumer'>): string {

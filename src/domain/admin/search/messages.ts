@@ -119,7 +119,7 @@ async function actsOn(search: Search, subjects: ReadonlyMap<string, OfMessage>):
     return (found ?? []).toReversed().map((act) => ({ ...act, ...(wanted.get(act.subject) as OfMessage) }))
   }
   // The id may also be that of an operation.
-  const acts = (await read(subjects)).filter(({ act }) => /^(outbox|inbox|message)\./.test(act))
+  const acts = (await read(subjects)).filter(({ act }) => !/^(operation|effect|stream)\./.test(act))
   // The subject of an undo or an erasure is the entry of the quarantine, which only the first act names.
   const entries = new Map<string, OfMessage>()
   for (const { detail, messageId, consumer } of acts) {

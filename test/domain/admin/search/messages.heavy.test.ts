@@ -49,7 +49,7 @@ describe.each(searchedStores(sharedMongo))('on %s', (_, harness) => {
       expect(next[0]?.atMs).toBeGreaterThanOrEqual(present(entries[0]?.atMs) + 60_000)
       await onceOn(store).admin.discardMessages({ outbox: [bad.id] }, ANN)
       expect((await entriesOf(store, bad.id)).entries).toMatchObject([
-        { part: 'act', text: 'The operator ann discarded the message. Reason: ticket 4711' },
+        { part: 'act', text: 'ann discarded the event. Reason: ticket 4711' },
       ])
     }))
 
