@@ -1,6 +1,6 @@
 /** `show` with anything, on PostgreSQL: what it prints, and what it finds in tables that are larger than a sample. */
 import { expect, test } from 'vitest'
-import { messageEntries } from '../../../src/domain/admin/search/message-entries.ts'
+import { messageEntries } from '../../../src/domain/admin/timeline/message-entries.ts'
 import { markId } from '../../../src/domain/inbox/message/identity.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify, type ScopeInput } from '../../../src/domain/operation/identity.ts'
@@ -81,9 +81,8 @@ test.concurrent('with encryption, listeners that fail or start a job are found, 
     stock: { topics: ['paid'], handle: fail, attemptsMax: 1 },
   })
   context.onTestFinished(() => listeners.stop())
-  const { value: id } = await once.transaction(
-    { scope: ['acme', 'orders'], key: 'k-1', payload: 1 },
-    ({ outbox }) => outbox.add({ topic: 'paid', payload: 1 }),
+  const { value: id } = await once.transaction({ scope: ['acme', 'orders'], key: 'k-1', payload: 1 }, ({ outbox }) =>
+    outbox.add({ topic: 'paid', payload: 1 }),
   )
   const told = async () => (await messageEntries(engineOf('test', once), [id])).entries.map(({ text }) => text)
   await context.expect
@@ -94,4 +93,12 @@ test.concurrent('with encryption, listeners that fail or start a job are found, 
   expect((await once.admin.find(id)).hits).toMatchObject([{ type: 'message', state: 'quarantined' }])
   await once.admin.erase({ scope: 'acme' }, ACT)
   expect((await once.admin.find({ scope: 'acme', key: 'k-1' })).hits).toMatchObject([{ name: 'orders' }])
+})
+
+test.concurrent('a message whose id is also a key is printed, and the operation is listed', async (context) => {
+  const scene = await onPostgres(context)
+  const mark = markOf('a', { id: markId('billing', '', 'evt_1'), messageId: 'evt_1' })
+  await scene.store.inbox.quarantine([quarantineOf(mark)])
+  await store(scene, 'orders', 'evt_1')
+  expect(await scene.cli('show', 'evt_1')).toEqual(said(0, /^Message +evt_1.*Timeline.*several matches.*orders/s))
 })

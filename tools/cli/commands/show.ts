@@ -74,10 +74,11 @@ async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags, io
   const { hits, summary, unsearched } = found
   const isList = flags.scope !== undefined && flags.key === undefined
   const only = hits.length === 1 && !isList ? hits[0] : undefined
-  // A listener's job has the id of its message as its key, so that id has two hits.
-  const message = only ?? hits.find(({ type, id }) => flags.data === true && type === 'message' && id === query)
-  if (message?.type === 'message')
-    return await withMessageData(await messageOutput(admin, message), admin, message.id, flags, io)
+  const message = only ?? hits.find(({ type, id }) => type === 'message' && id === query)
+  if (message?.type === 'message') {
+    const output = await withMessageData(await messageOutput(admin, message), admin, message.id, flags, io)
+    return withOthers(output, message.id, found)
+  }
   let shown: ShownOperation | undefined
   try {
     for (const reference of [exactOf(query), only && { id: only.id }]) {
@@ -88,7 +89,11 @@ async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags, io
     if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
     if (hits.length > 0) return listOutput({ ...found, unsearched: [...unsearched, `No details: ${error.message}`] })
   }
-  if (shown !== undefined) return await operationOutput(admin, { ...shown, key: shown.key ?? flags.key ?? null }, found)
+  if (shown !== undefined) {
+    // The same key may have run in a scope that was not searched.
+    if (flags.key !== undefined && only && flags.json !== true && unsearched.length > 0) io.err(unsearched.join('\n'))
+    return withOthers(await operationOutput(admin, { ...shown, key: shown.key ?? flags.key ?? null }), shown.id, found)
+  }
   if (hits.length === 0 && typeof query === 'string' && UUID.test(query)) {
     // A published event may have left no trace but the link of its operation.
     const timeline = await timelineOf(admin, { messageId: query })
@@ -107,11 +112,14 @@ function exactOf(query: FindQuery): ShowReference | undefined {
 
 const listOutput = (found: Hits): Output => ({ json: found, text: hitsText(found) })
 
-async function operationOutput(admin: OnceAdmin, shown: ShownOperation, found: Hits): Promise<Output> {
-  const timeline = await timelineOf(admin, { id: shown.id })
-  const [json, text] = [{ ...shown, timeline }, operationText(shown, timeline)]
-  const others = found.hits.filter(({ id }) => id !== shown.id)
+function withOthers({ json, text }: Output, shownId: string, found: Hits): Output {
+  const others = found.hits.filter(({ id }) => id !== shownId)
   return others.length === 0 ? { json, text } : { json: { ...json, others }, text: paragraphs([text, hitsText(found)]) }
+}
+
+async function operationOutput(admin: OnceAdmin, shown: ShownOperation): Promise<Output> {
+  const timeline = await timelineOf(admin, { id: shown.id })
+  return { json: { ...shown, timeline }, text: operationText(shown, timeline) }
 }
 
 async function messageOutput(admin: OnceAdmin, hit: Hit): Promise<Output> {

@@ -9,9 +9,9 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { SHARED_ID_CHARS } from '../../transaction/links.ts'
 import { UUID } from '../reference.ts'
-import { messageEntries } from '../search/message-entries.ts'
 import type { Entries } from './entry.ts'
 import { type Member, readMember } from './member.ts'
+import { messageEntries } from './message-entries.ts'
 
 export type ChainReference = { readonly id: string } | { readonly messageId: string }
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { messageEntries } from '../../../../src/domain/admin/search/message-entries.ts'
+import { messageEntries } from '../../../../src/domain/admin/timeline/message-entries.ts'
 import { markId } from '../../../../src/domain/inbox/message/identity.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import {

@@ -6,9 +6,9 @@
 
 import type { Engine } from '../../operation/engine.ts'
 import { actSentence } from '../audit/sentence.ts'
-import type { Entries, TimelineEntry } from '../timeline/entry.ts'
-import { type PlacedRow, type Whereabouts, whereabouts } from './messages.ts'
-import { Search } from './search.ts'
+import { type PlacedRow, type Whereabouts, whereabouts } from '../search/messages.ts'
+import { Search } from '../search/search.ts'
+import type { Entries, TimelineEntry } from './entry.ts'
 
 type Said = Pick<TimelineEntry, 'event' | 'text' | 'atMs' | 'commands'>
 
