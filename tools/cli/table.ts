@@ -7,8 +7,9 @@
 
 export { age } from '../../src/domain/admin/age.ts'
 
-/** A task for the reader, and the commands that do it. */
-export type NextStep = readonly [task: string, ...commands: string[]]
+import type { NextStep } from '../../src/domain/admin/next-step.ts'
+
+export { actCommand, command, type NextStep } from '../../src/domain/admin/next-step.ts'
 
 export interface Table {
   readonly title: string
@@ -22,9 +23,6 @@ export interface Table {
 const CELL_CHARS_MAX = 300
 /** A longer cell shifts the rest of its own row, instead of widening all rows. */
 const COLUMN_CHARS_MAX = 72
-
-export const command = (words: string): string => `npx --no effectively-once ${words}`
-export const actCommand = (words: string): string => command(`${words} --actor YOU --reason WHY`)
 
 /** Empty for a table without rows. */
 export function tableText({ title, columns, rows, next = [] }: Table): string {

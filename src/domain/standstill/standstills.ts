@@ -25,12 +25,23 @@ export interface StandstillFilter {
   readonly stillMs?: number | undefined
 }
 
+/** The meaning of a state in one place, and the next step. The wording may improve. */
+export interface StateAdvice {
+  readonly of: StandstillPlace
+  readonly state: StandstillState | Finding['state']
+  readonly text: string
+  /** Words in capitals are to be replaced. */
+  readonly commands: readonly string[]
+}
+
 /** Nothing needs attention if all lists are empty. */
 export interface Standstills {
   /** By place, oldest first. */
   readonly standstills: readonly Standstill[]
   /** An overdue purge, late schedules, hanging handlers, unread queues and dead letters. Absent if there are none. */
   readonly findings?: readonly Finding[] | undefined
+  /** For each place and state in the two lists above. Absent if they are empty. */
+  readonly advice?: readonly StateAdvice[] | undefined
   /** Places that could not be read, and why. With `source`, only those findings are missing. */
   readonly unread: readonly {
     readonly of: StandstillPlace

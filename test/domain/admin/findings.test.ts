@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { ProcessPart, ProcessRow } from '../../../src/contracts/store/process.ts'
+import { adviceFor, FINDING_STEPS } from '../../../src/domain/admin/inspection/advice.ts'
 import { findingsIn } from '../../../src/domain/admin/inspection/process-findings.ts'
 import { scheduleLateness } from '../../../src/domain/schedule/lateness.ts'
 import { createOnce } from '../../../src/index.ts'
-import { FINDING_STEPS } from '../../../tools/cli/list/findings.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { writeRow } from '../../support/process-rows.ts'
 import { onPostgres } from '../../support/scenes/list.ts'
@@ -129,4 +129,15 @@ test('the commands that list prints for findings end them, and a missing table h
 test('docs/reference/cli.md explains every state of a finding', () => {
   const page = readFileSync('docs/reference/cli.md', 'utf8')
   expect(Object.keys(FINDING_STEPS).filter((state) => !page.includes(`| \`${state}\` |`))).toEqual([])
+})
+
+test('standstills name the next step once for each place and state, with the sentences of list', () => {
+  const group = { state: 'quarantined', count: 1, oldestMs: 0, groups: 1, first: { id: '1' } } as const
+  const standstills = (['inbox', 'inbox', 'outbox'] as const).map((of) => ({ ...group, of }))
+  const findings = [{ of: 'inbox', state: 'purge-overdue', name: 'marks', oldestMs: 0 }] as const
+  expect(adviceFor({ standstills, findings, unread: [] }, 'postgres').map(({ commands }) => commands[0])).toEqual([
+    'npx --no effectively-once redrive ID --inbox --actor YOU --reason WHY',
+    'npx --no effectively-once redrive ID --outbox --actor YOU --reason WHY',
+    'npx --no effectively-once purge',
+  ])
 })

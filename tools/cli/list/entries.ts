@@ -6,6 +6,8 @@
 
 import type { JobSummary } from '../../../src/contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../../src/contracts/store/unaccounted.ts'
+import { ACCOUNT_STEP, quarantineStep } from '../../../src/domain/admin/inspection/advice.ts'
+import { inFull } from '../../../src/domain/admin/next-step.ts'
 import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
 import {
   type Advice,
@@ -18,7 +20,7 @@ import {
   redriveStep,
   resolveStep,
 } from '../../../src/domain/admin/timeline/advice.ts'
-import { actCommand, age, command, type NextStep, type Table } from '../table.ts'
+import { age, type NextStep, type Table } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
 
 export interface Entries extends Quarantined {
@@ -47,7 +49,7 @@ function operationTable({ operations }: Entries): Table {
   ]
   return {
     title: 'Unfinished operations',
-    next: advice.map(([task, ...commands]) => [task, ...commands.map(command)]),
+    next: advice.map(inFull),
     columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'REASON', 'CALLS WITHOUT A KNOWN RESULT'],
     rows: operations.map((job) => [
       job.id,
@@ -67,7 +69,7 @@ function operationTable({ operations }: Entries): Table {
 function effectTable({ effects }: Entries): Table {
   return {
     title: 'Calls to a provider that took effect in addition to the recorded one, or may have',
-    next: [['Refund or accept the call, then close it', actCommand('account PROVIDER_KEY')]],
+    next: [ACCOUNT_STEP],
     columns: ['OPERATION', 'AGE', 'SCOPE', 'EFFECT', 'TOOK EFFECT', 'PROVIDER KEY'],
     rows: effects.map(({ id, scope, effect, providerKey, applied, ageMs }) => [
       id,
@@ -83,13 +85,7 @@ function effectTable({ effects }: Entries): Table {
 function outboxTable({ outbox }: Entries): Table {
   return {
     title: 'Messages that could not be published (outbox)',
-    next: [
-      [
-        'Fix the cause and send the message again, or delete it',
-        actCommand('redrive ID --outbox'),
-        actCommand('discard ID --outbox'),
-      ],
-    ],
+    next: [quarantineStep('outbox')],
     columns: ['ID', 'SINCE', 'TOPIC', 'BLOCKS ITS KEY', 'REASON', 'LAST ERROR'],
     rows: outbox.map(({ id, quarantinedAtMs, topic, reason, lastError, stopsKey }) => [
       id,
@@ -109,14 +105,7 @@ const EXPIRED_MESSAGE: NextStep = [
 function inboxTable({ inbox }: Entries): Table {
   return {
     title: 'Messages that a consumer could not process (inbox)',
-    next: [
-      [
-        'Fix the cause and send the message to its consumer again, or delete it',
-        actCommand('redrive ID --inbox'),
-        actCommand('discard ID --inbox'),
-      ],
-      ...(inbox.some(({ reason }) => reason === 'expired') ? [EXPIRED_MESSAGE] : []),
-    ],
+    next: [quarantineStep('inbox'), ...(inbox.some(({ reason }) => reason === 'expired') ? [EXPIRED_MESSAGE] : [])],
     columns: ['ID', 'SINCE', 'CONSUMER', 'TOPIC', 'MESSAGE ID', 'REASON', 'ORDERING KEY', 'LAST ERROR'],
     rows: inbox.map(({ id, quarantinedAt, consumer, topic, messageId, reason, orderingKey, lastError }) => [
       id,

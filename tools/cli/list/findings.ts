@@ -1,32 +1,12 @@
 /**
- * The table of `list` for trouble that no unfinished row shows. docs/reference/cli.md has the same states.
+ * The table of `list` for trouble that no unfinished row shows.
  *
  * @module
  */
 
-import type { Finding, FindingState } from '../../../src/domain/standstill/finding.ts'
-import { actCommand, age, command, type NextStep, type Table } from '../table.ts'
-
-export const FINDING_STEPS: Record<FindingState, NextStep> = {
-  'purge-overdue': [
-    'Expired rows pile up. A process with a worker, relay, consumer or listener removes them, unless it has purge: false or its log says why it cannot. Without one, run this every few minutes',
-    command('purge'),
-  ],
-  'schedule-late': [
-    'A due tick has not been started. Start the schedule; if it runs, read its log. If you have removed it on purpose',
-    command('retire NAME'),
-  ],
-  'work-hangs': [
-    'A handler of this process has not ended. Its log names it. Check what it waits for, or restart the process: its work is then retried. If it is meant to take so long, raise its warnAfterMs',
-  ],
-  'queue-unread': [
-    'No process reads this queue. Start its consumer; if it runs, read its log. A consumer that you have removed on purpose leaves this list within 6 hours',
-  ],
-  'dead-letters': [
-    'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',
-    actCommand('resend --dead-letters NAME'),
-  ],
-}
+import { FINDING_STEPS } from '../../../src/domain/admin/inspection/advice.ts'
+import type { Finding } from '../../../src/domain/standstill/finding.ts'
+import { age, command, type NextStep, type Table } from '../table.ts'
 
 export function findingTable(findings: readonly Finding[], limit: number | undefined): Table {
   const ageOf = (ms: number | undefined) => (ms === undefined ? undefined : age(ms))

@@ -5,9 +5,9 @@
  */
 
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/inspector.ts'
+import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from '../../../src/domain/admin/inspection/advice.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 import { stepsForGroups } from './many.ts'
-import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from './next-steps.ts'
 
 type Columns = Record<string, (group: Standstill) => string | number | undefined>
 /** A state with its own layout is left out of the table of its place. */

@@ -5,7 +5,7 @@
  */
 
 import { shellWord } from '../../../shared/shell-word.ts'
-import { ACT_FLAGS } from '../repair/notices.ts'
+import { ACT_FLAGS, CLI } from '../next-step.ts'
 import type { ApartReason, ComparedCall, Difference, DifferenceKind } from './report.ts'
 import type { StatementRow } from './row.ts'
 
@@ -15,7 +15,6 @@ export type Finding =
   | { readonly is: 'twice'; readonly firstLine: number; readonly isRecorded: boolean }
   | { readonly is: 'twin'; readonly firstLine: number; readonly other: string }
 
-const CLI = 'npx --no effectively-once'
 const AS_JSON = "JSON is the result that the handler expects, with the provider's id."
 
 export const UNKNOWN: Omit<Difference, 'row'> = {

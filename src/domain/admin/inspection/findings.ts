@@ -19,6 +19,7 @@ import {
   standstills,
 } from '../../standstill/standstills.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
+import { adviceFor } from './advice.ts'
 import { findingsIn } from './process-findings.ts'
 
 /** Rows of processes are a minute apart, so a shorter time would list handlers that have long ended. */
@@ -54,7 +55,8 @@ export async function standstillsAndFindings(
     }
   }
   const findings = withinLimit(found, filter.limit ?? GROUPS_DEFAULT)
-  return { ...stuck, unread, ...(findings.length > 0 && { findings }) }
+  const advice = adviceFor({ ...stuck, findings }, store.name)
+  return { ...stuck, unread, ...(findings.length > 0 && { findings }), ...(advice.length > 0 && { advice }) }
 }
 
 async function overduePurge(store: Store<unknown>): Promise<Finding[]> {

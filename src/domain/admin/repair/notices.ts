@@ -16,8 +16,8 @@ import {
 } from '../../../contracts/store/repair.ts'
 import { shellWord } from '../../../shared/shell-word.ts'
 import { finisherOf } from '../../operation/caller.ts'
+import { ACT_FLAGS, CLI } from '../next-step.ts'
 
-const CLI = 'npx --no effectively-once'
 const HOURS = `${UNDO_MS / 3_600_000} hours`
 const BUSY = 'A process is working on it. Try again later.'
 const LIST = `\`${CLI} list\` shows the current ones.`
@@ -25,7 +25,6 @@ const LIST = `\`${CLI} list\` shows the current ones.`
 export const CHANGED: string = `The operation has changed since that version, so nothing was done. Look at it again with \`${CLI} show\`.`
 
 /** Ends each command that a notice suggests. */
-export const ACT_FLAGS = '--actor YOU --reason WHY'
 
 function command(words: string): string {
   return `\`${CLI} ${words} ${ACT_FLAGS}\``

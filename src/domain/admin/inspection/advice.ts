@@ -1,11 +1,14 @@
 /**
- * The next step for each state of `list` and `show`. docs/reference/cli.md has the same states.
+ * Advice: the meaning and the next step of each state of `standstills`. docs/reference/cli.md has the same states.
  *
  * @module
  */
 
-import type { StandstillState } from '../../../src/contracts/store/inspector.ts'
-import { actCommand, command, type NextStep } from '../table.ts'
+import type { StandstillState } from '../../../contracts/store/inspector.ts'
+import type { FindingState } from '../../standstill/finding.ts'
+import type { Standstills, StateAdvice } from '../../standstill/standstills.ts'
+import { actCommand, command, inFull, type NextStep } from '../next-step.ts'
+import { callerStep, redriveStep, resolveStep } from '../timeline/advice.ts'
 
 /** States whose operations and messages `list` shows one by one, because an operator acts on each. */
 type EntryState = 'unknown' | 'parked' | 'needs-caller' | 'unaccounted' | 'quarantined'
@@ -87,4 +90,52 @@ const COPY_ON_MONGO =
 export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
   ...GROUP_STEPS,
   'other-cluster': [COPY_ON_MONGO, actCommand('adopt')],
+}
+
+export const FINDING_STEPS: Record<FindingState, NextStep> = {
+  'purge-overdue': [
+    'Expired rows pile up. A process with a worker, relay, consumer or listener removes them, unless it has purge: false or its log says why it cannot. Without one, run this every few minutes',
+    command('purge'),
+  ],
+  'schedule-late': [
+    'A due tick has not been started. Start the schedule; if it runs, read its log. If you have removed it on purpose',
+    command('retire NAME'),
+  ],
+  'work-hangs': [
+    'A handler of this process has not ended. Its log names it. Check what it waits for, or restart the process: its work is then retried. If it is meant to take so long, raise its warnAfterMs',
+  ],
+  'queue-unread': [
+    'No process reads this queue. Start its consumer; if it runs, read its log. A consumer that you have removed on purpose leaves this list within 6 hours',
+  ],
+  'dead-letters': [
+    'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',
+    actCommand('resend --dead-letters NAME'),
+  ],
+}
+
+export const ACCOUNT_STEP: NextStep = ['Refund or accept the call, then close it', actCommand('account PROVIDER_KEY')]
+
+export function quarantineStep(box: string): NextStep {
+  const task = `Fix the cause and send the message ${box === 'inbox' ? 'to its consumer ' : ''}again, or delete it`
+  return [task, actCommand(`redrive ID --${box}`), actCommand(`discard ID --${box}`)]
+}
+
+/** One for each place and state that occurs. */
+export function adviceFor({ standstills, findings = [] }: Standstills, storeName: string): StateAdvice[] {
+  const advice = new Map<string, StateAdvice>()
+  for (const { of, state } of [...standstills, ...findings]) {
+    const steps: Record<string, NextStep | undefined> = {
+      ...(storeName === 'mongodb' ? GROUP_STEPS_ON_MONGO : GROUP_STEPS),
+      ...FINDING_STEPS,
+      unknown: inFull(resolveStep()),
+      parked: inFull(redriveStep()),
+      'needs-caller': inFull(callerStep([{ kind: null }])),
+      unaccounted: ACCOUNT_STEP,
+      quarantined: quarantineStep(of),
+    }
+    // A user's store may know other states.
+    const [text, ...commands] = steps[state] ?? []
+    if (text !== undefined) advice.set(`${of} ${state}`, { of, state, text: `${text}.`, commands })
+  }
+  return [...advice.values()]
 }
