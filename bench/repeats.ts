@@ -13,21 +13,29 @@ import { core, stores } from './subject.ts'
 import type { SuiteOptions, SuiteResult } from './suite.ts'
 
 const CALLERS = 4
-/** A write comes a second after its repeats, so a slice must be long for most writes to fall into their own side. */
-const SLICE_MS = 5_000
+/** The time between two writes, so that a slice pays for one. */
+const SLICE_MS = 1_000
 
-export async function repeatsSuite({ say, pairs = 12, messages = 20_000 }: SuiteOptions): Promise<SuiteResult> {
+export async function repeatsSuite({ say, pairs = 40, messages = 20_000 }: SuiteOptions): Promise<SuiteResult> {
   const database = await startDatabase()
   try {
     const store = stores.postgres(database.pool({ pipeline: true }))
-    const { repeats: _, ...without } = store
-    const recording = core.createOnce({ store })
+    const repeats = await store.repeats?.()
+    if (repeats === undefined) throw new Error('the store records no repeats')
+    let isRecording = false
+    // Otherwise the counts that are left would be written during the slices of the baseline.
+    const inOwnSlices = async () => ({ ...repeats, hasRoom: () => isRecording && repeats.hasRoom() })
+    const recording = core.createOnce({ store: { ...store, repeats: inOwnSlices } })
+    const without = { ...store }
+    delete without.repeats
     const plain = core.createOnce({ store: without })
     await plain.migrate()
     const keys = Array.from({ length: messages }, () => randomUUID())
     let next = 0
-    const call = (once: typeof plain) =>
-      once.transaction({ scope: 'shop', key: keys[next++ % keys.length] ?? '', payload: null }, () => 'done')
+    const call = (once: typeof plain) => {
+      isRecording = once === recording
+      return once.transaction({ scope: 'shop', key: keys[next++ % keys.length] ?? '', payload: null }, () => 'done')
+    }
     while (next < keys.length) await Promise.all(Array.from({ length: CALLERS }, () => call(plain)))
     await database.settle()
     const figures = await paired({

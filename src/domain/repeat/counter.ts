@@ -75,7 +75,7 @@ export class RepeatCounter {
       this.#plan()
     }
     const afterMs = Math.max(WRITE_MS, this.#restUntilMs - performance.now())
-    this.#timer = detached(() => setTimeout(write, afterMs).unref())
+    this.#timer = detached(() => setTimeout(() => void write(), afterMs).unref())
   }
 
   async #write(isAll: boolean): Promise<void> {

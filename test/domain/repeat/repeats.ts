@@ -8,7 +8,7 @@ import type { Entries } from '../../../src/domain/admin/timeline/entry.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { repeatEntries } from '../../../src/domain/repeat/entries.ts'
-import type { Once } from '../../../src/index.ts'
+import type { Once, Operation } from '../../../src/index.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
 import { routeOn } from '../process/rows.ts'
 
@@ -30,11 +30,10 @@ const REUSED = { code: 'IDEMPOTENCY_KEY_REUSED' }
 export async function countsEveryRepeat(once: Once<unknown>, modes: string[] = ['atomic', 'run']): Promise<void> {
   for (const mode of modes) {
     const key = `MARKER-${randomUUID()}`
-    let busy: Promise<Response> | undefined
     let started = () => {}
     const hasStarted = new Promise<void>((resolve) => (started = resolve))
     const post = routeOn(once, () => Promise.resolve(started()).then(() => busy), { mode, operation: mode })
-    busy = hasStarted.then(() => post(key))
+    const busy: Promise<Response> = hasStarted.then(() => post(key))
     const statuses = [(await post(key)).status, (await busy).status]
     for (const body of [undefined, 'other', undefined, undefined, 'other'])
       statuses.push((await post(key, body)).status)
@@ -49,7 +48,8 @@ export async function countsEveryRepeat(once: Once<unknown>, modes: string[] = [
     )
   }
 
-  for (const call of [once.transaction, once.run] as const) {
+  for (const name of ['transaction', 'run'] as const) {
+    const call = (operation: Operation, work: () => number) => once[name](operation, work)
     const { operation, id } = newOperation()
     await call(operation, () => 1)
     expect(await countsOf(once, id)).toEqual([])
