@@ -40,7 +40,7 @@ describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
   beforeAll(async () => void (await migrate(inProcess)), 120_000)
   afterAll(() => inProcess.end())
-  evidenceCases(() => on(inProcess as pg.Pool))
+  evidenceCases(() => on(inProcess))
 })
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import type { Store } from '../../../../src/contracts/store/store.ts'
 import { createOnce, found, notApplied, stillUnknown } from '../../../../src/index.ts'
 import { overlaid } from '../../../../src/shared/overlaid.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
@@ -8,7 +7,7 @@ import { ACT, evidenceCases, type Place, unknownOrder } from './evidence.cases.t
 
 function inMemory(): Place {
   const store = memory()
-  return { store: store as Store<unknown>, advance: (ms) => store.database.advance(ms) }
+  return { store, advance: (ms) => store.database.advance(ms) }
 }
 
 describe('memory', () => evidenceCases(inMemory))
