@@ -5,6 +5,7 @@
  */
 import { expect } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { found, notApplied, type Op } from '../../../src/index.ts'
 import { ACT, drained, post } from '../../support/scenes/encrypted-shop.ts'
 import type { Customer } from './customer.ts'
@@ -208,6 +209,17 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   'message that cannot be published': message('paid', TOO_LARGE),
   'unpublished message, redriven': message('paid', TOO_LARGE, 'redriveMessages'),
   'unpublished message, discarded': message('paid', TOO_LARGE, 'discardMessages'),
+  async 'message that is read and sent again'(customer, key) {
+    const { once } = customer
+    const made = customer.message('sold', {})
+    await once.transaction(named(customer, key), ({ outbox }) => outbox.add(made))
+    const later = async () => {
+      if (engineOf('the test', once).store.history === undefined) return
+      await once.admin.message({ id: made.id })
+      await once.admin.resend({ ids: [made.id] }, { ...ACT, override: true })
+    }
+    return { later }
+  },
   'message without a handler': message('unheard'),
   'quarantined message': message('billed', FAILS),
   'quarantined message, redriven': message('billed', FAILS, 'redriveMessages'),

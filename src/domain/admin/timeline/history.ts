@@ -52,7 +52,9 @@ export function historyEntries(member: Member): TimelineEntry[] {
     const what =
       act.act === 'effect.confirm'
         ? `the result of ${subject} was confirmed`
-        : `the audit has ${act.act} for ${subject}`
+        : act.act === 'operation.read'
+          ? `the data of ${subject} was read`
+          : `the audit has ${act.act} for ${subject}`
     const text = `${what}. ${by(act)}`
     entries.push(entryOf(member, 'audited', text, { atMs: act.atMs, part: 'act' }))
   }

@@ -1,8 +1,10 @@
 /** Events of the history are listed and sent again. Names `sharedMongo` through ./scene.ts. */
+import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { memory } from '../../../../tools/memory/store/index.ts'
+import { command } from '../../../support/built.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { ACT, appOn, audited, cli, DRIVERS, FAST, KEYS, onPostgres, PLACES } from './scene.ts'
 
@@ -157,6 +159,26 @@ test('a listener drops young events as duplicates, and one old event holds back 
   expect(refused).toMatchObject({ total: 1, done: 0, refused: { needsOverride: 1 } })
   expect(refused.notices[0]).toContain('14 days')
   expect(await admin.resend({ topic: 'paid' }, { ...later, override: true })).toMatchObject({ done: 2 })
+})
+
+test('a command that is killed half way and then started twice sends each event once', async () => {
+  const place = await onPostgres()
+  const { admin, add, relayed } = appOn(place)
+  await add(...paid(200))
+  const first = await relayed()
+  const words = ['resend', '--topic', 'paid', '--override', '--actor', 'ann', '--reason', 'lost']
+  const child = spawn(process.execPath, [command(), ...words, '--rate', '5', '--database', place.url], {
+    stdio: 'ignore',
+  })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = new Promise((end) => child.once('exit', end))
+  await eventually('the first events', async () => (await admin.published({ limit: 200 })).length < 200)
+  child.kill('SIGKILL')
+  await ended
+  const again = await relayed()
+  expect(again.length).toBeLessThan(200)
+  await Promise.all([1, 2].map(() => cli(place, ...words, '--rate', '500')))
+  expect([...again, ...(await relayed())]).toEqual(first)
 })
 
 test('events of one instant are all sent, in their order, also across pages', async () => {

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -92,6 +92,34 @@ test('no body or header controls the terminal, and bytes are printed as base64',
   expect((await cli(place, 'show', bytes, '--data')).out).toContain('base64      /xs=')
   expect((await cli(place, 'show', zipped, '--data')).out).toContain('body        {"a":1}')
   expect((await cli(place, 'show', zipped)).out).not.toContain('"a"')
+})
+
+test('a message without an id is shown by its entry', async () => {
+  const place = await onPostgres()
+  const { once, admin, broker, add, relayed } = appOn(place)
+  await add({ topic: 'paid', payload: 'private' })
+  await relayed()
+  const consumer = once.consumer({ name: 'billing', source: broker.source('billing'), identify: () => '', handle() {} })
+  await consumer.start()
+  await eventually('an entry', async () => (await admin.quarantined()).inbox.length === 1).finally(() =>
+    consumer.stop(),
+  )
+  expect((await cli(place, 'show', '1', '--data')).out).toContain('body        "private"')
+})
+
+test('on a guarded pool, a read stays audited although the work around it rolls back', async () => {
+  const place = await onPostgres()
+  const pool = guardedPool(new pg.Pool({ connectionString: place.url }))
+  onTestFinished(() => pool.end())
+  const { once, admin, add } = appOn({ store: postgres(pool) as Store<unknown> })
+  const id = randomUUID()
+  await add({ id, topic: 'paid', payload: 'private' })
+  const work = once.transaction({ scope: 'support', key: randomUUID(), payload: null }, async () => {
+    await admin.message({ id }, ACT)
+    throw new Error('rolled back')
+  })
+  await expect(work).rejects.toThrow('rolled back')
+  expect(await audited(place, id)).toEqual(['message.read ann ticket 7'])
 })
 
 test('on a read-only connection the data is shown with a warning', async () => {
