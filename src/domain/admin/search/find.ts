@@ -92,7 +92,7 @@ async function messagesFor(search: Search, text: string): Promise<Hit[]> {
   }
   const entries = () => search.engine.store.inbox.listQuarantine({ ids: [text], limit: 1 })
   const [entry] = (ENTRY_ID.test(text) && (await search.ifAllowed('the quarantine of consumers', entries))) || []
-  if (entry === undefined || entry.messageId === first?.messageId) return hits
+  if (entry === undefined || (first !== undefined && entry.messageId === first.messageId)) return hits
   const { messageId = entry.id, topic, receivedAt } = entry
   return [...hits, { type: 'message', id: messageId, name: topic, state: 'quarantined', atMs: receivedAt.getTime() }]
 }
