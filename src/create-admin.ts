@@ -14,7 +14,7 @@ export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): 
   const later =
     (name: Exclude<keyof OnceAdmin, 'routeCounts'>) =>
     async (...given: unknown[]): Promise<never> => {
-      const method = Reflect.get(await upkeep.get(), name as string) as (...values: unknown[]) => Promise<never>
+      const method = Reflect.get(await upkeep.get(), name) as (...values: unknown[]) => Promise<never>
       return await method(...given)
     }
   return {

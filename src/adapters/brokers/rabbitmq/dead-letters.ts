@@ -35,14 +35,14 @@ export async function openDeadLetters(queue: string, options: ConnectOptions): P
   try {
     const channel = await ask(connection.createConfirmChannel())
     channel.on('error', (error) => lost.abort(error))
-    const { get, checkQueue } = channel
+    const [get, checkQueue] = [channel.get?.bind(channel), channel.checkQueue?.bind(channel)]
     if (get === undefined || checkQueue === undefined) throw new TypeError('The AMQP client lacks get or checkQueue')
     const publish = publisherOn(channel, queue)
     const taken = new WeakMap<Delivery, AmqpMessage>()
     return {
-      count: (await ask(checkQueue.call(channel, dead))).messageCount,
+      count: (await ask(checkQueue(dead))).messageCount,
       async take() {
-        const message = await ask(get.call(channel, dead, { noAck: false }))
+        const message = await ask(get(dead, { noAck: false }))
         if (message === false) return undefined
         const delivery = decode(message, queue)
         taken.set(delivery, message)

@@ -76,6 +76,6 @@ function textOf(value: unknown): string {
   if (value instanceof Uint8Array) {
     return isUtf8(value) ? Buffer.from(value).toString() : `base64:${Buffer.from(value).toString('base64')}`
   }
-  if (typeof value !== 'object') return String(value)
-  return JSON.stringify(value, (_, member: unknown) => (typeof member === 'bigint' ? String(member) : member))
+  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'bigint') return String(value)
+  return JSON.stringify(value ?? null, (_, member: unknown) => (typeof member === 'bigint' ? String(member) : member))
 }

@@ -24,7 +24,7 @@ async function scene() {
     eventually(`${count} in ${name}`, async () => (await channel.checkQueue(name)).messageCount === count)
   async function take(count: number): Promise<amqp.GetMessage[]> {
     await holds(queue, count)
-    const taken = []
+    const taken: amqp.GetMessage[] = []
     while (taken.length < count) taken.push((await channel.get(queue)) as amqp.GetMessage)
     return taken
   }

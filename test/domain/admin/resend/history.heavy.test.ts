@@ -114,7 +114,7 @@ describe.each(Object.entries(PLACES))('%s', (_, open) => {
     const place = await open()
     const { add, relayed } = appOn(place)
     await add({ topic: 'paid', orderingKey: 'o\u202E1', payload: 'private' })
-    const [{ id = '' } = {}] = await relayed()
+    const id = (await relayed())[0]?.id ?? ''
     const listed = await cli(place, 'published', '--from', '1h')
     expect(listed.out).toContain(`${id}  paid   o 1`)
     expect(listed.out).not.toContain('private')

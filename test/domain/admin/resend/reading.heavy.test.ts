@@ -18,9 +18,8 @@ async function mismatch({ once, admin, broker, add, relayed }: App, second: unkn
     await relayed()
   }
   await consumer.start()
-  await eventually('a mismatch', async () => (await admin.quarantined()).inbox.length === 1).finally(() =>
-    consumer.stop(),
-  )
+  await eventually('a mismatch', async () => (await admin.quarantined()).inbox.length === 1)
+  await consumer.stop()
   return { id, entryId: (await admin.quarantined()).inbox[0]?.id ?? '' }
 }
 
@@ -101,9 +100,8 @@ test('a message without an id is shown by its entry', async () => {
   await relayed()
   const consumer = once.consumer({ name: 'billing', source: broker.source('billing'), identify: () => '', handle() {} })
   await consumer.start()
-  await eventually('an entry', async () => (await admin.quarantined()).inbox.length === 1).finally(() =>
-    consumer.stop(),
-  )
+  await eventually('an entry', async () => (await admin.quarantined()).inbox.length === 1)
+  await consumer.stop()
   expect((await cli(place, 'show', '1', '--data')).out).toContain('body        "private"')
 })
 

@@ -31,9 +31,10 @@ export interface Place {
 }
 
 export async function onPostgres(): Promise<Place> {
-  const { url, drop } = await migratedDatabase()
+  const database = await migratedDatabase()
+  const { url } = database
   const pool = new pg.Pool({ connectionString: url })
-  onTestFinished(() => pool.end().then(drop))
+  onTestFinished(() => pool.end().then(() => database.drop()))
   return { store: postgres(pool) as Store<unknown>, url }
 }
 
@@ -48,9 +49,10 @@ export const PLACES: Record<string, () => Promise<Place>> = {
 export const DRIVERS: Record<string, () => Promise<Place>> = {
   ...PLACES,
   async 'postgres.js'() {
-    const { url, drop } = await migratedDatabase()
+    const database = await migratedDatabase()
+    const { url } = database
     const sql = postgresJsDriver(url)
-    onTestFinished(() => sql.end().then(drop))
+    onTestFinished(() => sql.end().then(() => database.drop()))
     return { store: postgres(poolOf(sql)) as Store<unknown>, url }
   },
   async PGlite() {
@@ -89,7 +91,8 @@ export function appOn({ store }: Pick<Place, 'store'>, options: Partial<OnceOpti
     }
     const relay = once.relay({ broker: { name: target.name, openPublisher }, history: true })
     await relay.start()
-    await relay.drain(AbortSignal.timeout(60_000)).finally(() => relay.stop())
+    await relay.drain(AbortSignal.timeout(60_000))
+    await relay.stop()
     return sent
   }
   const add = (...messages: Message[]) =>
