@@ -81,8 +81,9 @@ export class Order {
     return this.once.admin.resolve(this.charge, proof, { ...ACT, checkEvidence: true, onNotice, ...more })
   }
 
-  async shown(): Promise<NonNullable<Awaited<ReturnType<Once<unknown>['admin']['show']>>>> {
-    return (await this.once.admin.show(this.name, { data: true })) ?? expect.unreachable()
+  /** Reading the data adds an entry to the audit. */
+  async shown(data = false): Promise<NonNullable<Awaited<ReturnType<Once<unknown>['admin']['show']>>>> {
+    return (await this.once.admin.show(this.name, { data })) ?? expect.unreachable()
   }
 }
 
@@ -173,14 +174,14 @@ export function evidenceCases(open: () => Place): void {
     expect(await order.resolve(found({ id: 'ch_mistyped' }))).toBe('resolved')
     expect((await order.shown()).unfinished?.dueInMs).toSatisfy((ms: number) => ms > 5_000 && ms <= 30_000)
     expect(await order.once.admin.undo({ resolve: order.charge }, ACT)).toBe('undone')
-    expect((await order.shown()).steps).toMatchObject([
+    expect((await order.shown(true)).steps).toMatchObject([
       { state: 'unknown', result: undefined, evidence: { proof: null } },
     ])
     await order.resolve(found({ id: order.chargeId }))
     order.says = () => found({ id: order.chargeId, fee: 3 })
     await place.advance(30_000)
     await work()
-    expect(await order.shown()).toMatchObject({ state: 'succeeded', outcome: `{"id":"${order.chargeId}","fee":3}` })
+    expect(await order.shown(true)).toMatchObject({ state: 'succeeded', outcome: `{"id":"${order.chargeId}","fee":3}` })
   })
 
   test.each([
@@ -297,7 +298,7 @@ export function evidenceCases(open: () => Place): void {
     expect(await order.once.admin.resolve({ providerKey }, found({ id: order.chargeId }), webhook)).toBe('resolved')
     expect(await order.once.admin.undo({ resolve: order.charge }, ACT)).toBe('changed')
     await work()
-    expect((await order.shown()).outcome).toBe(`{"id":"${order.chargeId}"}`)
+    expect((await order.shown(true)).outcome).toBe(`{"id":"${order.chargeId}"}`)
   })
 
   test('without checkEvidence a contradiction is stored, with a warning', async () => {
