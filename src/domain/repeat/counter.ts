@@ -23,7 +23,7 @@ interface Count extends Omit<NewRepeats, 'count' | 'firstAgeMs' | 'lastAgeMs'> {
 }
 
 export const COUNTS_MAX = 10_000
-export const BATCH_ROWS_MAX = 1_000
+export const BATCH_ROWS_MAX = 500
 const WRITE_MS = 1_000
 /** After a failed write, which may have cost the pool a connection. */
 const REST_MS = 30_000
