@@ -25,8 +25,8 @@ import { postgres } from 'effectively-once/postgres'
 const [connectionString, size, prefix] = process.argv.slice(1)
 async function* rows() {
   for (let n = 1; n <= Number(size); n++) {
-    const names = { id: prefix + 'ch_' + n, providerKey: prefix + 'key-' + n, reference: prefix + 'order-' + n }
-    yield { ...names, amount: '12.50', currency: 'EUR', atMs: Date.now() }
+    const [id, providerKey, reference] = [prefix + 'ch_' + n, prefix + 'key-' + n, prefix + 'order-' + n]
+    yield { id, providerKey, reference, amount: '12.50', currency: 'EUR', atMs: Date.now() }
   }
 }
 const pool = new pg.Pool({ connectionString })

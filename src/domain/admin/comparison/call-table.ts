@@ -1,10 +1,10 @@
 /**
- * Call table: our side of a comparison, in about 80 bytes for each call. A call is its number in the table.
+ * Call table: our side of a comparison, in about 70 bytes for each call. A call is its number in the table.
  *
  * @module
  */
 
-import { Column, HashColumn, hashOf } from './columns.ts'
+import { Column, HashColumn, hashOf, WordColumn } from './columns.ts'
 import { decimalOf, isSameAmount } from './money.ts'
 import type { ComparedCall } from './report.ts'
 import type { StatementRow } from './row.ts'
@@ -43,12 +43,12 @@ export class CallTable {
   readonly #operation = new Column(Uint32Array)
   readonly #flags = new Column(Uint8Array)
   readonly #atSeconds = new Column(Uint32Array)
-  readonly #amount = new Column(Float64Array)
+  /** Most amounts fit into the smaller column, and the other then takes no memory. */
+  readonly #smallAmount = new Column(Int32Array)
+  readonly #largeAmount = new Column(Float64Array)
   readonly #accountedRows = new Column(Uint16Array)
-  /** Effects and currencies are stored as their place in `#words`. */
-  readonly #words: string[] = ['']
-  readonly #effect = new Column(Uint16Array)
-  readonly #currency = new Column(Uint16Array)
+  readonly #effect = new WordColumn()
+  readonly #currency = new WordColumn()
   readonly #uuid = Buffer.alloc(16)
 
   add(call: Call): void {
@@ -60,10 +60,12 @@ export class CallTable {
     const hasAmount = call.amount === undefined ? 0 : 16
     this.#flags.set(at, STATES.indexOf(call.state) + 4 * ZONES.indexOf(call.zone) + hasAmount)
     this.#atSeconds.set(at, call.atMs / 1_000)
-    this.#amount.set(at, call.amount ?? 0)
+    const { amount = 0 } = call
+    const column = Math.abs(amount) < 2 ** 31 ? this.#smallAmount : this.#largeAmount
+    column.set(at, amount)
     this.#accountedRows.set(at, (call.accountedRows ?? -1) + 1)
-    this.#effect.set(at, this.#placeOf(call.effect))
-    this.#currency.set(at, this.#placeOf(call.currency ?? ''))
+    this.#effect.set(at, call.effect)
+    this.#currency.set(at, call.currency ?? '')
   }
 
   hashesOf({ providerKey, id, reference }: StatementRow): Hashes {
@@ -83,6 +85,10 @@ export class CallTable {
     return found
   }
 
+  twinsOf(call: number, name: Name): number[] {
+    return this.#names[name].twinsOf(call, this.size)
+  }
+
   state(call: number): Call['state'] {
     return STATES[this.#flags.get(call) & 3] ?? 'done'
   }
@@ -98,27 +104,26 @@ export class CallTable {
 
   /** An amount or currency that one side lacks is no difference. */
   hasSameMoney(call: number, { amount, currency }: StatementRow): boolean {
-    const ours = this.#words[this.#currency.get(call)]
+    const ours = this.#currency.get(call)
     if (!ours) return true
     if (currency && currency.toUpperCase() !== ours) return false
-    return amount === undefined || this.#flags.get(call) < 16 || isSameAmount(amount, this.#amount.get(call), ours)
+    return amount === undefined || this.#flags.get(call) < 16 || isSameAmount(amount, this.#amount(call), ours)
   }
 
   shown(call: number): ComparedCall {
     for (let part = 0; part < 4; part++) this.#uuid.writeUInt32BE(this.#operation.get(4 * call + part), 4 * part)
-    const currency = this.#words[this.#currency.get(call)] || undefined
+    const currency = this.#currency.get(call) || undefined
     return {
       id: this.#uuid.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
-      effect: this.#words[this.#effect.get(call)] ?? '',
+      effect: this.#effect.get(call),
       atMs: 1_000 * this.#atSeconds.get(call),
-      amount: this.#flags.get(call) < 16 ? undefined : decimalOf(this.#amount.get(call), currency ?? ''),
+      amount: this.#flags.get(call) < 16 ? undefined : decimalOf(this.#amount(call), currency ?? ''),
       currency,
       rows: this.rows.get(call),
     }
   }
 
-  #placeOf(word: string): number {
-    const place = this.#words.indexOf(word)
-    return place < 0 ? this.#words.push(word) - 1 : place
+  #amount(call: number): number {
+    return this.#smallAmount.get(call) + this.#largeAmount.get(call)
   }
 }

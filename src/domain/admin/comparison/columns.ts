@@ -5,7 +5,7 @@
  * @module
  */
 
-type Chunk = Uint8Array | Uint16Array | Uint32Array | Float64Array
+type Chunk = Uint8Array | Uint16Array | Uint32Array | Int32Array | Float64Array
 
 const CHUNK_BITS = 16
 const CHUNK_MASK = 2 ** CHUNK_BITS - 1
@@ -34,9 +34,25 @@ export class Column {
   }
 }
 
+/** For texts with few values. While all calls have the same, it takes no memory. */
+export class WordColumn {
+  readonly #words: string[] = []
+  readonly #places = new Column(Uint16Array)
+
+  get(at: number): string {
+    return this.#words[this.#places.get(at)] ?? ''
+  }
+
+  set(at: number, word: string): void {
+    const place = this.#words.indexOf(word)
+    this.#places.set(at, place < 0 ? this.#words.push(word) - 1 : place)
+  }
+}
+
 /** Hashes of one text of each call. The first `find` builds the index, so it comes after the last `set`. */
 export class HashColumn extends Column {
   #slots: Uint32Array | undefined
+  #hasShared: boolean | undefined
 
   constructor() {
     super(Float64Array)
@@ -49,13 +65,21 @@ export class HashColumn extends Column {
     return found
   }
 
+  /** The other calls with the hash of this one. If no two calls share a hash, no index is kept for that. */
+  twinsOf(at: number, count: number): number[] {
+    if (this.#hasShared === undefined) this.#index(count)
+    return this.#hasShared === true ? this.find(this.get(at), count).filter((other) => other !== at) : []
+  }
+
   #index(count: number): Uint32Array {
-    const slots = new Uint32Array(Math.ceil(count * 1.5) + 1)
+    this.#hasShared = false
+    const slots = new Uint32Array(Math.ceil(count * 1.4) + 1)
     for (let at = 0; at < count; at++) {
       const hash = this.get(at)
       if (hash === 0) continue
       const found: number[] = []
       const free = this.#probe(slots, hash, found)
+      if (found.length > 0) this.#hasShared = true
       if (found.length < SHARED_MAX) slots[free] = at + 1
     }
     return slots

@@ -28,7 +28,7 @@ import { NO_SUCH_CALL, ROWS_ACCOUNTED } from './sentences.ts'
 import { Tally } from './tally.ts'
 
 const WHERE = 'once.admin.compare'
-/** About 800 MiB. */
+/** About 700 MiB. */
 const CALLS_MAX = 10_000_000
 const PROGRESS_EVERY = 4_096
 
@@ -81,8 +81,7 @@ export async function compare(
     const line = row?.line ?? tally.rows + 1
     checkRow(row, line)
     tally.rows += 1
-    const noted = note(matching.ofRow(row, line))
-    if (noted !== undefined) await noted
+    await note(matching.ofRow(row, line))
     if (tally.rows % PROGRESS_EVERY === 0) await pause()
   }
   for (let call = 0; call < calls.size; call++) {

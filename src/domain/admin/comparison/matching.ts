@@ -8,7 +8,7 @@ import type { Period } from '../period.ts'
 import { type CallTable, type Hashes, NAMES, type Name, ROWS_MAX } from './call-table.ts'
 import type { ApartReason, Difference } from './report.ts'
 import type { StatementRow } from './row.ts'
-import { differenceOf, type Finding, UNKNOWN } from './sentences.ts'
+import { differenceOf, type Finding, unknownRow } from './sentences.ts'
 
 export interface Bounds extends Period {
   readonly edgeMs: number
@@ -120,7 +120,7 @@ export class Matching {
       const isInside = isDay ? atMs >= fromMs && atMs + DAY_MS <= toMs : atMs >= fromMs + edgeMs && atMs < toMs - edgeMs
       if (!isInside) return 'edgeRows'
     }
-    return (atMs ?? fromMs) - edgeMs < keptSinceMs ? 'expiredRows' : { ...UNKNOWN, row }
+    return (atMs ?? fromMs) - edgeMs < keptSinceMs ? 'expiredRows' : unknownRow(row)
   }
 
   #agrees(call: number, name: Name, hashes: Hashes): boolean {
@@ -130,6 +130,6 @@ export class Matching {
   /** Other calls that share this name with the call, and have a row. */
   #twins(call: number, name: Name): number[] {
     const calls = this.#calls
-    return calls.find(name, calls.hash(call, name)).filter((other) => other !== call && calls.rows.get(other) > 0)
+    return calls.twinsOf(call, name).filter((other) => calls.rows.get(other) > 0)
   }
 }

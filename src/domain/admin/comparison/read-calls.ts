@@ -24,8 +24,8 @@ export interface Reading extends Period {
   readonly onUnreadable: () => void
 }
 
-/** A result can have 256 KiB, so the size of a page follows that of the results so far. */
-const PAGE = { callsMin: 50, callsMax: 1_000, characters: 1_000_000 }
+/** A result can have 256 KiB, so the size of a page follows that of the results so far. Larger pages cost memory. */
+const PAGE = { callsMin: 50, callsMax: 400, characters: 1_000_000 }
 
 export async function* readCalls(store: CallStore, reading: Reading): AsyncGenerator<readonly Call[]> {
   const fromMs = reading.fromMs - reading.edgeMs

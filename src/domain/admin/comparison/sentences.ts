@@ -17,13 +17,12 @@ export type Finding =
 
 const AS_JSON = "JSON is the result that the handler expects, with the provider's id."
 
-export const UNKNOWN: Omit<Difference, 'row'> = {
-  kind: 'unknown',
-  call: null,
-  sentence:
-    'No call has the key, id or reference of this row. If it belongs to a listed call in doubt, resolve that call. ' +
-    'Otherwise find out at the provider who made it, and refund or book it.',
-  command: `${CLI} list`,
+const UNKNOWN =
+  'No call has the key, id or reference of this row. If it belongs to a listed call in doubt, resolve that call. ' +
+  'Otherwise find out at the provider who made it, and refund or book it.'
+
+export function unknownRow(row: StatementRow): Difference {
+  return { kind: 'unknown', call: null, row, sentence: UNKNOWN, command: `${CLI} list` }
 }
 
 export function differenceOf(finding: Finding, call: ComparedCall, row: StatementRow | null): Difference {

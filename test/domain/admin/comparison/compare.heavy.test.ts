@@ -203,7 +203,8 @@ describe.each([
     const { charge, compare } = shopOn((await open()).store)
     const ids = await Promise.all(Array.from({ length: 60 }, (_, n) => charge(`n${n}`)))
     expect(await compare(ids.map((_id, n) => ({ reference: `n${n}` })))).toMatchObject({ matched: 60 })
-    expect((await compare([])).differences.map(({ call }) => call?.id).sort()).toEqual(ids.sort())
+    const { calls, differences } = await compare([])
+    expect([calls, new Set(differences.map(({ call }) => call?.id))]).toEqual([60, new Set(ids)])
   })
 })
 
@@ -217,10 +218,10 @@ test('facts are encrypted, also those of an at-least-once call through a guarded
 
 test('amounts follow the decimals of their currency, and refunds are compared apart from charges', async () => {
   const { charge, compare } = shopOn((await onPostgres()).store)
-  await charge('yen', { facts: { amount: 1250n, currency: 'JPY' }, call: () => ({ charge: { id: 7 } }) })
+  await charge('yen', { facts: { amount: 5_000_000_000n, currency: 'JPY' }, call: () => ({ charge: { id: 7 } }) })
   await charge('dinar', { facts: { amount: '-50', currency: 'KWD' }, call: () => 'ch_dinar' })
   const rows = [
-    { id: '7', amount: '-1250.00' },
+    { id: '7', amount: '-5000000000.00' },
     { id: 'ch_dinar', amount: '-0.05' },
     { id: '7', amount: '12.50' },
   ]
@@ -229,7 +230,7 @@ test('amounts follow the decimals of their currency, and refunds are compared ap
   expect(await compare(rows, { resultField })).toMatchObject({
     apart: { otherSignRows: 2 },
     differences: [
-      { kind: 'amount', call: { amount: '1250' } },
+      { kind: 'amount', call: { amount: '5000000000' } },
       { kind: 'missing', call: { amount: '-0.050', currency: 'KWD' } },
     ],
   })
