@@ -36,17 +36,19 @@ export async function bulkSuite({ say, messages = 1_000_000 }: SuiteOptions): Pr
         )
       const beganMs = performance.now()
       let countedMs = 0
-      let rssBytes = 0
-      const onProgress = () => {
+      // The lowest heap of each half shows what survives a collection.
+      const heap = { early: Infinity, late: Infinity }
+      const onProgress = ({ done }: { readonly done: number }) => {
         countedMs ||= performance.now()
-        rssBytes = Math.max(rssBytes, process.memoryUsage.rss())
+        const half = done < messages / 2 ? 'early' : 'late'
+        heap[half] = Math.min(heap[half], process.memoryUsage().heapUsed)
       }
       const options = { actor: 'bench', reason: 'bench', perSecond: 100_000, onProgress }
       const { done } = await once.admin.bulk('redrive', { of }, options)
       if (done !== messages) throw new Error(`${done} of ${messages} messages were redriven`)
       record('count', Math.round((1_000 * done) / (countedMs - beganMs)), 'rows/s', 'higher')
       record('redrive', Math.round((1_000 * done) / (performance.now() - countedMs)), 'rows/s', 'higher')
-      record('rss', Math.round(rssBytes / 2 ** 20), 'MiB', 'lower')
+      record('heap-growth', Math.round((heap.late - heap.early) / 2 ** 20), 'MiB', 'lower')
     }
     return { durable: database.durable, versions: { postgres: database.version }, results }
   } finally {

@@ -212,6 +212,8 @@ export interface InboxQuarantineEntry {
 export interface RedriveOptions {
   /** Run it although its mark is past its retention (B81). */
   readonly override: boolean
+  /** An entry whose message was redriven with this reason is `absent`. A store that never reuses an entry may ignore it. */
+  readonly oncePerReason?: boolean | undefined
   /** Actor and reason, for the audit row in the same transaction. (I16) */
   readonly actor: string
   readonly reason: string

@@ -1,6 +1,8 @@
 /** `once.admin.bulk` and `once.admin.audit` on each store that has them. */
 import { randomUUID } from 'node:crypto'
+import type { Db } from 'mongodb'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { QUARANTINE } from '../../../src/adapters/stores/mongodb/inbox/documents.ts'
 import type { OnceAdmin } from '../../../src/admin.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type BulkOptions, createOnce, unprocessable } from '../../../src/index.ts'
@@ -300,6 +302,19 @@ describe.each(Object.entries(STORES))('%s', (_name, harness) => {
       expect(await page(second?.position, 9)).toEqual([third])
     }
   })
+})
+
+test('mongodb: a redrive that died after its audit is finished by one of two runs', async () => {
+  const { once, admin, refusing } = await open(STORES['mongodb'] as StoreHarness)
+  const { ids, tries, settled } = await refusing(['a'])
+  const act = { id: randomUUID(), name: 'inbox.redrive', actor: ANN.actor, reason: ANN.reason, override: false }
+  await once.transaction({ scope: 's', key: 'k', payload: null }, async ({ tx }) => {
+    await (tx as Db).collection(QUARANTINE.name).updateMany({}, { $set: { act } })
+  })
+  await Promise.all([1, 2].map(() => admin.bulk('redrive', INBOX, ANN)))
+  await eventually('it was tried', () => tries.length > 0)
+  await settled()
+  expect(tries).toEqual(ids)
 })
 
 test.each(Object.entries({ memory: memoryHarness, cosmos: cosmosHarness as StoreHarness }))(

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Act } from '../../../contracts/store/act.ts'
+import { type Act, isRedriveFor } from '../../../contracts/store/act.ts'
 import type {
   ClaimDueOptions,
   ClaimedDue,
@@ -293,12 +293,15 @@ export class Holding {
     throw contended()
   }
 
-  async #redrive(entry: WholeEntry, { actor, reason, override }: RedriveOptions): Promise<RedriveResult | undefined> {
+  async #redrive(entry: WholeEntry, options: RedriveOptions): Promise<RedriveResult | undefined> {
+    const { actor, reason, override, oncePerReason = false } = options
     const { markId, messageId, lastError } = entry
     if (messageId === null) return 'no-identity'
+    // A message that fails again before its redrive has ended returns to the same entry.
+    if (oncePerReason && entry.history.some(isRedriveFor(reason))) return 'absent'
     const there = await this.#rows.staying(markId)
     if (there !== undefined) return (await this.#endRedrive(entry, there)) ? 'redriven' : 'waiting'
-    const act = await this.#entries.begin(entry, { name: 'inbox.redrive', actor, reason, override })
+    const act = await this.#entries.begin(entry, { name: 'inbox.redrive', actor, reason, override }, oncePerReason)
     if (act === undefined) return undefined
     const nowMs = await this.#documents.nowMs()
     const history = withEvent(entry.history, nowMs, { event: 'redriven', by: actor, reason, override })

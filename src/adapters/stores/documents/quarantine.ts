@@ -8,6 +8,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
+import { pause } from '../../../shared/waiting.ts'
 import type { BegunAct, Content, QuarantineDocument } from './documents.ts'
 import type { HoldingDocuments, Read } from './holding-documents.ts'
 import { contended, type HeldMessages, TURNS_MAX } from './messages.ts'
@@ -17,6 +18,10 @@ type NewEntry = Omit<QuarantineDocument, 'id' | 'act'> & Content
 
 /** Ids of this length sort the same as numbers and as texts. */
 export const ID_DIGITS = 16
+
+/** A begun act whose entry has not changed for this long counts as abandoned. */
+const ABANDONED_MS = 5_000
+const LOOK_MS = 50
 
 export class QuarantineEntries {
   readonly #documents: HoldingDocuments
@@ -53,14 +58,24 @@ export class QuarantineEntries {
     throw contended()
   }
 
-  /** Writes the act into the entry and audits it. An equal act that has begun is continued. Undefined: the entry has changed. */
-  async begin(entry: WholeEntry, wanted: Omit<BegunAct, 'id'>): Promise<BegunAct | undefined> {
+  /**
+   * Writes the act into the entry and audits it. An equal act that has begun is continued. Undefined: the entry has changed.
+   *
+   * @param isAlone - First waits for the process of a begun act, which may still be alive.
+   */
+  async begin(entry: WholeEntry, wanted: Omit<BegunAct, 'id'>, isAlone = false): Promise<BegunAct | undefined> {
     const { name, actor, reason, override } = wanted
     const { act: begun } = entry
+    // Two processes that continue one redrive would each store its row, if the first row has left in between.
+    for (let waitedMs = 0; isAlone && begun !== null && waitedMs < ABANDONED_MS; waitedMs += LOOK_MS) {
+      await pause(LOOK_MS)
+      if ((await this.#documents.get('quarantine', entry.id))?.version !== entry.version) return undefined
+    }
     const isSame =
       begun?.name === name && begun.actor === actor && begun.reason === reason && begun.override === override
     const act = isSame ? begun : { id: randomUUID(), name, actor, reason, override }
-    if (!isSame && !(await this.#documents.patch('quarantine', entry.id, entry.version, { act }))) return undefined
+    if ((isAlone || !isSame) && !(await this.#documents.patch('quarantine', entry.id, entry.version, { act })))
+      return undefined
     await this.#documents.audit(act, entry)
     return act
   }

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Act } from '../../../contracts/store/act.ts'
+import { type Act, isRedriveFor } from '../../../contracts/store/act.ts'
 import type { BulkPage, BulkRow, BulkStore } from '../../../contracts/store/bulk.ts'
 import type { InboxQuarantineEntry } from '../../../contracts/store/inbox.ts'
 import { refuseUnknownOptions, shown } from '../../../shared/options.ts'
@@ -162,8 +162,7 @@ async function actOnOperation<Tx>(
 /** An entry gets a new id each time its message returns, so an act on an entry that was read too early finds nothing. */
 function rowOf(entry: InboxQuarantineEntry, actReason: string): BulkRow {
   const { id, topic, type, consumer, messageId = '', reason, lastError = null } = entry
-  const events = (entry.history ?? []) as readonly { readonly event?: string; readonly reason?: string }[]
-  const wasRedriven = events.some((one) => one.event === 'redriven' && one.reason === actReason)
+  const wasRedriven = (entry.history as readonly object[]).some(isRedriveFor(actReason))
   const sinceMs = entry.quarantinedAt.getTime()
   return { id, position: id, name: topic, type, consumer, messageId, reason, lastError, sinceMs, wasRedriven }
 }

@@ -40,7 +40,7 @@ export type Shelf = BulkShelf | 'inboxQuarantine'
 export interface Selection {
   readonly shelves: readonly Shelf[]
   readonly isWaiting: boolean
-  takes(shelf: Shelf, row: BulkRow): boolean
+  readonly takes: (shelf: Shelf, row: BulkRow) => boolean
 }
 
 export const WHERE = 'once.admin.bulk'

@@ -146,9 +146,9 @@ async function redriveEntries(
   store: Store<unknown>,
   ids: readonly string[],
   override: boolean,
-  { actor, reason }: ActOptions,
+  { actor, reason, oncePerReason }: Parameters<OutboxStore['redrive']>[1],
 ): Promise<readonly RedrivenMessage[]> {
-  const answers = await store.inbox.redrive(ids, { override, actor, reason })
+  const answers = await store.inbox.redrive(ids, { override, actor, reason, oncePerReason })
   return ids.map((id, index) => {
     const answer = answers === 'busy' ? answers : (answers[index] ?? 'absent')
     return { id, answer: answer === 'absent' ? 'notFound' : answer }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isRedriveFor } from '../../../../../contracts/store/act.ts'
 import type { BulkPage, BulkRow, BulkShelf } from '../../../../../contracts/store/bulk.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { WAITING } from '../../inbox/documents.ts'
@@ -23,10 +24,6 @@ export function pageOf(calls: OutboxCalls, shelf: BulkShelf, page: BulkPage): Pr
   if (shelf === 'outboxParked') return events(calls, 'parked', page)
   if (shelf === 'outboxQuarantine') return events(calls, 'quarantined', page)
   return database.run(DOING, () => operations(database, shelf, page))
-}
-
-export function isRedriveFor(reason: string): (event: object) => boolean {
-  return (event) => Reflect.get(event, 'event') === 'redriven' && Reflect.get(event, 'reason') === reason
 }
 
 async function operations(database: MongoDatabase, state: JobDocument['state'], { after, limit, reason }: BulkPage) {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Act } from '../../../../../contracts/store/act.ts'
+import { type Act, isRedriveFor } from '../../../../../contracts/store/act.ts'
 import { type BulkStore, RELAY_MARGIN_MS, setAsideError } from '../../../../../contracts/store/bulk.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import { HOLDING_FORMAT, type WaitingDocument } from '../../../documents/documents.ts'
@@ -22,7 +22,7 @@ import type { OutboxCalls } from '../../outbox/calls.ts'
 import { BY, IS_ASIDE, LANES, MESSAGE_FORMAT } from '../../outbox/documents.ts'
 import { audit } from '../../schema/audit.ts'
 import { hold } from '../repair/undoing.ts'
-import { isRedriveFor, pageOf } from './pages.ts'
+import { pageOf } from './pages.ts'
 
 export function mongoBulk(calls: OutboxCalls, holding: Pick<Holding, 'removeHeld'>): BulkStore {
   const { database } = calls
