@@ -14,6 +14,8 @@ import { run } from './run.ts'
 import { statusLine } from './status-line.ts'
 
 markAsCommand()
+// V8 would keep about 50 MiB more for the garbage of a long statement. Collecting sooner costs a fifth more time.
+if (process.argv[2] === 'compare') (await import('node:v8')).setFlagsFromString('--optimize-for-size')
 const stop = new AbortController()
 let stoppedBy: 'SIGINT' | 'SIGTERM' | undefined
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
