@@ -2,7 +2,11 @@ import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/documents.ts'
-import { MIGRATION, type MigrationDocument } from '../../../../src/adapters/stores/mongodb/schema/check.ts'
+import {
+  MIGRATION,
+  type MigrationDocument,
+  SCHEMA_VERSION,
+} from '../../../../src/adapters/stores/mongodb/schema/check.ts'
 import { freshDatabase, openDatabase, sharedMongo, sharedShards, type TestDatabase } from '../../../support/mongodb.ts'
 import { ORDER, onceOn, placeOrder } from '../../../support/scenes/mongodb-shop.ts'
 import { startMongo } from '../../../support/services/mongodb.ts'
@@ -24,11 +28,15 @@ describe.skipIf(sharedMongo === undefined)('migrate and check on MongoDB', () =>
     const once = onceOn(db)
     await expect(once.transaction(ORDER, placeOrder)).rejects.toThrow(/migrate.*SCHEMA_MISSING/)
     const plan = await once.migrate({ dryRun: true })
-    expect(plan).toMatchObject({ before: null, after: 1, steps: [{ sql: expect.stringContaining(OPERATIONS.name) }] })
+    expect(plan).toMatchObject({
+      before: null,
+      after: SCHEMA_VERSION,
+      steps: [{ sql: expect.stringContaining(OPERATIONS.name) }],
+    })
     expect(await db.listCollections().toArray()).toEqual([])
     await Promise.all([once.migrate(), onceOn(db).migrate(), onceOn(db).migrate()])
     await once.check()
-    expect(await once.migrate()).toMatchObject({ before: 1, after: 1, steps: [] })
+    expect(await once.migrate()).toMatchObject({ before: SCHEMA_VERSION, after: SCHEMA_VERSION, steps: [] })
     for (let count = 0; count < 24; count += 1) await once.transaction({ ...ORDER, key: randomUUID() }, () => count)
     const parts = await db
       .collection(OPERATIONS.name)
@@ -47,9 +55,9 @@ describe.skipIf(sharedMongo === undefined)('migrate and check on MongoDB', () =>
 
   test('SC58: a newer schema is accepted while it is compatible, and refused after that', async () => {
     const { db } = await freshDatabase(sharedMongo)
-    await db.collection(MIGRATION.name).updateOne({}, { $set: { version: 2 } }, MAJORITY)
-    expect(await mongodb(db).migrate()).toMatchObject({ before: 2, after: 2, steps: [] })
-    await db.collection(MIGRATION.name).updateOne({}, { $set: { compatibleFrom: 2 } }, MAJORITY)
+    await db.collection(MIGRATION.name).updateOne({}, { $set: { version: 99 } }, MAJORITY)
+    expect(await mongodb(db).migrate()).toMatchObject({ before: 99, after: 99, steps: [] })
+    await db.collection(MIGRATION.name).updateOne({}, { $set: { compatibleFrom: 99 } }, MAJORITY)
     const once = onceOn(db)
     for (const call of [() => once.check(), () => once.migrate(), () => once.transaction(ORDER, placeOrder)]) {
       await expect(call()).rejects.toMatchObject({ code: 'SCHEMA_NEWER' })
