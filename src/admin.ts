@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { VersionedAct } from './contracts/store/act.ts'
+import type { Act } from './contracts/store/act.ts'
 import type { AccountedRows } from './contracts/store/calls.ts'
 import type { CancelAnswer } from './contracts/store/cancel.ts'
 import type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
@@ -21,7 +21,7 @@ import type { StatementRow } from './domain/admin/comparison/row.ts'
 import type { EraseReference } from './domain/admin/erasure/erase.ts'
 import type { EraseReport } from './domain/admin/erasure/erasing.ts'
 import type { EraseOptions } from './domain/admin/erasure/options.ts'
-import type { ResolveOptions } from './domain/admin/evidence/checked.ts'
+import type { CheckedResolveAnswer, ResolveOptions } from './domain/admin/evidence/checked.ts'
 import type { Evidence } from './domain/admin/evidence/evidence.ts'
 import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
@@ -53,6 +53,11 @@ import type { RouteCounts } from './domain/operation/route-counts.ts'
 import type { ProcessFilter } from './domain/process/read.ts'
 import type { Horizon } from './domain/retention/horizon.ts'
 import type { StandstillFilter, Standstills } from './domain/standstill/standstills.ts'
+
+/** Only an act that asks for a check can be refused by it, so a switch over the other answers stays complete. */
+export type IfChecked<Option, Answer> = Option extends 'ifVersion' | 'checkEvidence' | 'againstEvidence'
+  ? Answer
+  : never
 
 /** Functions for operators. */
 export interface OnceAdmin {
@@ -97,23 +102,37 @@ export interface OnceAdmin {
    *   `unaccounted`. `openCall` if the reference names no effect although one has no known result, `ambiguous` if
    *   several effects have the `providerKey`.
    */
-  resolve(reference: ResolveReference, proof: Reconciled<unknown>, act: ResolveOptions): Promise<ResolveAnswer>
+  resolve<Option extends keyof ResolveOptions>(
+    reference: ResolveReference,
+    proof: Reconciled<unknown>,
+    act: Act & Pick<ResolveOptions, Option>,
+  ): Promise<ResolveAnswer | IfChecked<Option, CheckedResolveAnswer>>
   /**
    * Lets a parked operation run again, with new limits for crashes and failures. A job becomes due; a request or an
    * operation of `run` continues only when its caller retries. Written to the audit log.
    */
-  redrive(reference: OperationReference, act: VersionedActOptions): Promise<RedriveAnswer>
+  redrive<Option extends keyof VersionedActOptions>(
+    reference: OperationReference,
+    act: Act & Pick<VersionedActOptions, Option>,
+  ): Promise<RedriveAnswer | IfChecked<Option, 'changed'>>
   /**
    * Lets a job finish a request or an operation of `run` whose caller does not come back. A worker continues after the
    * stored steps. Call it again to correct the job or its payload. Written to the audit log.
    */
-  finish(reference: OperationReference, job: FinishingJob, act: VersionedAct): Promise<FinishAnswer>
+  finish<Option extends keyof VersionedActOptions>(
+    reference: OperationReference,
+    job: FinishingJob,
+    act: Act & Pick<VersionedActOptions, Option>,
+  ): Promise<FinishAnswer | IfChecked<Option, { readonly answer: 'changed' }>>
   /**
    * Ends a job, a request or an operation of `run` as rejected with `{ code: 'CANCELLED' }`, after its work of `op.onRejected`.
    * A key of `whenExists: 'latest'` names all its unfinished runs, and `id` may be the `operation_ref` of an accepted job.
    * Cannot be undone. Written to the audit log.
    */
-  cancel(reference: OperationReference, options: CancelOptions): Promise<CancelAnswer | 'changed'>
+  cancel<Option extends keyof CancelOptions>(
+    reference: OperationReference,
+    options: Act & Pick<CancelOptions, Option>,
+  ): Promise<CancelAnswer | IfChecked<Option, 'changed'>>
   /**
    * Calls to providers that took effect in addition to the recorded result, or may have: for example a card that was
    * charged twice, or a payment that arrived after its refusal. Oldest first. Each one stays in the list until

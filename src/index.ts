@@ -6,7 +6,7 @@
 
 import type { FullKind as DefinedKind, Kind as PlainKind } from './domain/job/kind.ts'
 
-export { type OnceAdmin } from './admin.ts'
+export { type IfChecked, type OnceAdmin } from './admin.ts'
 export type {
   Broker,
   ConnectionState,
@@ -53,7 +53,7 @@ export type { NotErased } from './domain/admin/erasure/left.ts'
 export type { MessageMatch } from './domain/admin/erasure/match.ts'
 export type { EraseOptions } from './domain/admin/erasure/options.ts'
 export type { CallEvidence, Objection } from './domain/admin/evidence/call.ts'
-export type { ResolveOptions } from './domain/admin/evidence/checked.ts'
+export type { CheckedResolveAnswer, ResolveOptions } from './domain/admin/evidence/checked.ts'
 export type { Evidence } from './domain/admin/evidence/evidence.ts'
 export type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'

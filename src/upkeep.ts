@@ -44,6 +44,10 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
   const listing = async <Listed>(list: () => Promise<Listed>) => withReadableErrors(await reading(list), engine.ring)
   const acting = <Result>(name: string, given: readonly unknown[], act: () => Promise<Result>) =>
     asAct(engine.reporter.events, name, given, act)
+  const onOperation =
+    <Given extends unknown[], Answer>(name: string, act: (engine: Engine<Tx>, ...given: Given) => Promise<Answer>) =>
+    async (...given: Given) =>
+      waking(workers, await acting(name, given, () => act(engine, ...given)))
   return {
     standstills: (filter) => listing(() => standstillsAndFindings(store, filter)),
     find: (query) => reading(() => find(engine, query)),
@@ -52,10 +56,10 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),
-    resolve: async (...given) => waking(workers, await acting('resolve', given, () => resolve(engine, ...given))),
-    redrive: async (...given) => waking(workers, await acting('redrive', given, () => redrive(engine, ...given))),
-    finish: async (...given) => waking(workers, await acting('finish', given, () => finish(engine, ...given))),
-    cancel: async (...given) => waking(workers, await acting('cancel', given, () => cancel(engine, ...given))),
+    resolve: onOperation('resolve', resolve) as OnceAdmin['resolve'],
+    redrive: onOperation('redrive', redrive) as OnceAdmin['redrive'],
+    finish: onOperation('finish', finish) as OnceAdmin['finish'],
+    cancel: onOperation('cancel', cancel) as OnceAdmin['cancel'],
     unaccounted: (filter) => reading(() => unaccounted(engine, filter)),
     accountFor: (...given) => acting('accountFor', given, () => accountFor(engine, ...given)),
     compare: (...given) => reading(() => compare(engine, ...given)),

@@ -334,19 +334,8 @@ export function isEncryptedResult(resultVersion: number): boolean {
  * - `busy`: a process is working on it; nothing was changed.
  * - `openCall`: the operation has a call without a result; nothing was changed. Name it, or set `wholeOperation`.
  * - `ambiguous`: several effects have this provider key; nothing was changed. Name the operation and the effect.
- * - `againstEvidence`: only with `checkEvidence`: the evidence speaks against the proof; nothing was changed.
- * - `changed`: only with `ifVersion`: the operation has another version; nothing was changed.
  */
-export type ResolveAnswer =
-  | 'resolved'
-  | 'decided'
-  | 'unaccounted'
-  | 'notFound'
-  | 'busy'
-  | 'openCall'
-  | 'ambiguous'
-  | 'againstEvidence'
-  | 'changed'
+export type ResolveAnswer = 'resolved' | 'decided' | 'unaccounted' | 'notFound' | 'busy' | 'openCall' | 'ambiguous'
 
 /** A call to another service that may or may not have taken effect. Without its request, which may contain personal data. */
 export interface UnknownEffect {

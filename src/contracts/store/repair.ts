@@ -57,9 +57,8 @@ export type UndoAnswer =
  * - `redriven`: a job is due. A request or `once.run` is no longer parked, and continues when its caller retries.
  * - `needsRetry`: a request or `once.run` that is not parked. Only its caller's retry continues it.
  * - `alreadyDue`: the job only waits for a worker.
- * - `changed`: only with `ifVersion`: the operation has another version.
  */
-export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue' | 'changed'
+export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue'
 
 /** Why a redriven message would not get any further. */
 export type Futility = 'behind' | 'mismatch' | 'needsOverride'

@@ -19,7 +19,7 @@ interface FinishFlags extends ActFlags {
   readonly key?: string
 }
 
-const REFUSALS: Readonly<Record<FinishRefusal, string>> = {
+const REFUSALS: Readonly<Record<FinishRefusal | 'changed', string>> = {
   notFound: 'there is no operation with this id; `npx --no effectively-once list` shows the unfinished ones',
   decided: 'the operation is already finished',
   busy: 'a process is working on the operation, or has died and its lease is not over yet. Try again later',

@@ -26,6 +26,13 @@ export interface ResolveOptions extends VersionedActOptions {
   readonly againstEvidence?: boolean | undefined
 }
 
+/**
+ * Nothing was changed after these two:
+ * - `againstEvidence`: with `checkEvidence`, the evidence speaks against the proof.
+ * - `changed`: with `ifVersion`, the operation has another version.
+ */
+export type CheckedResolveAnswer = ResolveAnswer | 'againstEvidence' | 'changed'
+
 /** Time for `undo` before a worker builds on a person's proof. */
 const PERSON_DELAY_MS = 30_000
 const WEIGHINGS_MAX = 3
@@ -37,7 +44,7 @@ const TO_BE_CHECKED =
 type Send = (act: ProofAct) => Promise<ResolveAnswer>
 
 interface Checked {
-  readonly answer: ResolveAnswer
+  readonly answer: CheckedResolveAnswer
   /** For the notice of `resolved` and `againstEvidence`. */
   readonly lines: readonly string[]
 }
@@ -136,6 +143,6 @@ async function sendAndWarn<Tx>(
   return answer
 }
 
-function only(answer: ResolveAnswer): Checked {
+function only(answer: CheckedResolveAnswer): Checked {
   return { answer, lines: [] }
 }

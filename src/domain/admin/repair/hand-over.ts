@@ -46,7 +46,6 @@ export interface FinishingJob {
 /**
  * Why `finish` changed nothing.
  * - `notFound`, `decided`, `busy`: there is no such operation, it has its outcome, or a process is working on it.
- * - `changed`: only with `ifVersion`: it has another version.
  * - `isJob`: it is an ordinary job, which its own kind continues.
  * - `notBegun`: it has stored no call and no transaction.
  * - `keysMissing`: it is encrypted, and this process has no route or kind with its keys.
@@ -56,7 +55,6 @@ export type FinishRefusal =
   | 'notFound'
   | 'decided'
   | 'busy'
-  | 'changed'
   | 'isJob'
   | 'notBegun'
   | 'keysMissing'
@@ -87,7 +85,7 @@ export async function finish<Tx>(
   reference: OperationReference,
   given: FinishingJob,
   act: VersionedAct,
-): Promise<FinishAnswer> {
+): Promise<FinishAnswer | { readonly answer: 'changed' }> {
   checkAct(act)
   checkVersion(engine.store, act)
   checkJob(given, engine.jobPayloadBytesMax)

@@ -66,7 +66,11 @@ export function cannotSucceed(id: string): string {
   )
 }
 
-export function notRedriven(answer: Exclude<RedriveAnswer, 'redriven'>, id: string, calls: readonly string[]): string {
+export function notRedriven(
+  answer: Exclude<RedriveAnswer, 'redriven'> | 'changed',
+  id: string,
+  calls: readonly string[],
+): string {
   switch (answer) {
     case 'needsRetry':
       return `Operation ${id} was not redriven: it is not parked, and only a retry of the request (or of once.run) can continue it.\n${finishing(id)}${stillOpen(id, calls)}`

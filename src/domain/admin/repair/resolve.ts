@@ -20,7 +20,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { RETENTION_DEFAULT_MS } from '../../retention/bounds.ts'
 import { type ActOptions, checkAct, flagOf, type VersionedActOptions } from '../act.ts'
-import { type ResolveOptions, sendChecked } from '../evidence/checked.ts'
+import { type CheckedResolveAnswer, type ResolveOptions, sendChecked } from '../evidence/checked.ts'
 import { effectProof } from '../evidence/evidence.ts'
 import { checkVersion, unlessChanged } from '../evidence/version.ts'
 import { peek } from '../peek.ts'
@@ -53,7 +53,7 @@ export async function resolve<Tx>(
   reference: ResolveReference,
   given: Reconciled<unknown>,
   options: ResolveOptions,
-): Promise<ResolveAnswer> {
+): Promise<CheckedResolveAnswer> {
   checkAct(options)
   const proof = effectProof(engine, 'resolve', given)
   checkReference(reference)
@@ -98,7 +98,7 @@ async function resolveEffect<Tx>(
   reference: ResolveReference,
   proof: EffectProof,
   act: ResolveOptions,
-): Promise<ResolveAnswer> {
+): Promise<CheckedResolveAnswer> {
   const { jobs } = engine.store
   const effect = effectOf('once.admin.resolve', reference)
   const { answer, lines } = await sendChecked(engine, reference, proof, act, async (checked) =>
@@ -156,7 +156,7 @@ export async function redrive<Tx>(
   engine: Engine<Tx>,
   reference: OperationReference,
   act: VersionedActOptions,
-): Promise<RedriveAnswer> {
+): Promise<RedriveAnswer | 'changed'> {
   checkAct(act)
   checkVersion(engine.store, act)
   const id = idOf(reference)

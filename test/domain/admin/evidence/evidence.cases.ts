@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import {
+  type CheckedResolveAnswer,
   createOnce,
   type EffectOptions,
   found,
@@ -12,7 +13,6 @@ import {
   type OnceOptions,
   type Op,
   type Reconciled,
-  type ResolveAnswer,
   type ResolveOptions,
   stillUnknown,
 } from '../../../../src/index.ts'
@@ -76,7 +76,7 @@ export class Order {
     }
   }
 
-  resolve(proof: Reconciled<unknown>, more: Partial<ResolveOptions> = {}): Promise<ResolveAnswer> {
+  resolve(proof: Reconciled<unknown>, more: Partial<ResolveOptions> = {}): Promise<CheckedResolveAnswer> {
     const onNotice = ({ message }: { message: string }) => (this.notice = message)
     return this.once.admin.resolve(this.charge, proof, { ...ACT, checkEvidence: true, onNotice, ...more })
   }
