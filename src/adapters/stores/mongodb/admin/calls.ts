@@ -55,7 +55,7 @@ export function mongoCalls(database: MongoDatabase): CallStore {
 async function page(database: MongoDatabase, query: CallQuery): Promise<StoredCall[]> {
   const calls = await find(database, filterOf(query), { sort: ORDER, limit: query.limit, projection: WITHOUT_REQUEST })
   const open = calls.filter(({ state }) => state === 'intended' || state === 'unknown')
-  const ends = await endsOf(database, open)
+  const ends = open.length === 0 ? undefined : await endsOf(database, open)
   const providerKey = { $in: calls.flatMap(({ effect }) => [effect.providerKey, ...effect.formerKeys]) }
   const accounted = await database
     .collection(UNACCOUNTED)
@@ -73,7 +73,7 @@ async function page(database: MongoDatabase, query: CallQuery): Promise<StoredCa
       attempts: effect.attempts,
       keyGeneration: effect.keyGeneration,
       evidence: effect.evidence ?? undefined,
-      ended: ends.get(id)?.state ?? null,
+      ended: ends?.get(id)?.state ?? null,
       providerKey: effect.providerKey,
       formerKeys: effect.formerKeys,
       result,
@@ -98,7 +98,10 @@ function filterOf({ effect: name, lastAttempt, fromMs, toMs, after }: CallQuery)
 }
 
 function find(database: MongoDatabase, filter: Document, options: Document): Promise<CallDocument[]> {
-  return database.collection(STEPS).find<CallDocument>(filter, options).toArray()
+  return database
+    .collection(STEPS)
+    .find<CallDocument>(filter, { ...options, batchSize: options['limit'] })
+    .toArray()
 }
 
 /** The finished operations of these calls. */
