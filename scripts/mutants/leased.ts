@@ -169,6 +169,8 @@ export const leasedMutants: readonly Mutant[] = [
       'test/adapters/stores/postgres/job/jobs.test.ts',
       'B110: a step whose work gets commit past tx is not stored',
     ],
+  }),
+  ...inFile('sql/postgres/0034_timeline.sql', {
     'uncommitted-job-is-told': [
       "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    return 'busy';",
       "  if false then\n    return 'busy';",

@@ -10,7 +10,6 @@
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { choiceOption, describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { SHARED_ID_CHARS } from '../transaction/links.ts'
 import { isPlain, jsonPayload } from './json-payload.ts'
 import { type OutboxLimits, refuseWithDebezium } from './options.ts'
 
@@ -106,6 +105,12 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
   }
   return limits.readBy === 'debezium' ? { ...row, isCaptured: true } : row
 }
+
+/**
+ * A new id begins like that of its operation, so a timeline finds that by the primary key. These 16 bits leave 15 candidates among a
+ * million operations, and 106 random bits.
+ */
+export const SHARED_ID_CHARS = 4
 
 function newId(operationId: string | undefined): string {
   const random = randomUUID()

@@ -8,7 +8,6 @@
  */
 
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
-import type { WorkInTransaction } from './running.ts'
 
 /** The name is a kind or a topic. */
 export type Link = readonly [id: string, name: string]
@@ -19,10 +18,13 @@ export type Links = readonly [jobs: readonly Link[], events: readonly Link[], om
 /** Of jobs, and of events. */
 export const LINKS_MAX = 20
 
-/** These 16 bits leave 15 candidates among a million operations, and 106 random bits in the event's id. */
-export const SHARED_ID_CHARS = 4
+interface Linking {
+  readonly id: string | undefined
+  readonly jobs?: readonly Link[] | undefined
+  readonly rows?: readonly OutboxRow[] | undefined
+}
 
-export function storedLinks(work: WorkInTransaction | undefined, rows: readonly OutboxRow[]): string | undefined {
+export function storedLinks(work: Linking | undefined, rows: readonly OutboxRow[]): string | undefined {
   if (work?.id === undefined || (rows.length === 0 && work.jobs === undefined && work.rows === undefined)) return
   const { jobs = [] } = work
   const added = work.rows?.concat(rows) ?? rows

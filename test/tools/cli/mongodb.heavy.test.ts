@@ -77,7 +77,7 @@ describe.skipIf(sharedMongo === undefined)('on a replica set', () => {
     await cli('resolve', id, '--effect', 'charge', '--found', '"ch_1"', ...ACT)
     expect(await cli('finish', id, '--job', 'order', '--payload', 'null', ...ACT)).toEqual(said(0, /^queued/))
     expect(await cli('show', '--scope', 'orders', '--key', 'letter')).toEqual(
-      said(0, /effect\.resolve +charge +ann.*\n.*effect\.resolve\.undo.*\n.*effect\.resolve.*\n.*operation\.finish/),
+      said(0, /charge was resolved.*By ann.*\n.*was undone.*\n.*charge was resolved.*\n.*handed to a job/),
     )
     await cli('undo', 'finish', id, ...ACT)
     expect(await retry()).toMatchObject({ value: 'ch_1' })

@@ -7,7 +7,7 @@
 import { isRunOf, runIdsOf } from '../../../contracts/store/job-replace.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
-import { SHARED_ID_CHARS } from '../../transaction/links.ts'
+import { SHARED_ID_CHARS } from '../../outbox/message.ts'
 import { UUID } from '../reference.ts'
 import type { Entries } from './entry.ts'
 import { type Member, readMember } from './member.ts'

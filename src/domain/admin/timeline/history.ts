@@ -7,6 +7,7 @@
 import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobEvent } from '../../../contracts/store/job.ts'
 import { wasGivenBack } from '../../job/owner/taken-over.ts'
+import { actSentence } from '../audit/sentence.ts'
 import { reasonText } from './advice.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type Member } from './member.ts'
@@ -49,13 +50,7 @@ export function historyEntries(member: Member): TimelineEntry[] {
   for (const act of acts) {
     const effect = act.subject.slice(member.id.length + 1)
     const subject = effect === '' ? noun : `the call ${effect}`
-    const what =
-      act.act === 'effect.confirm'
-        ? `the result of ${subject} was confirmed`
-        : act.act === 'operation.read'
-          ? `the data of ${subject} was read`
-          : `the audit has ${act.act} for ${subject}`
-    const text = `${what}. ${by(act)}`
+    const text = `about ${subject}: ${actSentence(act).replace(/\.$/, '')}`
     entries.push(entryOf(member, 'audited', text, { atMs: act.atMs, part: 'act' }))
   }
   if (job?.state === 'processing' && job.fence > 0n && job.leaseLeftMs === null && !wasGivenBack(history, job.fence)) {

@@ -44,10 +44,12 @@ export async function readMember({ store, ring }: Engine<unknown>, id: string): 
   const [job, stored] = await Promise.all([store.jobs.find(id), inspector?.lineage?.(id)])
   const record = job ?? (await peek(store, id))
   if (record === undefined) return undefined
-  const [rows, history, acts = []] =
-    stored?.isLeased === false
-      ? [[], [], []]
-      : await Promise.all([store.jobs.steps(id, { mayBeStale: true }), store.jobs.history(id), inspector?.audit(id)])
+  const mayHaveSteps = stored?.isLeased !== false
+  const [rows, history, acts = []] = await Promise.all([
+    mayHaveSteps ? store.jobs.steps(id, { mayBeStale: true }) : [],
+    mayHaveSteps ? store.jobs.history(id) : [],
+    inspector?.audit(id),
+  ])
   const lineage = stored ?? guessedLineage(store.nowMs?.() ?? Date.now(), job, rows, history)
   // The audit outlives an earlier use of the same key.
   const audit = acts.filter(({ atMs = Infinity }) => atMs >= (lineage.createdAtMs ?? 0))

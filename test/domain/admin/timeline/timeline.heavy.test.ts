@@ -212,7 +212,7 @@ describe.each([
     pool = new pg.Pool({ connectionString: database.url })
     return () => pool.end().then(() => database.drop())
   })
-  timelineCases(() => open(pool) as Store<unknown>, options)
+  timelineCases(() => open(pool), options)
 })
 describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
@@ -271,6 +271,8 @@ test('show prints the timeline once, and stored text cannot control the terminal
   expect(out).toContain(`\n  npx --no effectively-once undo redrive ${id} `)
   const json = JSON.parse((await cli('show', id, '--json')).out)
   expect([json.history.length, json.timeline.entries[0].name]).toEqual([2, 'orders'])
+  await cli('show', json.timeline.entries[0].id, '--data')
+  expect((await cli('show', id)).out).toMatch(/About the operation orders: \w+ read the data/)
   const { rows } = await pool.query('delete from effectively_once.outbox returning id')
   expect((await cli('show', rows[0].id)).out).toContain(`started the job pay, with the id ${id}`)
 })
