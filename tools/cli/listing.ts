@@ -5,7 +5,7 @@
  */
 
 import type { ProcessRow } from '../../src/contracts/store/process.ts'
-import { isKept } from '../../src/domain/admin/timeline/advice.ts'
+import { isKept } from '../../src/domain/admin/next-steps.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'

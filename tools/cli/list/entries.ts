@@ -8,7 +8,6 @@ import type { JobSummary } from '../../../src/contracts/store/job.ts'
 import type { UnaccountedEffect } from '../../../src/contracts/store/unaccounted.ts'
 import { ACCOUNT_STEP, quarantineStep } from '../../../src/domain/admin/inspection/advice.ts'
 import { inFull } from '../../../src/domain/admin/next-step.ts'
-import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
 import {
   type Advice,
   CANCELLED_STEP,
@@ -19,7 +18,8 @@ import {
   reasonText,
   redriveStep,
   resolveStep,
-} from '../../../src/domain/admin/timeline/advice.ts'
+} from '../../../src/domain/admin/next-steps.ts'
+import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
 import { age, type NextStep, type Table } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
 

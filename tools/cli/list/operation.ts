@@ -5,7 +5,7 @@
  */
 
 import type { ShownOperation, ShownStep } from '../../../src/domain/admin/inspection/show.ts'
-import { needsCaller, reasonText } from '../../../src/domain/admin/timeline/advice.ts'
+import { needsCaller, reasonText } from '../../../src/domain/admin/next-steps.ts'
 import type { Timeline } from '../../../src/domain/admin/timeline/timeline.ts'
 import { age, flattened, paragraphs, tableText } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'

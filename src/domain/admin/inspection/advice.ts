@@ -8,7 +8,7 @@ import type { StandstillState } from '../../../contracts/store/inspector.ts'
 import type { FindingState } from '../../standstill/finding.ts'
 import type { Standstills, StateAdvice } from '../../standstill/standstills.ts'
 import { actCommand, command, inFull, type NextStep } from '../next-step.ts'
-import { callerStep, redriveStep, resolveStep } from '../timeline/advice.ts'
+import { callerStep, redriveStep, resolveStep } from '../next-steps.ts'
 
 /** States whose operations and messages `list` shows one by one, because an operator acts on each. */
 type EntryState = 'unknown' | 'parked' | 'needs-caller' | 'unaccounted' | 'quarantined'

@@ -8,7 +8,7 @@ import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobEvent } from '../../../contracts/store/job.ts'
 import { wasGivenBack } from '../../job/owner/taken-over.ts'
 import { actSentence } from '../audit/sentence.ts'
-import { reasonText } from './advice.ts'
+import { reasonText } from '../next-steps.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type Member } from './member.ts'
 

@@ -18,7 +18,7 @@ import {
   needsCaller,
   redriveStep,
   resolveStep,
-} from './advice.ts'
+} from '../next-steps.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type Member } from './member.ts'
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { JobSummary } from '../../../contracts/store/job.ts'
-import { EXPIRED } from '../../operation/expired/permit.ts'
+import type { JobSummary } from '../../contracts/store/job.ts'
+import { EXPIRED } from '../operation/expired/permit.ts'
 
 /** A task for the reader, and the words after `effectively-once` that do it. */
 export type Advice = readonly [task: string, ...commands: string[]]
