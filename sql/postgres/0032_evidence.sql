@@ -6,7 +6,7 @@
 
 -- JSON without data of users (src/domain/effect/evidence.ts).
 alter table :schema.step add column evidence text;
--- The option `facts` of an effect, for a comparison with a statement (R47): JSON text, encrypted like the request.
+-- The option `facts` of an effect, for a comparison with a statement (R51): JSON text, encrypted like the request.
 alter table :schema.step add column facts text;
 
 -- Changes with each claim, step, proof and act, but not with the renewal of a lease. Null if there is no such operation.

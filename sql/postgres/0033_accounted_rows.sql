@@ -1,5 +1,5 @@
 -- 0033_accounted_rows.sql (postgres)
--- why:        a double charge that only the provider's statement shows would be reported again after its refund (R47).
+-- why:        a double charge that only the provider's statement shows would be reported again after its refund (R51).
 -- lock:       ACCESS EXCLUSIVE on step, catalog only; a nullable column without default rewrites nothing.
 -- compatible: yes, the previous release ignores the column.
 

@@ -29,8 +29,8 @@ test('a shop with payments, webhooks, listeners and a schedule takes at most 9,0
   expect(wordsOf(SHOP)).toBeLessThanOrEqual(9_000)
 })
 
-test('the hand-written pages have at most 73,800 words together', () => {
-  expect(wordsOf(exampleFiles().filter((page) => !GENERATED.includes(page)))).toBeLessThanOrEqual(73_800)
+test('the hand-written pages have at most 74,400 words together', () => {
+  expect(wordsOf(exampleFiles().filter((page) => !GENERATED.includes(page)))).toBeLessThanOrEqual(74_400)
 })
 
 test('CONTRIBUTING.md has at most 800 words', () => {

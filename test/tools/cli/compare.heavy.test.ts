@@ -68,7 +68,7 @@ async function cli(...words: string[]) {
   return { code, out: out.join('\n'), err: err.join('\n'), progress }
 }
 
-test('R47: a planted double charge is found from the file, and is gone after the printed command', async () => {
+test('R51: a planted double charge is found from the file, and is gone after the printed command', async () => {
   const words = ['compare', await saved('twice.csv', ...PAID, `ch_3;order-2;1.250,00 €;${NOW}`), ...PERIOD, ...GERMAN]
   const env = { ...process.env, DATABASE_URL: database.url }
   const found = await new Promise<{ code: unknown; out: string; err: string }>((done) =>

@@ -1,5 +1,5 @@
 /**
- * Compare: holds the calls of an effect against a provider's statement. (R47)
+ * Compare: holds the calls of an effect against a provider's statement. (R51)
  *
  * Most statements show only the provider's id, which may lie in an encrypted result, where no index finds it. So all calls of
  * the period are read into a compact table first, and the rows then pass by it once.

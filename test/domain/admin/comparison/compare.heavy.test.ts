@@ -76,7 +76,7 @@ describe.each([
   ['PostgreSQL', onPostgres],
   ...(sharedMongo === undefined ? [] : [['MongoDB', onMongo] as const]),
 ] as const)('on %s', (_name, open) => {
-  test('R47: each kind of difference names its operation, and is gone after its command', async () => {
+  test('R51: each kind of difference names its operation, and is gone after its command', async () => {
     const { store, url, pass } = await open()
     const { once, charge, compare } = shopOn(store)
     await charge('fine')
