@@ -49,7 +49,7 @@ const REPORTS: readonly Report[] = [
       zone: ['TimeZone'],
     },
     payments: {
-      Type: /^(?!.*(refund|revers|hold|release|fee|mass|payout|cancel|chargeback)).*payment/,
+      Type: /^(?!.*(refund|revers|hold|release|fee|mass|payout|cancel|chargeback)).*(payment|virtualterminal)/,
       Status: /^(?!denied|failed|cancel|expired|voided|unpaid)/,
       'Balance Impact': /^(?!debit|memo)/,
     },
@@ -65,7 +65,7 @@ const REPORTS: readonly Report[] = [
       date: ['Creation Date'],
       zone: ['TimeZone'],
     },
-    payments: { Type: /^settled$/ },
+    payments: { Type: /^settled(externally(withinfo)?)?$/ },
   },
 ]
 
@@ -82,7 +82,9 @@ const ANY_FILE: Report = {
     time: ['time', 'time utc'],
     zone: ['time zone'],
   },
-  payments: { status: /^(?!(failed|declined|denied|refused|cancell?ed)$)/ },
+  payments: {
+    status: /^(?!(failed|declined|denied|refused|cancell?ed|incomplete|requires(paymentmethod|confirmation|action))$)/,
+  },
 }
 
 export interface Columns {

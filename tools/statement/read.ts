@@ -101,8 +101,10 @@ function paymentTest({ header }: Table, values: Values, options: StatementOption
     const { cells } = row
     const naming = NAMING.find((role) => role in at) ?? 'id'
     const [id, date] = [values.cell(row, naming) || values.cell(row, 'key'), values.cell(row, 'date')]
-    const hasTotal = () => cells.some((cell) => TOTAL.test(cell ?? ''))
     const isDated = /\d/.test(date)
+    // A dated row with more than the word may be a payment of "Total Care Ltd".
+    const hasTotal = () =>
+      cells.some((cell = '') => TOTAL.test(cell) && !(isDated && /\p{L}/u.test(cell.replace(TOTAL, ''))))
     if (TOTAL.test(id) || ((id === '' || ('date' in at && !isDated)) && hasTotal())) return NO_PAYMENT
     if (header.length > 1 && cells.filter(Boolean).length === 1 && !/^[\w.-]+$/.test(id)) return NO_PAYMENT
     if (header.every((name, column) => name === cells[column])) return 'repeated headers'
@@ -110,7 +112,7 @@ function paymentTest({ header }: Table, values: Values, options: StatementOption
     const filter = filters.find(({ at: column, keeps }) => !keeps(cells[column] ?? ''))
     if (filter !== undefined) return `${header[filter.at]} ${quoted(cells[filter.at] ?? '')}`
     if (id !== '') return undefined
-    if (!isDated) return 'no id'
+    if (!isDated && ('date' in at || values.cell(row, 'reference') === '')) return 'no id'
     const column = values.name(naming)
     throw new StatementError('the row has no id. Use --column id=NAME or --where', {
       line: row.line,

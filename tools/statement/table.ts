@@ -82,7 +82,7 @@ async function* csvRows(
     if (cells === null) return false
     const line = nextLine()
     // `relax_quotes` lets 5" stand in a cell, but would also let a stray quote swallow the rows up to the next one.
-    if (above + parser.info.lines > line && cells.some((cell) => /^".*\n/.test(cell))) throw badQuote(line)
+    if (above + parser.info.lines > line && hasSwallowedRows(cells, delimiter)) throw badQuote(line)
     filledLines = parser.info.lines - parser.info.empty_lines
     rows.push({ cells, line })
     return true
@@ -107,6 +107,13 @@ async function* csvRows(
     else unfinishedChars += text.length
   }
   yield await feed()
+}
+
+/** Two stray quotes can be valid CSV. Then each line has the separators of a whole row, which a short row may have by chance. */
+function hasSwallowedRows(cells: readonly string[], delimiter: string): boolean {
+  if (cells.some((cell) => /^".*\n/.test(cell))) return true
+  const lines = cells.join(delimiter).split('\n')
+  return cells.length > 3 && lines.every((text) => text.split(delimiter).length === cells.length)
 }
 
 const badQuote = (line: number) => new StatementError('a quote is not closed at the end of its cell', { line })

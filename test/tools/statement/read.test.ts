@@ -70,6 +70,14 @@ describe("providers' reports", () => {
   })
 })
 
+test.each([
+  ['Transaction ID,Gross,TimeZone,Status,Type', 'a,5,PST,Completed,Virtual Terminal Transaction'],
+  ['Psp Reference,Gross Credit (GC),Type', 'a,5,SettledExternallyWithInfo'],
+  ['id,Created date (UTC),Status', ',2026-03-04 09:00,requires_payment_method\na,2026-03-04 09:00,requires_capture'],
+])('rarer kinds of payments are read, and attempts are not: %s', async (header, rows) => {
+  expect((await read(lines(header, rows))).rows).toMatchObject([{ id: 'a' }])
+})
+
 test('a row has the line on which it begins, below a title, empty lines and cells of several lines', async () => {
   const { rows } = await read('Title\r\n\r\nid,note\r\na,"one\r\n\r\ntwo"\r\n\r\nb,\r\nc,')
   expect(rows.map(({ line }) => line)).toEqual([4, 8, 9])
@@ -141,6 +149,9 @@ const REFUSED: [string, string | Buffer, RegExp, StatementOptions?][] = [
   ['a row that is cut off', 'id,amount,currency\na,12.50,EUR\nb,12', /^Line 3: .* cut off/],
   ['an open quote', 'id,note\na,x\nb,"y\nc,z', /^Line 3: a quote is not closed/],
   ['two stray quotes', 'id,note\na,"x\nb,"y\nc,z', /^Line 2: a quote is not closed/],
+  ['two ditto marks', 'id,amount,currency,note\na,1,EUR,"\nb,2,EUR,x\nc,3,EUR,"', /^Line 2: a quote is not closed/],
+  ['a payment of Total Care without an id', 'id,name,date\n,Total Care,2026-02-03', /the row has no id/],
+  ['a payment without an id or a date', 'id,reference,amount\n,order-1,5', /the row has no id/],
   ['unknown names', 'Bericht\nNr;Betrag\n1;5', /--column id=NAME.* "Nr", "Betrag"/],
   ['a misspelt flag', 'id,amount\na,5', /No column is called "sum"/, { column: { amount: 'sum' } }],
   ['one name twice', 'id,amount,amount\na,5,6', /Several columns are called "amount"/],
