@@ -115,11 +115,8 @@ export class Matching {
     this.#strays.set(names.join(), names)
     const { fromMs, toMs, edgeMs, keptSinceMs } = this.#bounds
     const { atMs, isDay = false } = row
-    if (atMs !== undefined) {
-      // With `edgeMs`, every row of a statement for one day would be near an end.
-      const isInside = isDay ? atMs >= fromMs && atMs + DAY_MS <= toMs : atMs >= fromMs + edgeMs && atMs < toMs - edgeMs
-      if (!isInside) return 'edgeRows'
-    }
+    // Calls were read up to `edgeMs` beyond each end, and no other statement will list a row of this period.
+    if (atMs !== undefined && (atMs < fromMs || atMs + (isDay ? DAY_MS : 1) > toMs)) return 'edgeRows'
     return (atMs ?? fromMs) - edgeMs < keptSinceMs ? 'expiredRows' : unknownRow(row)
   }
 

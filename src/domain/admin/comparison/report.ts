@@ -83,14 +83,15 @@ export interface CompareReport {
   readonly differences: readonly Difference[]
   /** Rows and calls that are neither matched nor a difference. */
   readonly apart: Readonly<Record<ApartReason, number>>
-  /** The statement has rows, and none could be compared. A `total` of 0 then proves nothing. */
+  /** No row could be compared, or no call has the effect's name. A `total` of 0 then proves nothing. */
   readonly isInconclusive: boolean
   /** A sentence for each number of `apart` that is not 0, and for an inconclusive comparison. */
   readonly notes: readonly string[]
 }
 
 /**
- * - `edgeRows`, `edgeCalls`: without a partner, but within `edgeMs` of an end of the period. Also rows outside of the period.
+ * - `edgeRows`: without a call, and outside of the period.
+ * - `edgeCalls`: without a row, but within `edgeMs` of an end of the period.
  * - `expiredRows`: without a call, but so old that its record may have expired.
  * - `otherSignRows`: see `sign`.
  * - `unmatchableCalls`: without a row, but the statement has nothing by which it could name them.

@@ -38,7 +38,7 @@ function wordsOf(finding: Finding, call: ComparedCall): [DifferenceKind, sentenc
     case 'missing':
       return [
         'missing',
-        'The call is recorded as done, but the statement has no row for it. Make the call by hand, or undo what was built on it.',
+        'The call is recorded as done, but no row names it. Look it up at the provider before you repeat it by hand or undo its consequences.',
       ]
     case 'twice': {
       const extra = finding.isRecorded
@@ -83,7 +83,7 @@ function wordsOf(finding: Finding, call: ComparedCall): [DifferenceKind, sentenc
 }
 
 export const NOTES: Readonly<Record<ApartReason | 'unreadable', string>> = {
-  edgeRows: 'Rows without a call, near an end of the period or outside of it',
+  edgeRows: 'Rows without a call, outside of the period',
   edgeCalls: 'Calls without a row, near an end of the period, which the next or previous statement may list',
   expiredRows: 'Rows without a call, whose records may have expired',
   otherSignRows: 'Rows with the other sign, such as refunds, which were not compared',
@@ -94,6 +94,7 @@ export const NOTES: Readonly<Record<ApartReason | 'unreadable', string>> = {
 }
 
 export const NO_CALLS = 'No stored call has this name of an effect. Check the name; otherwise all records have expired.'
+export const NO_MATCH = 'No row names a call. Check that the rows and the stored results have the same kind of id.'
 export const INCONCLUSIVE = 'No row could be compared. Check the effect, the period and the sign.'
 export const ROWS_ACCOUNTED =
   'Next: a comparison reports only further rows of this call. Nothing is sent to the provider. To take this back, repeat it with another number of rows.'

@@ -6,7 +6,7 @@
 
 import type { Verdict } from './matching.ts'
 import type { CompareReport, Difference } from './report.ts'
-import { INCONCLUSIVE, NO_CALLS, NOTES } from './sentences.ts'
+import { INCONCLUSIVE, NO_CALLS, NO_MATCH, NOTES } from './sentences.ts'
 
 const DIFFERENCES_MAX = 1_000
 
@@ -33,12 +33,14 @@ export class Tally {
   report(hasCalls: boolean): CompareReport {
     const { calls, rows, total, unreadable } = this
     const apart = this.#apart
-    const isInconclusive = rows > 0 && rows === apart.edgeRows + apart.expiredRows + apart.otherSignRows
+    const uncompared = apart.edgeRows + apart.expiredRows + apart.otherSignRows
+    const isInconclusive = (rows > 0 || !hasCalls) && rows === uncompared
     const notes = Object.entries({ ...apart, unreadable })
       .filter(([, count]) => count > 0)
       .map(([reason, count]) => `${NOTES[reason as keyof typeof NOTES]}: ${count}.`)
     if (!hasCalls) notes.push(NO_CALLS)
     if (isInconclusive) notes.push(INCONCLUSIVE)
+    else if (calls > 0 && rows > 0 && rows === uncompared + this.#counts.unknown) notes.push(NO_MATCH)
     const found = { matched: this.#matched, total, counts: this.#counts, differences: this.#differences }
     return { calls, rows, ...found, apart, isInconclusive, notes }
   }

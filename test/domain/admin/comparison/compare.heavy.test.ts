@@ -159,7 +159,7 @@ describe.each([
     await pass(4 * 60_000)
     await charge('early')
     const nowMs = Date.now()
-    const rows = [{ id: 'ch_before' }, { id: 'late', atMs: nowMs + HOUR_MS - 60_000 }]
+    const rows = [{ id: 'ch_before' }, { id: 'late', atMs: nowMs + HOUR_MS + 60_000 }]
     expect(await compare(rows, { fromMs: nowMs - 120_000 })).toMatchObject({
       calls: 1,
       matched: 1,
@@ -243,6 +243,22 @@ test('a call in doubt is not called unapplied while a row without a call could b
   for (const rows of [[], [{ id: 'ch_fine' }, { id: 'ch_lost', providerKey: 'something else' }]]) {
     expect(await compare(rows)).toMatchObject({ counts: { 'in-doubt': 0 }, apart: { unmatchableCalls: 1 } })
   }
+})
+
+test('a row without a call is a difference in the first and last minute of the period too', async () => {
+  const { charge, compare } = shopOn((await onPostgres()).store)
+  await charge('a')
+  const [fromMs, toMs] = [Date.now() - HOUR_MS, Date.now() + HOUR_MS]
+  const rows = [fromMs - 1, fromMs, toMs - 1, toMs].map((atMs) => ({ id: `x${atMs}`, atMs }))
+  const report = await compare([{ id: 'ch_a' }, ...rows], { fromMs, toMs })
+  expect(report.differences.map(({ row }) => row?.atMs)).toEqual([fromMs, toMs - 1])
+})
+
+test('a statement with another kind of id gets a note, and an empty one does not confirm a misspelt effect', async () => {
+  const { charge, compare } = shopOn((await onPostgres()).store)
+  await charge('a')
+  expect((await compare([{ id: 'pi_a' }])).notes.join()).toContain('the same kind of id')
+  expect(await compare([], { effect: 'typo' })).toMatchObject({ isInconclusive: true })
 })
 
 test('a second try after a refusal, and two operations with one own key, have one row', async () => {
