@@ -8,7 +8,15 @@
  */
 
 import type { ProofAct } from './act.ts'
-import { type EffectCall, type EffectProof, LOOKS_PROVEN, NO_RESULT, type StepState } from './job.ts'
+import {
+  type EffectCall,
+  type EffectProof,
+  ENCRYPTED,
+  isEncryptedResult,
+  LOOKS_PROVEN,
+  NO_RESULT,
+  type StepState,
+} from './job.ts'
 
 /** A stored effect and its operation, read at one moment. */
 export interface EffectFacts {
@@ -101,9 +109,11 @@ export function withProof(
   readonly result: string | null
 } {
   const call = { providerKey, answeredAttempt: attempt ?? facts.answeredAttempt }
+  // The mark goes with a person's unchecked result, or every owner would wait for a key to read nothing.
+  const resultVersion = facts.resultVersion - (isEncryptedResult(facts.resultVersion) ? ENCRYPTED : 0)
   const proven =
     proof.state === 'notApplied'
-      ? { ...call, state: 'intended' as const, result: null, resultVersion: facts.resultVersion, looks: LOOKS_PROVEN }
+      ? { ...call, state: 'intended' as const, result: null, resultVersion, looks: LOOKS_PROVEN }
       : { ...call, state: proof.state, result: proof.result, resultVersion: proof.resultVersion, looks: facts.looks }
   if (evidence === undefined) return proven
   return { ...proven, state: facts.state, looks: facts.looks === LOOKS_PROVEN ? 0 : facts.looks, evidence }

@@ -119,6 +119,17 @@ export function evidenceCases(open: () => Place): void {
     expect([await order.resolve(notApplied()), await order.pay()]).toEqual(['resolved', { id: order.chargeId }])
   })
 
+  test.for([true, false])('"not applied" replaces a contradicted result (checked: %s)', async (checkEvidence) => {
+    const place = open()
+    const order = await unknownOrder(place, stillUnknown)
+    await place.advance(SETTLE_MS)
+    expect(await order.resolve(found({ id: `invented_${order.id}` }))).toBe('resolved')
+    order.says = notApplied
+    expect(await order.pay()).toMatchObject(UNKNOWN)
+    expect(await order.resolve(notApplied(), { checkEvidence })).toBe('resolved')
+    expect([await order.pay(), order.calls]).toEqual([{ id: order.chargeId }, 2])
+  })
+
   test('the intent already has the settings, and a call that a process is making is busy', async () => {
     const place = open()
     const running = [1, 2, 3].map(() => {
