@@ -12,10 +12,11 @@ import { isAcceptedJob } from '../../job/accepted.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput, scopeParts } from '../../operation/identity.ts'
 import { checkAct } from '../act.ts'
+import { audit } from '../audit/audit.ts'
 import { checkId } from '../reference.ts'
 import { type EraseReport, Erasing } from './erasing.ts'
 import { eraseAcceptedBy, eraseKey, isSender } from './key.ts'
-import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftStream } from './left.ts'
+import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './left.ts'
 import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './match.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
@@ -63,7 +64,7 @@ export async function erase<Tx>(
     if (search === undefined) await erasing.operations(JSON.stringify(parts), identify(parts, key).id)
     else await eraseKey(erasing, search, parts, key)
   }
-  if (matches !== undefined) await eraseMessages(erasing, new Matcher(matches, engine))
+  if (matches !== undefined) await eraseMessages(erasing, engine, new Matcher(matches, engine))
   await erasing.forgetActs()
   for await (const error of erasing.auditedErrors()) {
     if (!mayBeSelected(error, id, parts, matches !== undefined)) continue
@@ -132,7 +133,10 @@ function mayBeSelected(
   )
 }
 
-async function eraseMessages<Tx>(erasing: Erasing, matcher: Matcher<Tx>): Promise<void> {
+async function eraseMessages<Tx>(erasing: Erasing, { store }: Engine<Tx>, matcher: Matcher<Tx>): Promise<void> {
+  // `resend` moves events against the order of the places, so they can pass the search.
+  const lastResend = async () => store.history && (await audit(store, { act: 'history.resend', limit: 1 }))[0]
+  const before = await lastResend()
   for (const place of PLACES) {
     const isFinished = place === 'history' || place === 'discarded' || place === 'results'
     for await (const messages of erasing.messages(place)) {
@@ -146,6 +150,8 @@ async function eraseMessages<Tx>(erasing: Erasing, matcher: Matcher<Tx>): Promis
       if (isFinished) await erasing.eraseMessages(place, found)
     }
   }
+  const resent = await lastResend()
+  if (resent !== undefined && resent.id !== before?.id) erasing.leave(leftResent(resent.subject))
   for await (const job of erasing.found({ scopeStart: LISTENER_JOBS, withContent: true })) {
     const match = matcher.ofJob(job)
     if (match === 'unmatched') erasing.leave(leftOperation(job.id, match))

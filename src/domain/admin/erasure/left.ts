@@ -49,6 +49,11 @@ export function leftStream(id: string): NotErased {
   return { of: 'stream', id, reason: 'position', next }
 }
 
+/** The last event stands for all that were sent again during the search. */
+export function leftResent(id: string): NotErased {
+  return { of: 'outbox', id, reason: 'busy', next: 'a `resend` moved events meanwhile; erase again after it has ended' }
+}
+
 /** One entry stands for all texts, because most of them do not show whose they are. */
 export function leftAudit(): NotErased {
   const next =

@@ -2,7 +2,9 @@
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import type { Eraser } from '../../../../src/contracts/store/eraser.ts'
+import { overlaid } from '../../../../src/shared/overlaid.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { command } from '../../../support/built.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -92,6 +94,23 @@ describe.each(Object.entries(PLACES))('%s', (_, open) => {
       refused: { atMostOnce: 1, erased: 1 },
     })
     expect((await relayed()).map(({ payload }) => payload)).toEqual(['3'])
+  })
+
+  test('an erasure that a resend has passed is not complete', async () => {
+    const place = await open()
+    const { admin, add, relayed } = appOn(place)
+    await add({ topic: 'paid', payload: 1, headers: { tenant: 'acme' } })
+    await relayed()
+    const eraser = (await place.store.eraser?.()) as Eraser
+    const messages: Eraser['messages'] = async (where, page) => {
+      if (where === 'history') await admin.resend({ topic: 'paid' }, FAST)
+      return await eraser.messages(where, page)
+    }
+    vi.spyOn(place.store, 'eraser').mockResolvedValueOnce(overlaid(eraser, { messages }))
+    const erasing = () => admin.erase({ messages: { header: 'tenant', value: 'acme' } }, ACT)
+    expect(await erasing()).toMatchObject({ complete: false, left: [{ reason: 'busy' }] })
+    await relayed()
+    expect(await erasing()).toMatchObject({ complete: true, messages: 1 })
   })
 
   test('a new listener gets the events that were published before it', async () => {
