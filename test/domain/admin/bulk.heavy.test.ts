@@ -16,6 +16,7 @@ import { postgresHarness } from '../../support/harnesses/postgres.ts'
 import { postgresJsHarness } from '../../support/harnesses/postgres-js.ts'
 import { sharedMongo } from '../../support/mongodb.ts'
 import { DRIVERS } from '../../support/postgres-js.ts'
+import { KEYS } from '../../support/scenes/encrypted-shop.ts'
 import { openScene } from '../../support/scenes/inbox.ts'
 
 const embedded = pglitePool({ pipeline: true })
@@ -330,3 +331,13 @@ test.each(Object.entries({ memory: memoryHarness, cosmos: cosmosHarness as Store
     await expect(admin.audit()).rejects.toThrow(/cannot list its audit log/)
   },
 )
+
+test('a filter by an encrypted error text needs its key', async () => {
+  const { store, admin } = await open(STORES['postgres'] as StoreHarness)
+  const once = createOnce({ store, encryption: KEYS, quiet: true, purge: false })
+  const kind = once.define('pay', { failuresMax: 1, handler: () => Promise.reject(new RangeError('no')) })
+  await kind.run({ scope: 'acme', key: 'k', payload: null }).catch(() => {})
+  const filter = { of: 'operations', error: 'RangeError' } as const
+  await expect(admin.bulk('redrive', filter, ANN)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
+  expect(await once.admin.bulk('redrive', filter, ANN)).toMatchObject({ done: 1 })
+})

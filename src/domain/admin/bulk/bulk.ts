@@ -10,6 +10,7 @@
 import { type Act, isRedriveFor } from '../../../contracts/store/act.ts'
 import type { BulkPage, BulkRow, BulkStore } from '../../../contracts/store/bulk.ts'
 import type { InboxQuarantineEntry } from '../../../contracts/store/inbox.ts'
+import { hasKeyOf, isEncrypted, keyMissing } from '../../../encryption/text.ts'
 import { refuseUnknownOptions, shown } from '../../../shared/options.ts'
 import { withReadableErrors } from '../../encrypted/error-text.ts'
 import type { Engine } from '../../operation/engine.ts'
@@ -86,6 +87,9 @@ export async function bulk<Tx>(
         const rows = await read(shelf, { after, limit: PAGE_ROWS, reason: options.reason })
         after = rows.at(-1)?.position
         isFull = rows.length === PAGE_ROWS
+        for (const { lastError } of filter.error === undefined ? [] : rows) {
+          if (isEncrypted(lastError) && !hasKeyOf(lastError, engine.ring)) throw keyMissing(lastError, 'An error text')
+        }
         const matching = rows
           .map((row) => ({ ...row, shelf, ...withReadableErrors({ lastError: row.lastError }, engine.ring) }))
           .filter((row) => takes(shelf, row))

@@ -7,7 +7,7 @@
 import type { CallQuery, CallStore, StoredCall } from '../../../contracts/store/calls.ts'
 import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
-import { decryptText, isEncrypted } from '../../../encryption/text.ts'
+import { decryptText, hasKeyOf, isEncrypted, keyMissing } from '../../../encryption/text.ts'
 import { parseExactly } from '../../../shared/exact-json.ts'
 import { evidenceOf } from '../../effect/evidence.ts'
 import type { StoredFacts } from '../../effect/facts.ts'
@@ -20,7 +20,7 @@ export interface Reading extends Period {
   readonly edgeMs: number
   readonly resultPath: readonly string[]
   readonly rings: readonly KeyRing[]
-  /** Called for each result or facts that none of the rings opens. */
+  /** Called for each result or facts that their key does not open. */
   readonly onUnreadable: () => void
 }
 
@@ -91,6 +91,8 @@ function opened(stored: StoredCall, part: 'result' | 'facts', effect: string, re
   const text = stored[part]
   if (text === null) return undefined
   if (!isEncrypted(text)) return parseExactly(text)
+  // Otherwise the row of each such call would be reported as unknown, with the advice to refund it.
+  if (!reading.rings.some((ring) => hasKeyOf(text, ring))) throw keyMissing(text)
   for (const ring of reading.rings) {
     try {
       return parseExactly(decryptText(text, stepPlace(part, stored.id, effect), ring) ?? 'null')

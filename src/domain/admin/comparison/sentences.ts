@@ -19,7 +19,7 @@ const AS_JSON = "JSON is the result that the handler expects, with the provider'
 
 const UNKNOWN =
   'No call has the key, id or reference of this row. If it belongs to a listed call in doubt, resolve that call. ' +
-  'Otherwise find out at the provider who made it, and refund or book it.'
+  'Otherwise find out at the provider who made it, and refund or book it, unless that customer was erased.'
 
 export function unknownRow(row: StatementRow): Difference {
   return { kind: 'unknown', call: null, row, sentence: UNKNOWN, command: `${CLI} list` }
@@ -90,7 +90,7 @@ export const NOTES: Readonly<Record<ApartReason | 'unreadable', string>> = {
   unmatchableCalls:
     'Calls that may belong to a row without a call, because the two have no key, id or reference in common',
   accounted: 'Differences that a person has accounted for',
-  unreadable: 'Results and facts that were not compared, because this process lacks their encryption key',
+  unreadable: 'Results and facts that were not compared, because they cannot be decrypted',
 }
 
 export const NO_CALLS = 'No stored call has this name of an effect. Check the name; otherwise all records have expired.'

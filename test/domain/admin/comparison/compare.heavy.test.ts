@@ -190,7 +190,7 @@ describe.each([
     const id = await charge('a')
     const rows = [{ id: 'ch_a', amount: '1' }]
     expect(kinds(await compare(rows))).toEqual([['amount', id]])
-    expect((await shopOn(store).compare(rows)).notes.join()).toContain('lacks their encryption key: 2')
+    await expect(shopOn(store).compare(rows)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
     await once.admin.erase({ scope: 'a' }, ACT)
     expect(await compare([{ reference: 'a' }])).toMatchObject({
       counts: { missing: 0 },
