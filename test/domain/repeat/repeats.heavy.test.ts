@@ -41,6 +41,14 @@ function counterOf(once: object, ...ids: string[]): RepeatCounter {
   return new RepeatCounter(engineOf('test', once), repeats)
 }
 
+test('the counts of an operation that is gone do not make its id a message', async () => {
+  const { pool } = await scene()
+  const once = onceOn(postgres(pool))
+  const id = await replay(once)
+  await pool.query('delete from effectively_once.operation')
+  expect(await once.admin.timeline({ messageId: id })).toMatchObject({ entries: [] })
+})
+
 describe('every repeat is counted', () => {
   test('on a guarded pool with encryption, without keys or payloads', async () => {
     const { pool, rows } = await scene()

@@ -101,7 +101,7 @@ async function withoutFinder(engine: Engine<unknown>, question: Question): Promi
   const { name, traits, jobs } = engine.store
   if (traits?.partitioned === true) {
     const lack = `The store "${name}" cannot search. It finds an operation only by once.admin.show({ scope, key, partition }).`
-    return answer(question, [], [lack])
+    return { hits: [], summary: 'Nothing was searched.', unsearched: [lack] }
   }
   const references: ShowReference[] = []
   if (question.by === 'key' && question.tenant.length > 0)

@@ -37,7 +37,10 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
   const chain = new Chain(engine)
   const first = await chain.gather(named)
   const members = [...chain.members.values()]
-  const others = [...chain.messages, await repeatEntries(engine, [...chain.members.keys(), ...chain.messageIds])]
+  const repeats = await repeatEntries(engine, [...chain.members.keys(), ...chain.messageIds])
+  // Counts outlast their operation, whose id would then pass for a message's.
+  const counts = repeats.entries.filter(({ part, id }) => part === 'delivery' || chain.members.has(id))
+  const others = [...chain.messages, { ...repeats, entries: counts }]
   const story = members.flatMap((member) => storyOf(member, chain))
   const hasLinks = (await engine.store.inspector?.())?.lineage !== undefined
   const gaps = hasLinks

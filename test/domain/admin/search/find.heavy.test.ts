@@ -8,6 +8,7 @@ import { referenceOfId } from '../../../../src/domain/operation/reference-text.t
 import { type FindQuery, found, type Once } from '../../../../src/index.ts'
 import { markOf, quarantineOf } from '../../../../tools/conformance/store/inbox-setup.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
+import { cosmosHarness } from '../../../support/harnesses/cosmos.ts'
 import { sharedMongo } from '../../../support/mongodb.ts'
 import { ANN, unknownOrder } from '../orders.ts'
 import { onceOn, searchedStores } from './stores.ts'
@@ -102,6 +103,12 @@ test('a store without a finder finds exact names, and says what it cannot search
     hits: [],
     unsearched: [expect.stringContaining('"memory" cannot search')],
   })
+})
+
+test('a store that cannot search does not claim that an operation never committed', async () => {
+  const opened = await cosmosHarness.open()
+  onTestFinished(() => opened.close())
+  expect(await onceOn(opened.store).admin.find('k')).toMatchObject({ summary: 'Nothing was searched.' })
 })
 
 test.each([[''], ['a\0'], ['a'.repeat(5_000)], [7], [{}], [{ key: 'k', fromMs: 1 }], [{ scope: 'a', after: '1' }]])(
