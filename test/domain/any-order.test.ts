@@ -69,7 +69,12 @@ describe(`any order of answers (SEED=${SEED})`, () => {
   }, 3_600_000)
 
   test.for(Object.entries(RARE))('%s', async ([, seed]) => {
-    await keepsPromises({ ...drawCase(seed), host: undefined })
+    await keepsPromises({ ...drawCase(seed), host: undefined, person: undefined })
+  })
+
+  test("I11: reconcile catches a person's wrong proof, and the right one lets an encrypted job continue", async () => {
+    const { trace } = await keepsPromises({ ...drawCase(191), person: true, encryption: true })
+    expect(trace.join()).toMatch(/guesses found.*proves notApplied/)
   })
 
   test('the same holds for a relay that routes topics to two brokers', async () => {

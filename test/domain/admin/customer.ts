@@ -112,7 +112,7 @@ export class Customer {
   async pay(op: Op<unknown>, data: Data): Promise<{ readonly card: string }> {
     await op.memo('token', () => data)
     await op.transaction('reserve', () => data)
-    await op.effect('charge', { request: data, delivery: 'keyed', call: () => data })
+    await op.effect('charge', { request: data, delivery: 'keyed', call: () => data, facts: { reference: data.card } })
     return this.work(data)
   }
 

@@ -6,7 +6,7 @@
 import { expect } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
-import { found, notApplied, type Op } from '../../../src/index.ts'
+import { found, notApplied, type Op, type Reconciled, stillUnknown } from '../../../src/index.ts'
 import { ACT, drained, post } from '../../support/scenes/encrypted-shop.ts'
 import type { Customer } from './customer.ts'
 
@@ -40,6 +40,28 @@ const inDoubt = (customer: Customer, key: string) => () =>
     const call = () => Promise.reject(customer.failure())
     return customer.work(await op.effect('charge', { request: customer.data, delivery: 'at-most-once', call }))
   })
+
+/** A person's proof waits for its check. With `answer` the caller returns, and the provider then says that. */
+const proven =
+  (answer?: (customer: Customer) => Reconciled<unknown>): Feature =>
+  async (customer, key) => {
+    const { once, scope, data } = customer
+    let known: Reconciled<unknown> = stillUnknown()
+    const call = () => Promise.reject(customer.failure())
+    const charge = { request: data, delivery: 'reconciled', patienceMs: 0, facts: { reference: data.card } } as const
+    const retry = () =>
+      once.run(named(customer, key), async (op) => {
+        await op.effect('charge', { ...charge, call, reconcile: () => known })
+        return customer.work(data)
+      })
+    const stored = await sent(retry)
+    const proof = found({ ...data, id: `${data.card}-${key}` })
+    const checked = { ...ACT, checkEvidence: true }
+    expect(await once.admin.resolve({ scope, key, effect: 'charge' }, proof, checked)).toBe('resolved')
+    if (answer === undefined) return stored
+    known = answer(customer)
+    return await sent(retry)
+  }
 
 const route =
   (mode: 'atomic' | 'run'): Feature =>
@@ -153,6 +175,17 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       }),
     ),
   'call in doubt': (customer, key) => sent(inDoubt(customer, key)),
+  'proof that waits for its check': proven(),
+  'proof that the provider confirms': proven(({ data }) => found(data)),
+  'proof that the provider contradicts': proven(({ data }) => found({ id: data.card })),
+  async 'counted repeats'(customer, key) {
+    const { once, scope, data } = customer
+    const send = (more = {}) => once.transaction(named(customer, key, more), () => data)
+    for (const more of [{}, {}, { other: data.card }]) await send(more).catch(ignore)
+    // A timeline writes the counts first.
+    await once.admin.timeline({ id: (await once.admin.show({ scope, key }))?.id ?? '' })
+    return { retry: send }
+  },
   async 'provisional outcome'(customer, key) {
     const stored = await sent(inDoubt(customer, key))
     await customer.once.admin.resolve({ scope: customer.scope, key, wholeOperation: true }, found(customer.data), ACT)
@@ -238,6 +271,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       later: () =>
         customer.once.admin.bulk('discard', filter, ACT).catch((error) => expect(error.message).toMatch(/"memory"/)),
     }
+  },
+  async 'quarantined message, redriven by a filter'(customer, key) {
+    const made = customer.message('billed', FAILS)
+    await customer.once.transaction(named(customer, key), ({ outbox }) => outbox.add(made))
+    return { later: () => customer.once.admin.bulk('redrive', { of: 'inbox', messageIds: [made.id] }, ACT) }
   },
   'job of a listener': message('mailed'),
   'parked job of a listener': message('mailed', FAILS),

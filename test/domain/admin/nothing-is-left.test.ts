@@ -93,6 +93,15 @@ test.for(sized([{}], [{}, { isEncrypted: false }, { cancels: false, redrives: tr
   },
 )
 
+test.for(sized([true], [true, false]))(
+  'T7: nothing is left of checked proofs, facts and repeats (encrypted: %s)',
+  async (isEncrypted) => {
+    const features = Object.keys(FEATURES).filter((name) => /^proof |repeats|filter/.test(name))
+    const drawn = { ...CONTROLS, features, isEncrypted, cancels: false }
+    await check(drawn, await placeOf(drawn), () => {})
+  },
+)
+
 if (sized(false, true)) {
   test.for([
     { isEncrypted: false, isStalled: false },
@@ -297,7 +306,11 @@ async function eraseWithout<T>(other: Customer, place: Place, erasing: () => Pro
 /** Takes the next step of each entry. Returns whether it has waited for the end of the retention. */
 async function follow(customer: Customer, left: readonly NotErased[], place: Place, { redrives, cancels }: Case) {
   const { admin } = customer.once
-  const end = (id: string) => admin.resolve({ id, final: true }, notApplied(), ACT)
+  const end = async (id: string) => {
+    // A call stays open while a person's proof waits for its check.
+    if ((await admin.resolve({ id, final: true }, notApplied(), ACT)) !== 'openCall') return
+    await admin.resolve({ id, final: true, wholeOperation: true }, found(customer.data), ACT)
+  }
   const has = (...reasons: NotErased['reason'][]) => left.some(({ reason }) => reasons.includes(reason))
   customer.isMended = redrives || cancels || has('waiting')
   for (const { of, id, reason } of left) {

@@ -5,6 +5,7 @@ import type { HandlerContext } from '../../../src/domain/inbox/options.ts'
 import type { JobMessage } from '../../../src/domain/listener/options.ts'
 import {
   createOnce,
+  type EncryptionKeys,
   found,
   type InboxOptions,
   isOnceError,
@@ -12,6 +13,7 @@ import {
   type Once,
   type Op,
   rejected,
+  stillUnknown,
 } from '../../../src/index.ts'
 import type { MemoryBroker } from '../../../tools/memory/broker/index.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
@@ -32,6 +34,8 @@ export interface World {
   readonly history: History
   /** Runs of each handler for each message or job. */
   readonly runs: Map<string, number>
+  /** The jobs whose call a person has guessed. With a person, `reconcile` knows only these. */
+  readonly guessed: Set<string>
 }
 
 export interface Part {
@@ -40,7 +44,7 @@ export interface Part {
 }
 
 export const QUEUE = 'billing'
-const KEYS = { current: 'k', keys: { k: new Uint8Array(32).fill(7) } }
+export const KEYS: EncryptionKeys = { current: 'k', keys: { k: new Uint8Array(32).fill(7) } }
 const HOST_PREFETCH = 20
 /** A longer call may outlast its lease. Its answer then continues a job that seemed to wait for a person. */
 const SLOW_CALL_MS = 300
@@ -210,7 +214,7 @@ export class Application {
   }
 
   #defineKind() {
-    const { history, played } = this.#world
+    const { history, played, guessed } = this.#world
     const { leaseMs, kindConcurrency, delivery = 'keyed', compensates } = played.jobs ?? {}
     return this.#once.define('charge', {
       leaseMs,
@@ -220,12 +224,17 @@ export class Application {
         await op.transaction('reserve', ({ tx }) => history.write(tx, { kind: 'step', job, step: 'reserve' }))
         await op.effect('charge', {
           delivery,
+          facts: { reference: job },
           request: await op.memo('amount', () => history.next()),
           call: (request, { idempotencyKey }) => this.#callProvider(job, idempotencyKey, request),
           ...(delivery === 'keyed' && { keyLifetimeMs: null }),
           ...(delivery === 'reconciled' && {
             settleAfterMs: SETTLE_AFTER_MS,
-            reconcile: () => (history.calls.some((call) => call.job === job) ? found(true) : notApplied()),
+            ...(played.person && { patienceMs: 0 }),
+            reconcile() {
+              if (played.person && !guessed.has(op.id)) return stillUnknown()
+              return history.calls.some((call) => call.job === job) ? found(true) : notApplied()
+            },
           }),
         })
         await op.transaction('book', async (context) => {

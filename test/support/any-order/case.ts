@@ -106,6 +106,8 @@ export interface Case {
         readonly cancelsAfterMs?: number | undefined
       }
     | undefined
+  /** A person repairs through `once.admin` (./person.ts). */
+  readonly person?: true | undefined
   readonly steps: readonly Step[]
 }
 
@@ -221,7 +223,8 @@ export function drawCase(seed: number): Case {
   const compensates = maybe(0.4, true)
   const listening = listeners && { ...listeners, batchMax: maybe(0.5, 2, 5, 50) }
   const cancelsAfterMs = maybe(0.4, 1, 100, 400, 1_000, 3_000)
-  return plain({ ...drawn, jobs: jobs && { ...jobs, compensates, cancelsAfterMs }, host, steps, listeners: listening })
+  const later = { host, steps, listeners: listening, person: maybe(0.3, true) }
+  return plain({ ...drawn, jobs: jobs && { ...jobs, compensates, cancelsAfterMs }, ...later })
 }
 
 /**

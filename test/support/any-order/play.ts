@@ -14,6 +14,7 @@ import { Clock } from './clock.ts'
 import { brokenGuarantee } from './guarantees.ts'
 import { History, numberOf } from './history.ts'
 import { Life, Network } from './network.ts'
+import { Person } from './person.ts'
 
 export interface Played {
   /** The name of a guarantee, a colon, and the evidence. */
@@ -38,7 +39,7 @@ export async function play(played: Case): Promise<Played> {
   const history = new History(store)
   claimJobsAhead(store)
   recordClaims(store, history)
-  const world: World = { played, store, broker: memoryBroker(), history, runs: new Map() }
+  const world: World = { played, store, broker: memoryBroker(), history, runs: new Map(), guessed: new Set() }
   const surprise = (error: unknown) => history.surprises.push(String((error as Error).stack ?? error))
   process.on('unhandledRejection', surprise)
   await clock.run(played.seed, () => direct(world, network)).catch(surprise)
@@ -58,7 +59,9 @@ async function direct(world: World, network: Network): Promise<void> {
   }
   const names = played.twoProcesses ? ['p0', 'p1'] : ['p0']
   const processes = names.map((name) => new Process(name, world, network, follow))
+  const person = played.person && new Person(world, network)
   const isDone = async () => {
+    if (await person?.prove()) return false
     const { pending, parked } = world.store.outbox.unsettled()
     const waiting = await world.store.inbox.listWaiting({ limit: 1 })
     const jobs = await world.store.jobs.list({ states: ['processing', 'parked'], limit: 1 })
@@ -91,7 +94,7 @@ async function direct(world: World, network: Network): Promise<void> {
   }
   for (const calmAt = clock.nowMs + STORM_MS; clock.nowMs < calmAt && !(await isDone()); ) await clock.sleep(LOOK_MS)
   network.isCalm = true
-  await until('work is left, or a call does not end,', () => redrive(world, network).then(isDone))
+  await until('work is left, or a call does not end,', () => redrive(world, network, person).then(isDone))
   for (const one of processes) follow(one.stop())
   await until('a stop does not end', () => underWay.size === 0)
   for (const { id } of await world.store.jobs.list({ states: ['unknown'], limit: 1_000 })) history.unknown.add(id)
@@ -119,7 +122,7 @@ async function commitLate(world: World, caller: Application, clock: Clock, key: 
 }
 
 /** The operator sends everything back that was set aside. */
-async function redrive({ store, history }: World, network: Network): Promise<void> {
+async function redrive({ store, history }: World, network: Network, person: Person | undefined): Promise<void> {
   const note = (subject: string) => {
     history.redriven.add(subject)
     network.note(`the operator redrives ${subject}`)
@@ -128,11 +131,13 @@ async function redrive({ store, history }: World, network: Network): Promise<voi
     note(`outbox ${numberOf(id)}`)
     await store.outbox.redrive([id], ACT)
   }
-  for (const { id, consumer, messageId, reason } of await store.inbox.listQuarantine({ limit: 1_000 })) {
+  const entries = await store.inbox.listQuarantine({ limit: 1_000 })
+  for (const { id, consumer, messageId, reason } of entries) {
     if (reason !== 'exhausted') throw new Error(`a sound message is in quarantine as ${reason}`)
     note(`${consumer} ${numberOf(messageId)}`)
-    await store.inbox.redrive([id], ACT)
+    if (person === undefined) await store.inbox.redrive([id], ACT)
   }
+  if (entries.length > 0) await person?.redriveInbox()
   for (const { id } of await store.jobs.list({ states: ['parked'], limit: 1_000 })) await store.jobs.redrive(id, ACT)
 }
 
