@@ -50,8 +50,8 @@ export const repairMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/job/resolution.sql', {
     'undo-restores-refuted-denial': [
-      'where (step).looks < 32767',
-      '',
+      'where :isUndoable::boolean',
+      'where :isUndoable::boolean is not null',
       ACTS,
       'postgres I11: undo never brings back a denial that a webhook has refuted',
     ],

@@ -131,6 +131,8 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   const by = { actor: 'ann', reason: 'walk' }
   const missing = { scope: 'shop', key: 'missing' }
   const message = { topic: 'a', payload: 1 }
+  const noLetters = { count: 0, take: async () => undefined, putBack: async () => {}, close: async () => {} }
+  const withoutDead = { ...broker, openDeadLetters: async () => noLetters }
   const ofAdmin = {
     unfinished: reads(() => admin.unfinished()),
     history: reads(() => admin.history(missing)),
@@ -225,6 +227,17 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     ...Object.fromEntries(Object.entries(ofAdmin).map(([name, one]) => [`once.admin.${name}`, one])),
     'once.admin.standstills': reads(() => admin.standstills()),
     'once.admin.show': reads(() => admin.show(missing)),
+    'once.admin.find': reads(() => admin.find('missing')),
+    'once.admin.timeline': reads(() => admin.timeline({ id: randomUUID() })),
+    'once.admin.evidence': reads(() => admin.evidence(missing)),
+    'once.admin.audit': reads(() => admin.audit()),
+    'once.admin.published': reads(() => admin.published()),
+    'once.admin.compare': reads(() => admin.compare([], { effect: 'charge', fromMs: 0, toMs: 1 })),
+    'once.admin.message': act(() => admin.message({ id: 'missing' })),
+    'once.admin.bulk': act(() => admin.bulk('redrive', { of: 'inbox' }, by)),
+    'once.admin.resend': act(() => admin.resend({ topic: 'missing' }, by)),
+    'once.admin.resendDeadLetters': act(() => admin.resendDeadLetters({ broker: withoutDead, queue: 'all' }, by)),
+    'once.admin.accountForRows': act(() => admin.accountForRows({ id: randomUUID(), effect: 'charge', rows: 1 }, by)),
     'once.admin.retire': refused('once.admin.retire', () => admin.retire({ schedule: 'missing' })),
     'once.admin.horizons': reads(() => admin.horizons()),
     'once.admin.processes': reads(() => admin.processes()),

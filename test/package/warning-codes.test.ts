@@ -9,15 +9,15 @@ const DIRECT =
 const CHOSEN =
   /(?:\.trouble|#refuse)\(\s*[^\n]* \? [^\n]*|const \[?code\b[^\n]*(?:\n\s+[?:][^\n]*)*|CODES\b[^=\n]*= \{[^}]*/g
 
-/** The findings of `doctor` have codes too, which are not warnings. */
-const OF_DOCTOR = /\/(checks|findings)\.ts$/
+/** The findings of `doctor` and the objections to a proof have codes too, which are not warnings. */
+const OTHER_CODES = /\/(checks|findings|evidence\/(call|same-id))\.ts$/
 
 const captured = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map((match) => match[1] ?? match[0])
 
 test('each warning code has one row in docs/reference/warnings.md, and each row has a code', () => {
   const sources = ['src', 'tools/cli', 'tools/memory']
     .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => `${folder}/${file}`))
-    .filter((file) => file.endsWith('.ts') && !file.startsWith('src/client/') && !OF_DOCTOR.test(file))
+    .filter((file) => file.endsWith('.ts') && !file.startsWith('src/client/') && !OTHER_CODES.test(file))
     .map((file) => readFileSync(file, 'utf8'))
     .join('\n')
   const chosen = captured(captured(sources, CHOSEN).join(), /'([a-z]+(?:-[a-z]+)+)'/g)

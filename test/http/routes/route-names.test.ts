@@ -94,14 +94,16 @@ test('records under each name from before table file 0015 are found, also by a r
     (await shippedMigrations()).filter(({ version }) => version < 15),
     { schema },
   )
-  // This release writes the earlier records here, and needs a function and a column of later table files.
-  await pool.query(`alter table ${schema}.operation add member_digests bytea`)
+  // This release writes the earlier records here, and needs a function and columns of later table files.
+  await pool.query(`alter table ${schema}.operation add member_digests bytea, add links text`)
   await pool.query(`create function ${schema}.sees_operations() returns boolean language sql as 'select true'`)
   const store = postgres(pool, { schema })
   const before = await release('/orders/:id', { store })
   const payments = [await before.pay('key-k'), await (await release('/orders/:no', { store })).pay('key-l')]
   expect(before.warnings).toMatchObject([{ code: 'route-names-missing', message: expect.stringContaining('migrate') }])
-  await pool.query(`drop function ${schema}.sees_operations(); alter table ${schema}.operation drop member_digests`)
+  await pool.query(
+    `drop function ${schema}.sees_operations(); alter table ${schema}.operation drop member_digests, drop links`,
+  )
   await store.migrate()
   const after = await release('/orders/:orderId', { store })
   expect([await after.pay('key-k'), await after.pay('key-l')]).toEqual(payments)
