@@ -54,7 +54,7 @@ export function flattened(text: string): string {
 /** JSON that is safe on a terminal: `JSON.stringify` leaves C1 controls and changes of direction as they are. */
 export function jsonLine(value: unknown): string {
   const escaped = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
-  return JSON.stringify(value).replace(/[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, escaped)
+  return JSON.stringify(value).replace(/[\u007f-\u009f\u2028\u2029\p{Bidi_Control}]/gu, escaped)
 }
 
 function shortened(text: string): string {

@@ -83,7 +83,7 @@ test('a waiting message of a listener is discarded by its id, and the audit log 
   expect((await preview()).total).toBe(4)
   const { out } = await cli('audit', '--subject', 'listener:mail', '--from', '1h', '--limit', '1')
   expect(out).toContain(`ann discarded the message ${ids[0]} (ID 1). Reason: a [2Jb\nTo see more`)
-  expect((await cli('audit', '--after', '2')).out).toContain('moved the waiting message to the quarantine')
+  expect((await cli('audit', '--after', '2')).out).toContain('quarantined the waiting message')
 })
 
 test('a mistake in a filter is refused, and never widens it', async (context) => {

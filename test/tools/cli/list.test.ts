@@ -106,7 +106,7 @@ test.concurrent('a list that is cut off says how much is left out', async (conte
 
 test.concurrent('stored text forges no line and enters no command', async (context) => {
   const scene = await onPostgres(context)
-  const text = '$(echo forged)\n  npx forged\r\u001b[2J\u009b\u202e\u2028Nothing needs attention.'
+  const text = '$(echo forged)\n  npx forged\r\u001b[2J\u009b\u202e\u200f\u061c\u2028Nothing needs attention.'
   await scene.add('paid')
   await unknownCall(scene, 'o-1')
   await scene.pool.query('update effectively_once.outbox set topic = $1, ordering_key = $1', [text])

@@ -7,7 +7,7 @@
 import type { Command } from 'commander'
 import { evidenceLines } from '../../../src/domain/admin/evidence/checked.ts'
 import type { ResolveReference } from '../../../src/domain/admin/reference.ts'
-import { REFUSED } from '../../../src/domain/admin/repair/notices.ts'
+import { openCalls, REFUSED } from '../../../src/domain/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'
 import { losesDigits } from '../../../src/shared/exact-json.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
@@ -54,6 +54,12 @@ async function dryRun(
 ): Promise<void> {
   const evidence = await withOnce(flags, io, ({ admin }) => admin.evidence(reference, proof))
   if (evidence === undefined) throw new Error(`notFound: ${REFUSED.notFound}`)
+  const { id, version, calls } = evidence
+  if ((flags.ifVersion ?? version) !== version) throw new Error(`changed: ${REFUSED.changed}`)
+  if ((flags.effect ?? flags.providerKey ?? flags.wholeOperation) === undefined) {
+    const open = calls.map(({ effect }) => effect)
+    if (open.length > 0) throw new Error(`openCall: ${openCalls(id, open)}`)
+  }
   const isRefused = evidence.objections.length > 0
   const lines = [
     `Nothing was changed. The evidence ${isRefused ? 'speaks' : 'does not speak'} against this proof.`,

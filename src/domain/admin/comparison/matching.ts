@@ -73,9 +73,21 @@ export class Matching {
     for (const name of NAMES) {
       const found = this.#calls.find(name, hashes[name])
       if (found.length === 0) continue
-      return found.reduce((best, call) => (this.#fit(call, row, hashes) > this.#fit(best, row, hashes) ? call : best))
+      const call = found.reduce((best, one) =>
+        this.#fit(one, row, hashes) > this.#fit(best, row, hashes) ? one : best,
+      )
+      return (name === 'id' ? this.#ownerOf(row, hashes, call) : undefined) ?? call
     }
     return undefined
+  }
+
+  /** A person may have resolved `holder` with the id of another order's charge. That order must not seem uncharged. */
+  #ownerOf(row: StatementRow, hashes: Hashes, holder: number): number | undefined {
+    const calls = this.#calls
+    if (calls.hash(holder, 'reference') === 0 || this.#agrees(holder, 'reference', hashes)) return undefined
+    return calls
+      .find('reference', hashes.reference)
+      .find((call) => ['inDoubt', 'notApplied'].includes(calls.state(call)) && calls.hasSameMoney(call, row))
   }
 
   /** Ranks the calls that share a name, such as a refused and a successful payment of one order. */

@@ -9,7 +9,7 @@
 import type { FoundResults } from '../../../contracts/store/evidence.ts'
 import { decryptText, isEncrypted, opens } from '../../../encryption/text.ts'
 import { shellWord } from '../../../shared/shell-word.ts'
-import { idInResult } from '../../effect/evidence.ts'
+import { evidenceOf, idInResult } from '../../effect/evidence.ts'
 import { stepPlace } from '../../job/encrypted.ts'
 import { knownRings } from '../../job/known-rings.ts'
 import type { Engine } from '../../operation/engine.ts'
@@ -41,8 +41,10 @@ export async function compareId<Tx>(
   const others = results
     .filter(({ id }) => id !== own)
     .map((one) => ({ id: one.id, text: plainText(engine, name, one) }))
-  const twin = others.find(({ text }) => text !== undefined && idInResult(text) === wanted)
-  if (twin !== undefined) {
+  for (const twin of others.filter(({ text }) => text !== undefined && idInResult(text) === wanted)) {
+    // A step keeps the result of a proof that the provider has contradicted.
+    const step = (await engine.store.jobs.steps(twin.id)).find((one) => one.name === name)
+    if (step !== undefined && evidenceOf(step).isContradicted === true) continue
     const message = `The ${shellWord(name)} of operation ${twin.id} already has a result with this id. Look up the provider key of this call instead.`
     return { objections: [{ code: 'id-in-use', message }], notCompared: [] }
   }

@@ -167,10 +167,8 @@ export const OBSTACLES: Readonly<Record<Exclude<UndoAnswer, 'undone'>, string>> 
   busy: BUSY,
   outcomeRead:
     'A caller may already have got the outcome, and every retry must get the same one. Correct it with a new operation.',
-  attempted:
-    'A process has worked on the operation since, and may have built on the act. once.admin.history shows when.',
-  changed:
-    'A later act or proof has changed the operation. once.admin.history shows it; an act has to be undone first.',
+  attempted: 'A process has worked on the operation since, and may have built on the act. `show` tells when.',
+  changed: 'A later act or proof has changed the operation. `show` tells which; an act has to be undone first.',
   callListed: `A call of the operation has been listed as unaccounted since. ${LIST}`,
   relayed: 'A relay has been running since, and may have published the message.',
   overtaken: 'A relay may have published later messages with its ordering key.',

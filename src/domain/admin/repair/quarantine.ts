@@ -214,7 +214,7 @@ export function checkMessage(id: unknown): string {
 export function checkEntry(id: unknown): string {
   if (typeof id !== 'string' || !/^[1-9]\d{0,17}$/.test(id)) {
     throw new TypeError(
-      `the id of a message in quarantine (inbox) is a number as text, got ${describe(id)}. Take the column ID of \`list\`, not its message id; a message that only waits has none`,
+      `the id of a message in quarantine (inbox) is a number as text, got ${describe(id)}. Take the column ID of \`list\`, not its message id; a message that only waits has none, so add --waiting`,
     )
   }
   return id

@@ -135,8 +135,10 @@ function summaryOf(by: Question['by'], count: number, isComplete: boolean): stri
     return isComplete ? 'This scope has no operation in the period, or they have expired.' : 'Nothing could be listed.'
   }
   if (count === 0) {
-    const what = by === 'text' ? 'operation or message' : 'operation'
-    return `No such ${what}: it never committed, it has expired, or it has another scope.`
+    const why = 'it never committed, it has expired, or it has another scope.'
+    return by === 'text'
+      ? `No such operation or message: ${why} Results are not searched; \`compare\` finds the id of a charge.`
+      : `No such operation: ${why}`
   }
   if (count === 1) return 'There is one match.'
   if (by === 'key') return `This key names several operations (${count}). Each of them ran on its own.`

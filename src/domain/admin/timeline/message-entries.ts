@@ -46,7 +46,7 @@ export async function messageEntries(engine: Engine<unknown>, messageIds: readon
   const added = new Map(rows.filter(({ consumer }) => consumer === undefined).map((row) => [row.messageId, row]))
   const entries = [
     ...[...added.values()].map((row) => entryOf(row, addedOf(row))),
-    ...rows.flatMap((row) => pastOf(row).map((said) => entryOf(row, said))),
+    ...rows.flatMap((row) => pastOf(row, added.get(row.messageId)?.topic).map((said) => entryOf(row, said))),
     ...acts.map(actEntry),
   ]
   return {
@@ -64,7 +64,8 @@ function addedOf({ topic, createdAtMs, atMs }: PlacedRow): Said {
   return { event: 'added', atMs: createdAtMs ?? atMs, text: `The event ${topic} was added to the outbox.` }
 }
 
-function pastOf(row: PlacedRow): Said[] {
+/** @param sent - The event's topic, which a mark lacks. */
+function pastOf(row: PlacedRow, sent: string | undefined): Said[] {
   const { atMs, topic } = row
   const who = whoOf(row)
   const received = { event: 'received', atMs: row.createdAtMs ?? atMs, text: `The ${who} received ${topic}.` }
@@ -82,7 +83,9 @@ function pastOf(row: PlacedRow): Said[] {
     case 'quarantined':
       return [received, quarantined(`The ${who} put the message into quarantine`)]
     case 'applied':
-      return [{ event: 'applied', atMs, text: `The ${who} applied the message.` }]
+      return [
+        { event: 'applied', atMs, text: `The ${who} applied the message${sent === undefined ? '' : ` ${sent}`}.` },
+      ]
   }
 }
 

@@ -65,9 +65,11 @@ function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord):
   return next
 }
 
-function undoStep({ id, audit, job }: Member): Next[] {
+function undoStep({ id, audit, job, history }: Member): Next[] {
   const last = audit.findLast(({ act }) => /\.(resolve|redrive|finish|cancel|undo|unaccounted)$/.test(act))
   if (last === undefined || (job === undefined && last.act !== 'operation.resolve')) return []
+  // `undo` is refused after a later attempt.
+  if (history.findLast(({ event }) => /^(takenOver|resolved|redriven)$/.test(event))?.event === 'takenOver') return []
   const words = {
     'effect.resolve': `resolve ${id} --effect ${nameInCommand(last.subject.slice(id.length + 1))}`,
     'operation.resolve': `resolve ${id}`,

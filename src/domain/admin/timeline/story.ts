@@ -96,6 +96,10 @@ function callEntries(member: Member, step: StepRecord, effect: StoredEffect, tim
     const text = `the call ${name} was made again, ${attempts} times in all, with ${keys}`
     entries.push(call('calledAgain', text, { atMs: lastAttemptAtMs, count: attempts - 1 }))
   }
+  const claim = member.history.find(({ event, fence }) => event === 'takenOver' && fence === step.fence)
+  if (state === 'done' && claim !== undefined && claim.atMs > Math.ceil(lastAttemptAtMs ?? Infinity)) {
+    return [...entries, call('applied', `the call ${name} had taken effect, so it was not made again`)]
+  }
   // The history tells a proof, with its time.
   const proof = member.history.findLast(({ event, detail }) => event === 'resolved' && detail?.startsWith(`${name}: `))
   if (proof?.detail === `${name}: ${looks === LOOKS_PROVEN && state === 'intended' ? 'notApplied' : state}`)

@@ -76,6 +76,20 @@ describe.each([
   ['PostgreSQL', onPostgres],
   ...(sharedMongo === undefined ? [] : [['MongoDB', onMongo] as const]),
 ] as const)('on %s', (_name, open) => {
+  test('an order whose charge was stored for another order is not called uncharged', async () => {
+    const { store, pass } = await open()
+    const { once, charge, compare } = shopOn(store)
+    const [wrong, charged] = [await charge('wrong', LOST), await charge('charged', LOST)]
+    await charge('fine')
+    await once.admin.resolve({ id: wrong, effect: 'charge' }, found({ id: 'ch_charged' }), ACT)
+    await pass(HOUR_MS)
+    const report = await compare(['fine', 'charged'].map((reference) => ({ id: `ch_${reference}`, reference })))
+    expect(report.differences).toMatchObject([
+      { kind: 'in-doubt', call: { id: charged }, command: expect.stringContaining('--found') },
+      { kind: 'missing', call: { id: wrong } },
+    ])
+  })
+
   test('R51: each kind of difference names its operation, and is gone after its command', async () => {
     const { store, url, pass } = await open()
     const { once, charge, compare } = shopOn(store)

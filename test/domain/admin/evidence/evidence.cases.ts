@@ -248,6 +248,16 @@ export function evidenceCases(open: () => Place): void {
     }
   })
 
+  test('an id that the provider has denied to another order stays free for its own', async () => {
+    const place = open()
+    const [other, order] = [await unknownOrder(place, stillUnknown), await unknownOrder(place)]
+    await other.resolve(found({ id: order.chargeId }))
+    expect(await order.resolve(found({ id: order.chargeId }))).toBe('againstEvidence')
+    other.says = notApplied
+    await other.pay()
+    expect(await order.resolve(found({ id: order.chargeId }))).toBe('resolved')
+  })
+
   test('a corrected proof ends a contradiction', async () => {
     const order = await unknownOrder(open(), stillUnknown)
     await order.resolve(found({ id: randomUUID() }))

@@ -124,6 +124,10 @@ test('the command stops an invented result, the charge of another order and a ha
   expect(await resolve(order, '--not-applied')).toEqual(ends(1, 'Wait until'))
   expect(await resolve(order, '--not-applied', '--dry-run', '--json')).toEqual(ends(1, '"code":"too-early"'))
   expect(await resolve(order, '--found', 'null', '--dry-run')).toEqual(ends(0, 'Nothing was changed'))
+  expect(await cli('resolve', order.id, '--found', 'null', '--dry-run', ...PERSON)).toEqual(ends(1, 'openCall'))
+  expect(await resolve(order, '--found', 'null', '--dry-run', '--if-version', '0'.repeat(12))).toEqual(
+    ends(1, 'changed'),
+  )
   const { version = '' } = await order.shown()
   expect([await cli('show', order.id), await cli('show', order.id)]).toEqual([
     ends(0, version),

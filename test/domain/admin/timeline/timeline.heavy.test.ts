@@ -9,7 +9,16 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import { OPERATIONS_MAX } from '../../../../src/domain/admin/timeline/chain.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import { LINKS_MAX } from '../../../../src/domain/transaction/links.ts'
-import { createOnce, found, type Once, type Op, type Timeline } from '../../../../src/index.ts'
+import {
+  createOnce,
+  found,
+  notApplied,
+  type Once,
+  type Op,
+  type Reconciled,
+  stillUnknown,
+  type Timeline,
+} from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -116,6 +125,27 @@ function timelineCases(open: () => Store<unknown>, options = {}): void {
       const fromJob = codes(await admin.timeline(idOf(follower)))
       expect([fromJob[0], fromJob.includes('job started later')]).toEqual(['run succeeded orders', true])
     }, UNTIL)
+  })
+
+  test('a call that a later attempt found was not made again, and an act that an attempt has followed has no undo', async () => {
+    const { once, admin } = start()
+    const [looked, resolved] = [named('shop'), named('shop')]
+    const lost = {
+      request: 1,
+      delivery: 'at-most-once',
+      patienceMs: 0,
+      call: () => Promise.reject(new Error('lost')),
+    } as const
+    const pay = (name: typeof looked, reconcile: () => Reconciled<unknown>) =>
+      once.run(name, (op) => op.effect('charge', { ...lost, reconcile })).catch(() => {})
+    for (const name of [looked, resolved]) await pay(name, stillUnknown)
+    await admin.resolve({ ...idOf(resolved), effect: 'charge' }, found(1), { ...ACT, checkEvidence: true })
+    const next = async () => (await admin.timeline(idOf(resolved))).next.map(({ event }) => event)
+    expect(await next()).toContain('mayUndo')
+    await pay(resolved, notApplied)
+    expect(await next()).not.toContain('mayUndo')
+    await pay(looked, () => found(1))
+    expect(JSON.stringify(await admin.timeline(idOf(looked)))).toContain('had taken effect, so it was not made again')
   })
 
   test('only an attempt that follows an ended lease is a takeover', async () => {
