@@ -132,7 +132,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   const missing = { scope: 'shop', key: 'missing' }
   const message = { topic: 'a', payload: 1 }
   const noLetters = { count: 0, take: async () => undefined, putBack: async () => {}, close: async () => {} }
-  const withoutDead = { ...broker, openDeadLetters: async () => noLetters }
+  const withoutDead = Object.assign(memoryBroker(), { openDeadLetters: async () => noLetters })
   const ofAdmin = {
     unfinished: reads(() => admin.unfinished()),
     history: reads(() => admin.history(missing)),

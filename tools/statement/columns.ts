@@ -97,6 +97,20 @@ export interface Columns {
 /** `Created (UTC)` and `created_utc` are one name. */
 export const plain = (name: string): string => name.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '')
 
+const WITH_CURRENCY = /^(?:amount|gross)(?: in |[ _]|\s*[([])([a-z]{3}|\p{Sc})[)\]]?$/iu
+
+/** The currency in a name such as `Amount (EUR)`, or empty. */
+export function currencyInName(name: string): string {
+  const sign = WITH_CURRENCY.exec(name)?.[1] ?? ''
+  // `Amount due` and `amount_net` name no currency.
+  return sign.length === 1 || Intl.supportedValuesOf('currency').includes(sign.toUpperCase()) ? sign : ''
+}
+
+function onlyAmountWithCurrency(header: readonly string[]): string | undefined {
+  const [name, second] = header.filter((one) => currencyInName(one) !== '')
+  return second === undefined ? name : undefined
+}
+
 /** The names that can have a meaning, as `plain` makes them. */
 export function knownNames({ column = {}, where = [] }: StatementOptions): ReadonlySet<string> {
   const builtIn = [...REPORTS, ANY_FILE].flatMap(({ marks, columns, payments }) => [
@@ -123,7 +137,8 @@ export function chooseColumns(header: readonly string[], { column = {}, where = 
   const taken = Object.values(column).map(plain)
   const at: Partial<Record<Role, number>> = {}
   for (const role of ROLES) {
-    const name = column[role] ?? report.columns[role]?.find((one) => has(one) && !taken.includes(plain(one)))
+    const usual = report.columns[role]?.find((one) => has(one) && !taken.includes(plain(one)))
+    const name = column[role] ?? usual ?? (role === 'amount' ? onlyAmountWithCurrency(header) : undefined)
     if (name === undefined || name === '') continue
     at[role] = position(name, 'column')
     taken.push(plain(name))

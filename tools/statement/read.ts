@@ -39,7 +39,8 @@ const HELD_CHARS_MAX = 10_000_000
 const REASONS_MAX = 30
 const NAMING = ['id', 'key', 'reference'] as const
 const NO_PAYMENT = 'totals and notes'
-const TOTAL = /^(?:(?:grand |sub-?)?totals?|sum|summe|gesamt\p{L}*|totaal|totale|somme|suma)(?:$|[\s:(])/iu
+const TOTAL =
+  /^(?:(?:grand |sub-?)?totals?|(?:opening|closing|starting|ending) balance|sum|summe|gesamt\p{L}*|totaal|totale|somme|suma)(?:$|[\s:(])/iu
 const LACKING = {
   amount: 'No column has amounts, so they are not compared. --column amount=NAME names one.',
   date: 'No column has dates. --column date=NAME names one.',

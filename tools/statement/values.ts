@@ -11,7 +11,7 @@ import { decimalsOf } from '../../src/domain/admin/comparison/money.ts'
 import type { StatementRow } from '../../src/domain/admin/comparison/row.ts'
 import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
 import type { Cells } from './cells.ts'
-import { type Columns, plain } from './columns.ts'
+import { type Columns, currencyInName, plain } from './columns.ts'
 import { dayOf, writtenDate } from './date.ts'
 import { DATE_ORDERS, DECIMALS, quoted, type Role, StatementError, type StatementOptions } from './options.ts'
 import { type Zone, zoneOf } from './zone.ts'
@@ -39,6 +39,7 @@ export class Values {
   readonly #decimals: Set<(typeof DECIMALS)[number]>
   readonly #orders: Set<(typeof DATE_ORDERS)[number]>
   readonly #zones = new Map<string, Zone | undefined>()
+  readonly #usualCurrency: string | undefined
   #hasFractions = false
 
   constructor(header: readonly string[], columns: Columns, options: StatementOptions) {
@@ -46,6 +47,7 @@ export class Values {
     this.#header = header
     this.columns = columns
     this.#options = options
+    this.#usualCurrency = currencyOf(currency ?? currencyInName(this.name('amount')))
     this.#decimals = new Set(decimal === undefined ? DECIMALS : [decimal])
     this.#orders = new Set(dateOrder === undefined ? DATE_ORDERS : [dateOrder])
     if (zone !== undefined && zoneOf(zone) === undefined) {
@@ -90,7 +92,7 @@ export class Values {
     const isJson = row.numbers?.includes(this.columns.at.amount ?? -1) === true
     const written = isJson ? { isNegative: text.startsWith('-'), digits: text, sign: '' } : writtenAmount(text)
     const signed = currencyOf(written?.sign ?? '')
-    const currency = currencyOf(stated) ?? signed ?? currencyOf(this.#options.currency ?? '')
+    const currency = currencyOf(stated) ?? signed ?? this.#usualCurrency
     if (currency === undefined && stated !== '') {
       throw this.#error(row, 'currency', 'is not the code of a currency. Give one with --currency', 'currency')
     }

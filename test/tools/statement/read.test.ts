@@ -249,7 +249,7 @@ test('damaged files give well-formed rows or a StatementError, however their byt
   const outcome = (file: Buffer, chunkBytes: number) =>
     read(file, {}, chunkBytes).then(
       ({ rows }) => rows,
-      (error: unknown) => (error instanceof StatementError ? undefined : Promise.reject(error)),
+      (error: unknown) => (error instanceof StatementError ? undefined : Promise.reject(error as Error)),
     )
   const property = fc.asyncProperty(
     fc.constantFrom(...samples),
@@ -268,4 +268,9 @@ test('damaged files give well-formed rows or a StatementError, however their byt
     },
   )
   await fc.assert(property, { numRuns: 400 })
+})
+
+test.for(['Amount (EUR)', 'amount_eur', 'Gross in EUR', 'Amount [€]'])('%s is a column of euros', async (name) => {
+  const { rows } = await read(lines(`id,amount_net,${name}`, 'ch_1,1.00,12.50', 'Closing balance,1.00,12.50'))
+  expect(rows).toEqual([{ id: 'ch_1', amount: '12.50', currency: 'EUR', line: 2 }])
 })
