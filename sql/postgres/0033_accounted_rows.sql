@@ -5,3 +5,14 @@
 
 -- A person has accepted that the statement has this many rows for the call.
 alter table :schema.step add column accounted_rows smallint;
+
+-- An erasure empties request_hash. That of the previous release does not know the facts, and a later one skips what is erased.
+create function :schema.step_erase_facts() returns trigger language plpgsql as $erase$
+begin
+  new.facts := null;
+  return new;
+end
+$erase$;
+create trigger step_erase_facts before update of request_hash on :schema.step for each row
+  when (new.request_hash = '' and new.facts is not null)
+  execute function :schema.step_erase_facts();

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { INDEX_FILES } from '../../../src/adapters/stores/postgres/schema/indexes.ts'
 import { shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
 import { command, install } from '../../support/built.ts'
 import { createDatabase } from '../../support/database.ts'
@@ -88,6 +89,7 @@ describe('cli', () => {
     expect(real).toMatchObject({ code: 0, stderr: '' })
     expect(real.stdout.trim().split('\n')).toEqual([
       ...files.map(({ name }) => `applied ${name}`),
+      ...INDEX_FILES.flatMap(({ name, optional }) => (optional === undefined ? `built index ${name}` : [])),
       `schema effectively_once is at version ${files.at(-1)?.version}`,
     ])
     expect((await cli(['migrate'], env)).stdout).toMatch(/nothing to do\n$/)

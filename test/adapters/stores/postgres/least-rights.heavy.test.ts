@@ -218,10 +218,9 @@ test('list shows the read-only role the same work as the application, without ke
   expect(await printed('read', 'list')).toEqual({ code: 0, out: expect.stringContaining('Unfinished operations') })
 })
 
-test('the read-only role can neither show an operation nor purge', async () => {
-  for (const words of [`show --scope ${NAME} --key ${named('fails').key}`, 'purge']) {
-    expect([await command('read', words), await command('app', words)], words).toEqual([1, 0])
-  }
+test('the read-only role finds an operation, but cannot purge', async () => {
+  expect(await command('read', `show --scope ${NAME} --key ${named('fails').key}`)).toBe(0)
+  expect([await command('read', 'purge'), await command('app', 'purge')]).toEqual([1, 0])
 })
 
 test('the read-only role feeds the same gauges as the application', async () => {

@@ -250,6 +250,6 @@ test('the command previews, cancels with an entry in the audit, and list and sho
   expect(await cancel('--dry-run')).toMatch(/^0 needsRetry\nNothing was changed/)
   expect(await cli('show', id)).not.toContain('cancel')
   expect(await cancel()).toMatch(/^0 needsRetry\n.*That retry compensates.*finish .*cannot be undone/s)
-  expect(await cli('show', id)).toMatch(/needs-caller, cancelled.*operation\.cancel.*ada.*takes no new step/s)
+  expect(await cli('show', id)).toMatch(/needs-caller, cancelled.*was cancelled. By ada.*takes no new step/s)
   expect(await cli('list')).toMatch(/, cancelled.*takes no new step/s)
 })

@@ -36,9 +36,9 @@ with page as materialized (
   where id = any(array(select id from taken))
   returning id
 ), steps as (
-  -- States and provider keys stay, so that a late webhook still finds its call decided.
+  -- States and provider keys stay, so that a late webhook still finds its call decided. The trigger step_erase_facts removes the facts.
   update :schema.step
-  set result = null, request = null, facts = null, request_hash = case when delivery is not null then '' end
+  set result = null, request = null, request_hash = case when delivery is not null then '' end
   where operation_id = any(array(select id from erased))
 ), events as (
   update :schema.job_event set detail = null

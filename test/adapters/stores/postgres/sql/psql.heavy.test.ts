@@ -27,6 +27,8 @@ const BY_NAME: Readonly<Record<string, string>> = {
   'job.effect_resolve state': 'done',
   'erase.history after': '(0,0)',
   'erase.history before': '(1,0)',
+  'find.in_period from': '2026-03-01',
+  'find.in_period before': '2026-03-02',
   'guarded.set_local name': 'application_name',
   'guarded.swap_settings settings': '{}',
   'ledger.post accounts': '{cash,sales}',
