@@ -43,7 +43,8 @@ export function bulkOptions(command: Command, act: BulkAct): Command {
 
 /** Whether the command line has a filter instead of ids. Only waiting messages take both. */
 export function isBulk(ids: readonly string[], flags: BulkFlags): boolean {
-  const isFiltered = FILTERS.some((name) => flags[name] !== undefined)
+  // With `--waiting` alone, an empty variable in place of the id would mean every message.
+  const isFiltered = FILTERS.some((name) => name !== 'waiting' && flags[name] !== undefined)
   if (ids.length === 0 && !isFiltered) throw new UsageError("missing required argument 'id', or a filter such as --all")
   if (ids.length === 0 || (flags.waiting === true && (flags.inbox ?? flags.outbox) === true)) return true
   const misplaced = [...FILTERS, 'limit' as const, 'rate' as const].find((name) => flags[name] !== undefined)

@@ -91,6 +91,7 @@ test('a mistake in a filter is refused, and never widens it', async (context) =>
   for (const [words, sentence] of [
     ['redrive', 'missing required argument'],
     ['cancel --dry-run', 'missing required argument'],
+    ['discard --inbox --waiting', 'missing required argument'],
     ['discard --all', 'either --outbox or --inbox'],
     ['redrive --consumer billing', 'add --inbox'],
     ['redrive --outbox --consumer billing', 'unknown option "consumer"'],

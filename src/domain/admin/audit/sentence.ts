@@ -41,14 +41,19 @@ const DEEDS: ReadonlyMap<string, string> = new Map(
   }),
 )
 
+const PROOFS: ReadonlyMap<unknown, string> = new Map(
+  Object.entries({ done: 'to "found"', notApplied: 'to "not applied"', refused: 'to "refused"' }),
+)
+
 /** It quotes the actor, the reason and a message id, so escape it before it is shown. */
 export function actSentence(entry: AuditEntry & { readonly detail?: string | null | undefined }): string {
   const { act, actor, reason, detail } = entry
   const undone = /^\w+\.(\w+)\.undo$/.exec(act)?.[1]
   const deed = undone === undefined ? (DEEDS.get(act) ?? `did ${act}`) : `took back the ${undone}`
-  const { messageId, quarantine } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
+  const { messageId, quarantine, proof } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
   const words = [
     `${actor} ${deed}`,
+    act === 'effect.resolve' && PROOFS.get(proof),
     typeof messageId === 'string' && messageId,
     // `undo` takes this number.
     (typeof quarantine === 'string' || typeof quarantine === 'number') && `(ID ${quarantine})`,

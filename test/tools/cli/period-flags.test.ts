@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { instant } from '../../../tools/cli/period-flags.ts'
+
+const NOW_MS = Date.parse('2026-03-10T15:30Z')
+
+test.for([
+  ['2026-03-01', '2026-03-01T00:00Z'],
+  ['2026-03-01 09:30', '2026-03-01T09:30Z'],
+  ['2026-03-01T00:30+01:00', '2026-02-28T23:30Z'],
+  ['today', '2026-03-10T00:00Z'],
+  ['yesterday', '2026-03-09T00:00Z'],
+  ['90m', '2026-03-10T14:00Z'],
+  ['7d', '2026-03-03T15:30Z'],
+] as const)('%s is %s', ([text, expected]) => {
+  expect(instant(text, NOW_MS)).toBe(Date.parse(expected))
+})
+
+test.for(['2026-02-30', '2026-13-01', '2026-03-01T25:00', '03/04/2026', '1969-12-31', '7', ''])(
+  '"%s" is refused with the forms that work',
+  (text) => {
+    expect(() => instant(text, NOW_MS)).toThrow('Write it as 2026-03-01')
+  },
+)
