@@ -39,7 +39,12 @@ beforeAll(async () => {
     [ROWS],
   )
   await guard.admin.query(
-    'vacuum analyze effectively_once.undo, effectively_once.operation, effectively_once.inbox, effectively_once.outbox_history',
+    `insert into effectively_once.repeat (id, part, event, name, count, first_at, last_at)
+     select gen_random_uuid(), 'run', 'repeated', '', 1, now(), now() + n * interval '1 second' from generate_series(1, $1::int) n`,
+    [ROWS],
+  )
+  await guard.admin.query(
+    'vacuum analyze effectively_once.repeat, effectively_once.undo, effectively_once.operation, effectively_once.inbox, effectively_once.outbox_history',
   )
 })
 
@@ -73,13 +78,14 @@ const STATEMENTS: readonly (readonly [name: string, index: string, statement: Pg
   ['history', 'outbox_history_published', sql.history(batch)],
   ['historyOverdue', 'outbox_history_published', sql.historyOverdue(batch)],
   ['undo', 'undo_age', sql.undo(batch)],
+  ['repeats', 'repeat_last_at', sql.repeats(batch)],
 ]
 
 describe(`at ${ROWS} rows`, () => {
   test.each(STATEMENTS)('R40: %s reads a few pages when nothing is due', async (_name, index, statement) => {
     const { plan, pages } = await ran(statement, 0)
     expect(plan).toMatch(new RegExp(index))
-    expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo)/)
+    expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo|repeat)/)
     expect(pages).toBeLessThan(300)
   })
 
@@ -88,7 +94,7 @@ describe(`at ${ROWS} rows`, () => {
     async (_name, index, statement) => {
       const { plan } = await ran(statement, 10 * ROWS * 1_000)
       expect(plan).toMatch(new RegExp(index))
-      expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo)/)
+      expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo|repeat)/)
       expect(plan).not.toMatch(/Sort/)
     },
   )
