@@ -146,7 +146,8 @@ export interface OnceAdmin {
    *
    * @throws {TypeError} A wrong option or row, or a store that cannot list calls.
    * @example
-   * const { total, differences } = await once.admin.compare(rows, { effect: 'charge', fromMs, toMs })
+   * const march = { fromMs: Date.parse('2026-03-01'), toMs: Date.parse('2026-04-01') }
+   * const { differences } = await once.admin.compare([{ id: 'ch_1', amount: '12.50' }], { effect: 'charge', ...march })
    */
   compare(rows: AsyncIterable<StatementRow> | Iterable<StatementRow>, options: CompareOptions): Promise<CompareReport>
   /**
