@@ -58,6 +58,8 @@ export function startSdk(...processors: readonly SpanProcessor[]): Sdk {
 export function tracedOnce<Tx>(store: Store<Tx>, options: Partial<OnceOptions<Tx>> = {}): Once<Tx> {
   const once = createOnce({ store, quiet: true, ...options })
   onTestFinished(openTelemetry(once, api))
+  // Its timers would outlive this test's context manager, and make spans in the next test.
+  onTestFinished(async () => void (await once.close()))
   return once
 }
 
