@@ -59,7 +59,7 @@ export function tracedOnce<Tx>(store: Store<Tx>, options: Partial<OnceOptions<Tx
   const once = createOnce({ store, quiet: true, ...options })
   onTestFinished(openTelemetry(once, api))
   // Its timers would outlive this test's context manager, and make spans in the next test.
-  onTestFinished(async () => void (await once.close()))
+  onTestFinished(() => once.close())
   return once
 }
 
