@@ -89,7 +89,7 @@ export interface OnceAdmin {
   /** The history of a job or an operation of `run`, oldest entry first. */
   history(reference: OperationReference): Promise<readonly JobEvent[]>
   /**
-   * What is known about the calls of an operation that have no result. With a proof it is the dry run of `resolve`: it also
+   * The evidence about the calls of an operation that have no result. With a proof it is the dry run of `resolve`: it also
    * returns the objections, and what could not be compared. Undefined if there is no such operation or call.
    */
   evidence(reference: ResolveReference, proof?: Reconciled<unknown>): Promise<Evidence | undefined>

@@ -11,7 +11,7 @@ import { evidenceOf, type StoredEvidence } from '../../effect/evidence.ts'
 /** The default of the option, for a call that an earlier release made. */
 const SETTLE_ASSUMED_MS = 120_000
 
-/** What is known about a call without a result. */
+/** The evidence about a call without a result. */
 export interface CallEvidence {
   readonly effect: string
   /** The option of the effect. Null, like `hasReconcile`, if an earlier release or a store without evidence wrote the step. */

@@ -17,7 +17,7 @@ import { type CallEvidence, callEvidence, type Objection, objectionsTo } from '.
 import { compareId } from './same-id.ts'
 import { versionOf } from './version.ts'
 
-/** What is known before a repair. It can be passed to `JSON.stringify`. */
+/** The evidence before a repair. It can be passed to `JSON.stringify`. */
 export interface Evidence {
   readonly id: string
   /** For `ifVersion`. Null if the store has no versions. */

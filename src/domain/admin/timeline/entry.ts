@@ -25,7 +25,7 @@ export interface TimelineEntry {
   readonly commands?: readonly string[] | undefined
 }
 
-/** What has happened, oldest first, and what happens next. */
+/** The past entries, oldest first, and the next steps. */
 export interface Entries {
   readonly entries: readonly TimelineEntry[]
   readonly next: readonly TimelineEntry[]

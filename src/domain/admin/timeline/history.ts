@@ -12,7 +12,7 @@ import { reasonText } from '../next-steps.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type Member } from './member.ts'
 
-/** The newest entries of each history, and of each audit, that are told. */
+/** A timeline has at most this many entries of each history and each audit, the newest. */
 export const HISTORY_MAX = 100
 /** An act writes the history and the audit in one transaction. */
 const SAME_ACT_MS = 5_000
