@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
-import { DRILL_MS, drillHandler, failed, ofFault } from './verdicts.ts'
+import { DRILL_MS, drillHandler, drillWindow, failed, ofFault, statement } from './verdicts.ts'
 
 // A drill waits for leases and time-outs most of its time. The longest ones stand first.
 vi.setConfig({ maxConcurrency: 3 })
@@ -126,4 +126,19 @@ test.concurrent(
     expect(failed(result)).not.toContain('kill before sql:1:insert into decisions: RESPONSE DIFFERS')
   },
   DRILL_MS,
+)
+
+test.concurrent.for([
+  ['a 202 that lasts, although plain repeats get the result', 'accepted-for-ever', 'kill', 'after', 'orders', 'STUCK'],
+  ['a 202 after which a retry gets the result', 'accepted-for-a-while', 'kill', 'after', 'orders', 'one effect'],
+  ["an error answered with a duplicate's 409", 'conflict-for-errors', 'reset', 'before', 'decisions', 'STUCK'],
+  ['the same after the write', 'conflict-for-errors', 'lost', 'after', 'decisions', 'one effect'],
+  ['an error answered with a 409 of its own', 'conflict-try-again', 'reset', 'before', 'decisions', 'one effect'],
+] as const)(
+  'R48: 202 and 409 are read as a plain repeat shows: %s',
+  { timeout: DRILL_MS },
+  async ([, handler, fault, side, table, verdict]) => {
+    const { windows } = await drillWindow(handler, { fault, at: statement(`insert into ${table}`, side) }, onServer())
+    expect(windows.at(-1)).toMatchObject({ window: { fault }, reached: true, verdict })
+  },
 )

@@ -5,7 +5,7 @@
  */
 
 import type { RunEvent } from '../run/event.ts'
-import type { Fault } from '../run/window.ts'
+import { raisesError } from '../run/window.ts'
 import { type Failure, named, type Rule } from './failure.ts'
 import {
   alike,
@@ -27,9 +27,6 @@ const statusOf = (answer: string | undefined): string | undefined => /^\d{3}\b/.
 
 const STORE_FINAL = 'store only final answers, and let a retry run the work again'
 const CLIENTS_WAIT = 'after a crash real clients wait as long as the lease lasts'
-
-/** Whether the process got an error. After the other faults it is dead, or only slow. */
-const raisesError = (fault: Fault): boolean => fault !== 'kill' && fault !== 'during' && fault !== 'pause'
 
 /** The answers to requests after the fault, with their moments. */
 function answersAfter({ run, struck }: Failure): readonly (RunEvent & { readonly at: number })[] {

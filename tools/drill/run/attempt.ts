@@ -91,10 +91,12 @@ function meaning(status: number, answer: string, retryAfter: string | undefined)
   const seconds = Number(retryAfter)
   return {
     kind: 'again',
-    reason: answer.slice(0, 120),
+    reason: shortened(answer),
     afterMs: retryAfter === undefined || !Number.isFinite(seconds) ? undefined : seconds * 1_000,
     conflict: status === 409 && retryAfter === undefined ? answer : undefined,
   }
 }
+
+export const shortened = (answer: string): string => answer.slice(0, 120)
 
 const firstLine = (text: string): string => text.split('\n', 1)[0] ?? ''

@@ -20,6 +20,7 @@ import { hasKey, otherPayloadOf } from './find-windows.ts'
 import { type Ended, isGood, judge, statusAndBody, type Verdict } from './judge.ts'
 import { withLocksExpiring } from './lock-expiry.ts'
 import { earlierPlace } from './polls.ts'
+import { otherReading, type Reading } from './reading.ts'
 import type { Resources } from './resources.ts'
 import { type Actor, Run } from './run.ts'
 import { deliver } from './settle.ts'
@@ -69,14 +70,27 @@ export type OnActor = (actor: Actor, context: FaultContext) => void
 
 export async function execute(resources: Resources, window: Window, onActor?: OnActor): Promise<RunResult> {
   if (window.fault === 'behind') return runPair(resources, window)
-  if (window.fault === 'alone' && onActor === undefined) return runAlone(resources, window)
+  if ((window.fault === 'alone' || window.fault === 'again') && onActor === undefined)
+    return runReference(resources, window)
   const expected = expectedOf(resources.drill, window)
-  const standbyAt = standbyBefore(window, resources.baseline, resources.drill.deliveries.length)
-  let run = await runWindow(resources, window, expected, onActor, standbyAt)
+  const { drill, baseline } = resources
+  let standbyAt = standbyBefore(window, baseline, drill.deliveries.length)
+  let run = await runWindow(resources, window, expected, { onActor, standbyAt })
   // The second process may have fetched the work by itself, before the first came to the window.
-  if (!run.reached && standbyAt !== undefined) run = await runWindow(resources, window, expected, onActor)
-  const earlier = run.reached || !isGood(run.verdict) ? undefined : earlierWindow(resources.drill, window, run.traces)
-  return earlier === undefined ? run : execute(resources, earlier, onActor)
+  if (!run.reached && standbyAt !== undefined) {
+    standbyAt = undefined
+    run = await runWindow(resources, window, expected, { onActor })
+  }
+  if (!isGood(run.verdict) || window.fault === 'none') return run
+  if (!run.reached) {
+    const earlier = earlierWindow(drill, window, run.traces)
+    return earlier === undefined ? run : execute(resources, earlier, onActor)
+  }
+  const reading = await otherReading(
+    { ...run, fault: window.fault, baseline, sameAnswers: sameAnswers(drill) },
+    async () => (await runReference(resources, { fault: 'again' })).ended,
+  )
+  return reading === undefined ? run : runWindow(resources, window, expected, { onActor, standbyAt, reading })
 }
 
 /** The same fault at an earlier step of the same name, if a poller took fewer of them this time. */
@@ -92,12 +106,12 @@ function earlierWindow({ deliveries }: Drill, window: Window, traces: readonly T
   return second && next && { ...window, second: { ...second, at: next } }
 }
 
-const aloneOf = new WeakMap<Resources, Map<string, Promise<RunResult>>>()
+const referencesOf = new WeakMap<Resources, Map<string, Promise<RunResult>>>()
 
-/** Cached for each delivery, because this run is both a window and the reference for every pair. */
-function runAlone(resources: Resources, window: Window): Promise<RunResult> {
-  const runs = aloneOf.get(resources) ?? new Map<string, Promise<RunResult>>()
-  aloneOf.set(resources, runs)
+/** Cached, because a delivery alone and a plain repeat are both windows and references for other windows. */
+function runReference(resources: Resources, window: Window): Promise<RunResult> {
+  const runs = referencesOf.get(resources) ?? new Map<string, Promise<RunResult>>()
+  referencesOf.set(resources, runs)
   const name = windowName(window)
   const known = runs.get(name)
   if (known !== undefined) return known
@@ -110,7 +124,7 @@ function runAlone(resources: Resources, window: Window): Promise<RunResult> {
 async function runPair(resources: Resources, window: Window): Promise<RunResult> {
   const alone: RunResult[] = []
   for (const number of window.deliveries ?? []) {
-    alone.push(await runAlone(resources, { fault: 'alone', deliveries: [number] }))
+    alone.push(await runReference(resources, { fault: 'alone', deliveries: [number] }))
   }
   const expected = resources.drill.counts.map(([name]): [string, number] => [
     name,
@@ -140,12 +154,17 @@ function expectedOf({ counts, expected, deliveries }: Drill, { deliveries: some 
   return Object.fromEntries(counts.map(([name]) => [name, some === undefined ? expected : some.length]))
 }
 
+interface RunOptions {
+  readonly onActor?: OnActor | undefined
+  readonly standbyAt?: number | undefined
+  readonly reading?: Reading
+}
+
 async function runWindow(
   resources: Resources,
   window: Window,
   promised: Expected,
-  onActor: OnActor = () => {},
-  standbyAt?: number,
+  { onActor = () => {}, standbyAt, reading }: RunOptions = {},
 ): Promise<RunResult> {
   const began = performance.now()
   const { drill, restarts } = resources
@@ -157,6 +176,7 @@ async function runWindow(
     sandbox,
     settleMs: drill.settleMs + resources.baseline.settledMs,
     baseline: resources.baseline,
+    reading,
     signal: resources.signal,
     spawn: () => resources.processes.take(),
     onActor(actor) {

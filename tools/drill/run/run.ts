@@ -16,6 +16,7 @@ import type { Baseline } from './baseline.ts'
 import { type Boundary, boundaryText, stepName } from './boundary.ts'
 import type { Death, RunEvent } from './event.ts'
 import type { Ended } from './judge.ts'
+import { type Reading, readAs } from './reading.ts'
 import { StallDetector } from './stall-detector.ts'
 import { createTracer, type Tracer } from './tracer.ts'
 
@@ -33,6 +34,7 @@ export interface RunSetup {
   /** See ./stall-detector.ts. */
   readonly settleMs: number
   readonly baseline: Baseline
+  readonly reading?: Reading | undefined
   /** Cancels the run: its processes are killed, and no other one starts. */
   readonly signal?: AbortSignal | undefined
   readonly spawn: () => Promise<HandlerProcess>
@@ -188,11 +190,14 @@ export class Run {
 
   /** One attempt at one process. */
   async attempt(actor: Actor, delivery: Delivery): Promise<Attempt> {
+    const { reading } = this.#options
+    const number = this.drill.deliveries.indexOf(delivery)
     const event = this.note(actor.number, isRequest(delivery) ? requestText(delivery) : 'the job', {
       kind: 'delivery',
-      delivery: this.drill.deliveries.indexOf(delivery),
+      delivery: number,
     })
-    const result = await attempt(actor.process, delivery, this.givenUp)
+    const sent = await attempt(actor.process, delivery, this.givenUp)
+    const result = reading === undefined ? sent : readAs(reading, number, sent)
     if (result.kind !== 'again') this.countAnswer()
     this.note(actor.number, result.kind === 'again' ? result.reason : result.answer, {
       kind: 'answer',

@@ -50,6 +50,9 @@ export type DeliveryFault =
 
 export type Fault = BoundaryFault | DeliveryFault
 
+/** Whether the process gets an error from a fault at a boundary. After the other faults it is dead, or only slow. */
+export const raisesError = (fault: Fault): boolean => fault !== 'kill' && fault !== 'during' && fault !== 'pause'
+
 /** A boundary, and the side of it at which the fault is injected. */
 export interface At extends BoundaryName {
   readonly position: number

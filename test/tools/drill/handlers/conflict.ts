@@ -7,7 +7,8 @@ import type { DrillFile } from '../../../../tools/drill/file/format.ts'
 
 const INSERT = 'insert into decisions (key) values ($1) on conflict do nothing'
 
-export function conflicting(path: '/sold-out' | '/orders'): DrillFile {
+/** @param afterError - The status and text with which it answers an error of the database. */
+export function conflicting(path: '/sold-out' | '/orders', afterError: [number, string] = [503, '']): DrillFile {
   return {
     setUp: 'create table decisions (key text primary key)',
     start({ databaseUrl }) {
@@ -20,7 +21,7 @@ export function conflicting(path: '/sold-out' | '/orders'): DrillFile {
             else if (rowCount === 1) response.writeHead(201).end('ordered')
             else response.writeHead(409).end('there is such an order')
           },
-          () => response.writeHead(503).end(),
+          () => response.writeHead(afterError[0]).end(afterError[1]),
         )
       })
     },
