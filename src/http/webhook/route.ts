@@ -6,8 +6,6 @@
  * @module
  */
 
-import { promisify } from 'node:util'
-import { brotliDecompress, unzip } from 'node:zlib'
 import { withoutScope } from '../../domain/job/kind.ts'
 import { Call } from '../../domain/operation/call.ts'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
@@ -17,6 +15,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { during } from '../../shared/events/activity.ts'
 import type { ReadBody } from '../exchange.ts'
 import { SetupError } from '../reports/setup-error.ts'
+import { inflatedPost } from '../request/inflated.ts'
 import { fullDiskError } from '../response/causes.ts'
 import { problemOrRethrow } from '../response/failure.ts'
 import { failureProblem, problemOf } from '../response/problem.ts'
@@ -117,11 +116,12 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     const shown = read.contentDecoded ? headersOfKept(read.bytes, headers) : headers
     if (shown === 'lost') return this.#refusals.parsedBefore({ parsed: '' }, parserFix)
 
-    const coding = headers['content-encoding']
-    const limit = { bytesMax, mayBePlain: read.contentDecoded }
-    const body = coding === undefined ? read.bytes : await inflated(read.bytes, coding, limit)
-    if (body === 'too-large') return this.#refusals.tooLarge(0)
-    if (body === 'damaged') return this.#refusals.damaged()
+    const isCoded = headers['content-encoding'] !== undefined
+    const content = isCoded ? await inflatedPost(headers, read.bytes, bytesMax) : read.bytes
+    if (content === 'too-large') return this.#refusals.tooLarge(0)
+    // A parser or a gateway may have decompressed the body without removing the header.
+    if (content === 'damaged' && !read.contentDecoded) return this.#refusals.damaged()
+    const body = content === 'damaged' ? read.bytes : content
 
     const post = { url, headers: shown, body }
     const reading = await this.#setup.from.read(post, body === read.bytes ? undefined : read.bytes)
@@ -249,33 +249,5 @@ async function bodyOf(exchange: WebhookExchange, bytesMax: number): Promise<Read
   } catch (error) {
     if (error instanceof SetupError) return { parsed: undefined }
     throw error
-  }
-}
-
-type Inflate = (bytes: Uint8Array, limit: { readonly maxOutputLength: number }) => Promise<Uint8Array>
-
-const CODINGS: ReadonlyMap<string, Inflate> = new Map<string, Inflate>([
-  ['gzip', promisify(unzip)],
-  ['x-gzip', promisify(unzip)],
-  ['deflate', promisify(unzip)],
-  ['br', promisify(brotliDecompress)],
-])
-
-/**
- * Decompresses within a bound, because the sender is not known yet.
- * Returns `bytes` themselves for any other coding, because some senders put their character set into the header.
- *
- * @param mayBePlain - A parser or a gateway has had the body, and may have decompressed it without removing the header.
- */
-async function inflated(
-  bytes: Uint8Array,
-  coding: string,
-  { bytesMax, mayBePlain }: { readonly bytesMax: number; readonly mayBePlain: boolean },
-): Promise<Uint8Array | 'too-large' | 'damaged'> {
-  try {
-    return (await CODINGS.get(coding.trim().toLowerCase())?.(bytes, { maxOutputLength: bytesMax })) ?? bytes
-  } catch (error) {
-    if ((error as { readonly code?: unknown }).code === 'ERR_BUFFER_TOO_LARGE') return 'too-large'
-    return mayBePlain ? bytes : 'damaged'
   }
 }

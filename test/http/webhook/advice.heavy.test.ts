@@ -95,6 +95,10 @@ test.each(Object.entries(FRAMEWORKS))('%s: a host that parses first must keep th
 test('Hono and a guarded route of Koa find the bytes of a cloud function too', async () => {
   const hono = new Hono().use(path, onHono.webhook(...given()))
   expect(await statusOf(cloudFunction(getRequestListener(hono.fetch)))).toBe(200)
+  // The host decompresses, and leaves the header.
+  const { headers, body } = post()
+  const inflated = { headers: { ...headers, 'content-encoding': 'gzip' }, body }
+  expect(await statusOf(cloudFunction(getRequestListener(hono.fetch)), inflated)).toBe(200)
   const guard = onKoa.idempotency(given()[0], { scope: () => 'shop', operation: 'POST /hook' })
   const koa = new Koa().use(guard).use(async (context) => Object.assign(context, { status: 201 }))
   expect(await statusOf(cloudFunction(koa.callback()), { key: randomUUID(), body: '{"a":1}' })).toBe(201)

@@ -1,6 +1,6 @@
 /** Webhook routes on PostgreSQL, without a server: what runs, what is stored, and what the provider gets. */
 import { randomBytes, randomUUID } from 'node:crypto'
-import { gzipSync } from 'node:zlib'
+import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { gatewayWebhook, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
@@ -282,6 +282,19 @@ test('a compressed post and its plain retry are one event; damaged and oversized
   expect(await deliver(route, gzip(gzipSync(plain.body).subarray(0, 30)))).toBe('400')
   expect(await deliver(route, gzip(gzipSync(Buffer.alloc(1_000_000))))).toBe('413')
   expect(logged('webhook-too-large')).toMatch(/limit is 10000.*bodyBytesMax/)
+})
+
+test.for([
+  ['deflate', deflateSync, '200'],
+  ['deflate', deflateRawSync, '200'],
+  ['gzip, br', (body: Buffer) => brotliCompressSync(gzipSync(body)), '200'],
+  ['identity, gzip', gzipSync, '200'],
+  ['utf-8', (body: Buffer) => body, '200'],
+  ['deflate', (body: Buffer) => Buffer.concat([deflateRawSync(body), body]), '400'],
+] as const)('a post with the coding %s is read whole or refused (%#)', async ([coding, compress, status]) => {
+  const { headers, body } = stripePost({ id })
+  const post = { headers: { ...headers, 'content-encoding': coding }, body: compress(Buffer.from(body)) }
+  expect(await deliver(webhook(once, { from }, book), post)).toBe(status)
 })
 
 test('behind a gateway, text and Base64 with other spellings of the headers are one event', async () => {

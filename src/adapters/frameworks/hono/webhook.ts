@@ -12,8 +12,11 @@ import type { Once } from '../../../once.ts'
 
 const PARSER_FIX = 'Move the line of this route above the middleware or validator that reads the body'
 
+type NodeBindings = { readonly incoming?: { readonly rawBody?: unknown } } | undefined
+
 type Handler = (context: {
   readonly req: { readonly raw: Request; readonly bodyCache?: object; arrayBuffer(): Promise<ArrayBuffer> }
+  readonly env?: unknown
 }) => Promise<Response>
 
 /**
@@ -31,15 +34,17 @@ export function webhook<Tx, Payload, Type extends string>(
   handlers: WebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<Handler, Tx> {
   const route = new WebhookRoute(once, options, handlers)
-  return route.endpoint<Handler>(async ({ req }) => {
+  return route.endpoint<Handler>(async ({ req, env }) => {
     const exchange = fetchExchange(req.raw, PARSER_FIX)
     // Hono makes the bytes from the first form in which middleware has read the body.
     const [form = ''] = Object.keys(req.bodyCache ?? {})
+    // Hono's adapter for Node.js takes the body that a cloud function has kept, and perhaps decompressed.
+    const isKept = (env as NodeBindings)?.incoming?.rawBody instanceof Uint8Array
     const cached = async (bytesMax: number) => {
       const bytes = new Uint8Array(await req.arrayBuffer())
-      return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: form === 'text' }
+      return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: form === 'text' || isKept }
     }
-    const isCached = ['arrayBuffer', 'text', 'blob'].includes(form)
+    const isCached = ['arrayBuffer', 'text', 'blob'].includes(form) || (isKept && !req.raw.bodyUsed)
     return responseOf(await route.answer(isCached ? { ...exchange, body: cached } : exchange))
   })
 }
