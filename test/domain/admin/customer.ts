@@ -1,5 +1,5 @@
 /** A customer for tests of erasing: a process that stores a marker, and the parts that work on it. */
-import { randomUUID } from 'node:crypto'
+import { createHmac, randomUUID } from 'node:crypto'
 import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { stripe } from '../../../src/adapters/webhooks/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
@@ -134,6 +134,18 @@ export class Customer {
   async post(event: object): Promise<number> {
     const request = new Request('http://localhost/', { method: 'POST', ...stripePost({ ...this.data, ...event }) })
     return (await this.route(request)).status
+  }
+
+  /** Release 0.2.0 read another id from it, so the route stores a placeholder too. The event has an integer above 2^53. */
+  async postInLatin1(event: object): Promise<number> {
+    const text = JSON.stringify({ type: 'paid', ...this.data, ...event }).replace('{', '{"number":9007199254740993,')
+    const body = Buffer.from(text, 'latin1')
+    const time = Math.floor(Date.now() / 1_000)
+    const headers = {
+      'content-type': 'application/json; charset=iso-8859-1',
+      'stripe-signature': `t=${time},v1=${createHmac('sha256', SECRET).update(`${time}.`).update(body).digest('hex')}`,
+    }
+    return (await this.route(new Request('http://localhost/', { method: 'POST', headers, body }))).status
   }
 
   /** Runs the relay, the listeners, the consumer, the inbox and the worker until they have nothing to do. */

@@ -3,6 +3,7 @@
  *
  * All customers use the same keys, so that erasing by a key alone would take another customer's data.
  */
+import { gzipSync } from 'node:zlib'
 import { expect } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
@@ -25,7 +26,9 @@ type Feature = (customer: Customer, key: string) => Promise<Stored>
 
 /** An expired key is a ULID of 2020. */
 export const keyFor = (feature: string, index: number): string =>
-  feature.includes('expired') ? `01DXF6DT00000000000000000${index}` : `key-${index}`
+  feature.includes('expired')
+    ? `01DXF6DT00000000000000000${index}`
+    : `${feature.includes('Latin-1') ? 'clé' : 'key'}-${index}`
 
 const ignore = () => {}
 const named = ({ scope, data }: Customer, key: string, more = {}) => ({ scope, key, payload: { ...data, ...more } })
@@ -64,13 +67,19 @@ const proven =
   }
 
 const route =
-  (mode: 'atomic' | 'run'): Feature =>
+  (mode: 'atomic' | 'run', request = post): Feature =>
   (customer, key) => {
     const options = { scope: () => customer.scope, operation: 'POST /pay', mode: mode as 'run' }
     const headers = { location: `/cards/${customer.data.card}` }
     const handle = idempotency(customer.once, options, () => Response.json(customer.work(customer.data), { headers }))
-    return sent(() => handle(post(key, customer.data)), { scope: [...customer.scope, 'POST /pay'] })
+    return sent(() => handle(request(key, customer.data)), { scope: [...customer.scope, 'POST /pay'] })
   }
+
+function compressed(key: string, body: unknown): Request {
+  const request = new Request(post(key, body), { body: gzipSync(JSON.stringify(body)) })
+  request.headers.set('content-encoding', 'gzip')
+  return request
+}
 
 const accepting =
   (mode: 'atomic' | 'run'): Feature =>
@@ -83,11 +92,11 @@ const accepting =
   }
 
 const event =
-  (more: object): Feature =>
+  (more: object, send: 'post' | 'postInLatin1' = 'post'): Feature =>
   (customer, id) =>
     sent(
       async () => {
-        const status = await customer.post({ id, ...more })
+        const status = await customer[send]({ id, ...more })
         if (status >= 300) throw new Error(`the provider gets ${status}, and never stops`)
       },
       { scope: [...customer.scope, 'webhook:stripe'] },
@@ -125,10 +134,24 @@ const received =
   }
 
 const FAILS = { fails: true }
+const ODD = { number: 2n ** 53n + 1n, name: '\ud83c' }
 const TOO_LARGE = { filling: 'x'.repeat(2_000) }
 
 const booking = (customer: Customer, key: string, more: object) => () =>
   customer.once.run(named(customer, key), (op) => customer.book(op, { ...customer.data, ...more }))
+
+/** Text and numbers that are not stored as they arrive. One test takes them all. */
+export const ENCODINGS: Readonly<Record<string, Feature>> = {
+  'compressed request': route('atomic', compressed),
+  'compressed request in steps': route('run', compressed),
+  'webhook in Latin-1': event({}, 'postInLatin1'),
+  'parked webhook in Latin-1': event(FAILS, 'postInLatin1'),
+  'parked job with a BigInt and half an emoji': (customer, key) =>
+    sent(() =>
+      customer.kinds.mail.start(named(customer, key, { ...ODD, body: { ...customer.data, ...FAILS } }) as never),
+    ),
+  'quarantined message with a BigInt and half an emoji': message('billed', { ...ODD, ...FAILS }),
+}
 
 /** Cancel, compensation, `startMany` and batches. One test takes them all, so that no sample misses them. */
 export const JOB_CONTROLS: Readonly<Record<string, Feature>> = {
@@ -159,6 +182,7 @@ export const JOB_CONTROLS: Readonly<Record<string, Feature>> = {
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
   ...JOB_CONTROLS,
+  ...ENCODINGS,
   transaction: (customer, key) => sent(() => customer.once.transaction(named(customer, key), () => customer.data)),
   route: route('atomic'),
   'route in steps': route('run'),

@@ -19,7 +19,7 @@ import { fc } from '../../support/seeded-fast-check.ts'
 import { sized } from '../../support/sized.ts'
 import { advance, empty } from '../../support/tables.ts'
 import { Customer } from './customer.ts'
-import { FEATURES, JOB_CONTROLS, keyFor, type Stored } from './features.ts'
+import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored } from './features.ts'
 
 const HOUR_MS = 3_600_000
 const ROUNDS_MAX = 6
@@ -99,6 +99,22 @@ test.for(sized([true], [true, false]))(
     const features = Object.keys(FEATURES).filter((name) => /^proof |repeats|filter/.test(name))
     const drawn = { ...CONTROLS, features, isEncrypted, cancels: false }
     await check(drawn, await placeOf(drawn), () => {})
+  },
+)
+
+test.for(sized([{}], [{}, { isEncrypted: false, byKey: true }, { isEncrypted: false, redrives: true }]))(
+  'T7: nothing is left of compressed requests, other charsets and exact integers: %j',
+  async (more) => {
+    const drawn = { ...CONTROLS, features: Object.keys(ENCODINGS), cancels: false, ...more }
+    const query = `select
+      (select count(*)::int from effectively_once.operation where scope like '%"ann"%former-id%') as placeholders,
+      (select count(*)::int from effectively_once.operation where scope like '%"ann"%POST /pay%') as requests,
+      (select count(*)::int from effectively_once.operation where scope like '%"ann"%' and state = 'parked') as parked`
+    let before: unknown
+    await check(drawn, await placeOf(drawn), async () => {
+      before = (await shop.pool.query(query)).rows
+    })
+    expect(before).toEqual([{ placeholders: 1, requests: 2, parked: 2 }])
   },
 )
 
