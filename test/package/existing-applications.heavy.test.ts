@@ -31,7 +31,7 @@ async function killTest(
     '--data',
     '{"articles":["tea","jam"]}',
     '--start',
-    `${shellWord(process.execPath)} ${shellWord(server)}`,
+    `KILL_TEST_PID=$PPID ${shellWord(process.execPath)} ${shellWord(server)}`,
     '--throw-away',
     new URL(database.url).pathname.slice(1),
     ...flags,
@@ -89,6 +89,38 @@ test('the kill test lets a handler go on after it has started a job', async () =
   await expect(killTest(withJob(leak), { setUp: 'create table points (n int)' })).rejects.toThrow(
     /kept writes of the killed request: public\.points\./,
   )
+})
+
+const OTHER_STORE = `const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL })
+  const other = require('effectively-once').createOnce({ store: require('effectively-once/postgres').postgres(pool) })
+  const mail = other.define('mail', { handler() {} })
+  const job = { scope: 'shop', key: crypto.randomUUID(), payload: null }
+`
+const JOB_WITH_ROW = `const tx = await pool.connect()
+  await tx.query('begin; insert into points values (1)')
+  await mail.startIn(tx, job)
+  await tx.query('commit')
+`
+
+test.for([
+  ['a row and a job', JOB_WITH_ROW, /kept writes.*points/],
+  ['a job', 'await mail.start(job)\n', /A job was stored although the request was killed/],
+] as const)('the kill test notices another transaction that commits %s', async ([, leak, said]) => {
+  const server = expressWithout('server.cjs', BEFORE_ANSWER, OTHER_STORE + leak)
+  await expect(killTest(server, { setUp: 'create table points (n int)' })).rejects.toThrow(said)
+})
+
+test('the kill test watches the ledger', async () => {
+  const code = `const { createLedger, transfer } = require('effectively-once/ledger')
+    const ledger = createLedger(new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL }))
+    await ledger.post({ id: crypto.randomUUID(), movements: transfer('a', 'b', 5n, 'EUR') })\n`
+  await expect(killTest(expressWithout('server.cjs', BEFORE_ANSWER, code))).rejects.toThrow(/kept writes.*ledger_/)
+})
+
+test('a closed terminal ends the kill test in order', async () => {
+  const hangUp = `process.kill(Number(process.env.KILL_TEST_PID), 'SIGHUP')\nawait new Promise(() => {})\n`
+  const server = expressWithout('server.cjs', BEFORE_ANSWER, hangUp)
+  await expect(killTest(server)).rejects.toMatchObject({ code: 129, signal: null })
 })
 
 test('the kill test refuses a role from which a policy hides rows', async () => {

@@ -17,8 +17,11 @@ markAsCommand()
 // V8 would keep about 50 MiB more for the garbage of a long statement. Collecting sooner costs a fifth more time.
 if (process.argv[2] === 'compare') (await import('node:v8')).setFlagsFromString('--optimize-for-size')
 const stop = new AbortController()
-let stoppedBy: 'SIGINT' | 'SIGTERM' | undefined
-for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+const signals: NodeJS.Signals[] = ['SIGINT', 'SIGTERM']
+// Its server has a process group of its own, and would outlive a closed terminal.
+if (process.argv[2] === 'kill-test') signals.push('SIGHUP')
+let stoppedBy: NodeJS.Signals | undefined
+for (const signal of signals) {
   process.on(signal, () => {
     // A second signal ends the process at once.
     if (stoppedBy !== undefined) process.exit(128 + constants.signals[signal])

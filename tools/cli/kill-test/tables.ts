@@ -22,6 +22,9 @@ begin
   if stack !~ 'set constraints' then perform pg_advisory_xact_lock_shared(${LOCK}); end if;
   return null;
 end $$`
+/** A route's record, or the claim of a leased operation. Another transaction that starts a job or stores an outcome must commit. */
+const IS_OF_REQUEST = `new.response is not null or new.outcome like '{"http":%' or new.scope like '%"webhook:%' and new.kind is null
+  or new.fence is not null and (new.kind is null or new.kind like 'finish:%')`
 const NO_PRIVILEGE = '42501'
 const HELD = 'select pid from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid))'
 const HELD_WRITERS = `select pid from pg_locks
@@ -63,11 +66,20 @@ export class Tables {
     }
   }
 
-  /** Holds a request at its commit. Its first write to the records may be a job, in the middle of the handler. */
-  async hold(): Promise<void> {
+  /** Returns a function that says whether a job has been stored since this call. */
+  async watchJobs(): Promise<() => Promise<boolean>> {
     // sql-built: a name that the server has quoted.
+    const text = `select max(created_at)::text from ${this.#records} where kind is not null`
+    const newest = async () => (await this.#session.rows(text).catch(askForOwner))[0]?.[0]
+    const before = await newest()
+    return async () => (await newest()) !== before
+  }
+
+  /** Holds a request at its commit. */
+  async hold(): Promise<void> {
+    // sql-built: a name that the server has quoted, and a constant.
     const trigger = `create constraint trigger kill_test after insert or update on ${this.#records}
-      initially deferred for each row execute function pg_temp.kill_test()`
+      initially deferred for each row when (${IS_OF_REQUEST}) execute function pg_temp.kill_test()`
     for (const statement of [WAIT, trigger]) await this.#session.rows(statement).catch(askForOwner)
     await this.#session.rows('begin isolation level read committed')
     // sql-built: a constant.
@@ -78,7 +90,7 @@ export class Tables {
     return (await this.#session.rows(HELD)).length > 0
   }
 
-  /** A worker's claim, and one that is committed before the handler runs, are held without having written. */
+  /** A claim that is committed before the handler runs is held without having written. */
   async holdsWriter(): Promise<boolean> {
     return (await this.#session.rows(HELD_WRITERS, [this.#names])).length > 0
   }

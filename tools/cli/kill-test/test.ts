@@ -54,13 +54,14 @@ export class KillTest {
 
   async #kill(tables: Tables): Promise<void> {
     const changed = await tables.watch()
+    const hasNewJob = await tables.watchJobs()
     await tables.hold()
     let answer: Attempt | undefined
     void this.#send().then((attempt) => {
       answer = attempt
     })
     const unheld =
-      'No request was held between its writes and its commit. The route must write to this database, and have a guard in the default mode; test other routes with `drill`'
+      'No request was held between its writes and its commit. The route must write to one of your tables in this database, and have a guard in the default mode; test other routes with `drill`'
     await this.#until(unheld, async () => {
       const isHeld = await tables.holdsAny()
       if (answer === undefined || answer.status === 'timeout')
@@ -80,6 +81,10 @@ export class KillTest {
     if (kept.length > 0)
       throw new Error(
         `These tables kept writes of the killed request: ${kept.join(', ')}. Their code uses a pool without guardedPool, or an ORM without joinPool. ${IGNORE}`,
+      )
+    if (!this.#options.ignored.includes('operation') && (await hasNewJob()))
+      throw new Error(
+        'A job was stored although the request was killed. Start it on the store of the guard. If it is started in outside() or by a schedule, add --ignore operation',
       )
     this.#options.io.out('killed: no table changed')
   }
