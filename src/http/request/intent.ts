@@ -15,6 +15,7 @@ import { plainJsonFingerprint } from '../../fingerprint/plain-json.ts'
 import type { FingerprintRequest } from '../../fingerprint/request.ts'
 import { requestFingerprint } from '../../fingerprint/request.ts'
 import type { AskedFingerprint } from '../../fingerprint/stored.ts'
+import { asUtf8Type } from '../../shared/charset.ts'
 import { describe } from '../../shared/options.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import { awaitHook } from '../hooks.ts'
@@ -163,10 +164,11 @@ function chosenFields<Req>(
 
 function mayHoldJson({ headers }: Pick<Exchange<unknown, unknown>, 'headers'>, { bytes }: RequestBody): boolean {
   if (bytes === undefined || bytes.byteLength === 0) return false
-  return (
-    requestHeader(headers, 'content-encoding') !== undefined ||
-    (/json/i.test(requestHeader(headers, 'content-type') ?? '') && !isUtf8(bytes))
-  )
+  if (requestHeader(headers, 'content-encoding') !== undefined) return true
+  const type = requestHeader(headers, 'content-type') ?? ''
+  // A parser may be set up for any type.
+  const isLikeJson = /json/i.test(type) || /^\s*[{[]/.test(Buffer.from(bytes.subarray(0, 16)).toString())
+  return isLikeJson && (!isUtf8(bytes) || asUtf8Type(type) !== type)
 }
 
 const CONCEALED = notKnown('the route does not have showDifferences')

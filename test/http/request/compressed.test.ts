@@ -20,12 +20,12 @@ function gzipAt(seconds: number, text: string): Buffer {
 function shop() {
   const once = createOnce({ store: memory(), quiet: true })
   const key = randomUUID()
-  return async (coding: string, body: Buffer, options: Options = {}) => {
+  return async (coding: string, body: Buffer, options: Options = {}, type = 'application/json') => {
     const common = { scope: () => 'acme', operation: 'order', writes: 'none' } as const
     const route = idempotency(once, { ...common, ...options }, () => new Response(null, { status: 201 }))
     const headers = {
       'idempotency-key': key,
-      'content-type': 'application/json',
+      'content-type': type,
       ...(coding && { 'content-encoding': coding }),
     }
     const response = await route(new Request('http://127.0.0.1/orders', { method: 'POST', headers, body }))
@@ -81,9 +81,14 @@ test.for([
   expect(later).toBe(bodyBytesMax === 100 ? '422' : '201 replayed')
 })
 
-test('the option fingerprint tells two amounts apart in JSON with invalid bytes, which parsers accept', async () => {
+test.for<[string, (text: string) => Buffer]>([
+  ['application/json', (text) => Buffer.from(text, 'latin1')],
+  ['text/plain', (text) => Buffer.from(text, 'latin1')],
+  ['application/json; charset=utf-32le', (text) => Buffer.from(text.replace('ü', 'u').replaceAll(/./g, '$&\0\0\0'))],
+  ['application/json; charset=utf-7', (text) => Buffer.from(text.replaceAll('"', '+ACI-'))],
+])('the option fingerprint tells two amounts apart in JSON that only a parser reads: %s', async ([type, encode]) => {
   const send = shop()
   const options: Options = { fingerprint: (_, body) => ({ fields: { cents: Object(body.json()).cents } }) }
-  const order = (cents: number) => send('', Buffer.from(`{"cents":${cents},"name":"Müller"}`, 'latin1'), options)
+  const order = (cents: number) => send('', encode(`{"cents":${cents},"name":"Müller"}`), options, type)
   expect([await order(1), await order(1), await order(2)]).toEqual(['201', '201 replayed', '422'])
 })
