@@ -64,6 +64,8 @@ export type RequestBody =
   | {
       readonly bytes: Uint8Array
       readonly contentDecoded: boolean
+      /** The bytes were made from a string, so a parser or a gateway has decoded the body. */
+      readonly wasText?: boolean
       /** Set if the framework has encoded a form anew, so that the request's header does not describe the bytes. */
       readonly contentType?: string
       readonly parsed?: undefined

@@ -59,18 +59,18 @@ afterAll(async () => {
 })
 
 /** An old and a new process with one scope. `then` ends each handler. */
-function deploy({ from, post }: Case, then: () => unknown = () => {}) {
+function deploy({ from, post }: Case, then: () => unknown = () => {}, options = {}) {
   const scope = randomUUID()
   const warned: string[] = []
   const processOf = (code: Code) => {
     const once = code.createOnce({ store: code.postgres(pool), onEvent: (warning) => warned.push(warning.code) })
     stops.push(() => once.stop())
-    const route = code.webhook(once, { from: from(code), scope, onError() {} }, async (_event, { tx }) => {
+    const route = code.webhook(once, { from: from(code), scope, onError() {}, ...options }, async (_event, { tx }) => {
       await tx.query('insert into runs values ($1)', [scope])
       return await then()
     })
     const send = async (n: number) => (await route(new Request('http://127.0.0.1/hook', post(from(code), n)))).status
-    return Object.assign(send, { once })
+    return Object.assign(send, { once, route })
   }
   const runs = async () => (await pool.query('select from runs where scope = $1', [scope])).rowCount
   return { old: processOf(release), fresh: processOf(today), runs, warned, scope }
@@ -127,4 +127,19 @@ test('after an erasure the first event stays a repeat, and the next one with the
   const report = await fresh.once.admin.erase({ scope }, { actor: 'ann', reason: 'asked' })
   expect(report).toMatchObject({ operations: 2 })
   expect([await fresh(1), await old(1), await fresh(2), await runs()]).toEqual([200, 200, 200, 2])
+})
+
+test('an event that 0.2.0 has parked stays parked if another event has used its id, and runs when it is sent again', async () => {
+  const ends = [() => Promise.reject(new Error('down'))]
+  const { old, fresh, runs, scope } = deploy(CARD, () => ends.shift()?.(), { failuresMax: 1 })
+  expect([await old(1), await fresh(2), await runs()]).toEqual([202, 200, 1])
+  const { once, route } = fresh
+  const parked = async () => (await once.admin.unfinished()).filter((job) => job.scope.includes(scope))
+  const [{ id = '' } = {}] = await parked()
+  await once.admin.redrive({ id }, { actor: 'ann', reason: 'upgraded' })
+  const worker = once.worker({ kinds: [route.parked], onEvent() {} })
+  await worker.start()
+  await worker.drain()
+  expect(await parked()).toMatchObject([{ id, state: 'parked' }])
+  expect([await fresh(1), await runs()]).toEqual([200, 2])
 })

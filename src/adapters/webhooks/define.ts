@@ -123,6 +123,7 @@ export function defineProvider<Payload>(description: Description, options: Optio
     idSource,
     hasTypes: type !== undefined,
     hasBatches: description.events !== undefined,
+    signsBytes: scheme !== 'none' && scheme.signsBytes === true,
     secretHashes: hashesOf(secrets ?? []),
     acknowledge: description.acknowledge ?? ((status) => ({ status, headers: [], body: NO_BODY })),
     sign: (payload, signOptions = {}) => signed(description, (secrets ?? fixed())[0], payload, signOptions),

@@ -72,6 +72,7 @@ export function hmacScheme(signature: HmacSignature, settings: HmacSettings): Sc
   }
   return {
     key: (secret) => decodeSecret(name, secret, secretEncoding),
+    signsBytes: algorithm !== 'token',
     check(post, key) {
       const missing = [header, timestamp?.header ?? header, ...headerNames].find(
         (one) => !post.headers[one.toLowerCase()],

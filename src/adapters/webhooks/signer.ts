@@ -9,6 +9,8 @@ import type { KeyMaker, Secret } from './secrets.ts'
 
 /** How a provider signs. */
 export interface Scheme extends KeyMaker {
+  /** Whether `check` fails if a byte of the body has changed. */
+  readonly signsBytes?: boolean
   /** undefined: the post is signed with this key. */
   check(post: WebhookPost, key: Buffer): SignatureRefusal | undefined | Promise<SignatureRefusal | undefined>
   sign(post: SignedPost, key: Buffer, at: Date): SignedPost

@@ -146,8 +146,8 @@ function keptBody(
 ): RequestBody | 'too-large' {
   const isParsed = () => body !== undefined && isWhole(body, request.headers)
   // A cloud function keeps the bytes on the request of Node.js, which Koa and Fastify wrap.
-  const bytes = bytesOf(rawBody) ?? bytesOf(body) ?? (isParsed() ? undefined : bytesOf(request.rawBody))
-  if (bytes !== undefined) return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: true }
+  const kept = keptOf(rawBody) ?? keptOf(body) ?? (isParsed() ? undefined : keptOf(request.rawBody))
+  if (kept !== undefined) return kept.bytes.byteLength > bytesMax ? 'too-large' : { ...kept, contentDecoded: true }
   if (isParsed()) return { parsed: body }
   throw new SetupError(
     'the body of the request was read before and not all of it was kept; put idempotency first, before the body parser, or keep the bytes in req.rawBody',
@@ -170,9 +170,9 @@ function isWhole(body: unknown, headers: IncomingHttpHeaders): boolean {
   return mayBeEmpty && Number(headers['content-length'] ?? 0) <= EMPTY_BYTES_MAX
 }
 
-function bytesOf(value: unknown): Uint8Array | undefined {
-  if (value instanceof Uint8Array) return value
-  return typeof value === 'string' ? Buffer.from(value, 'utf8') : undefined
+function keptOf(value: unknown): { readonly bytes: Uint8Array; readonly wasText?: true } | undefined {
+  if (value instanceof Uint8Array) return { bytes: value }
+  return typeof value === 'string' ? { bytes: Buffer.from(value, 'utf8'), wasText: true } : undefined
 }
 
 /**

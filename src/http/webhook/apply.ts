@@ -30,7 +30,7 @@ import { reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import { endingOfResponse } from '../response/outcome.ts'
 import { responseMetaOf } from '../response/replay.ts'
 import type { WholeResponse } from '../response/response.ts'
-import { settleWithFormer } from './former.ts'
+import { isPlaceholder, settleWithFormer } from './former.ts'
 import type { WebhookContext, WebhookHandler } from './options.ts'
 import type { ReadEvent, WebhookEvent } from './provider.ts'
 import { responseOfResult } from './reply.ts'
@@ -57,6 +57,8 @@ export interface Scoped {
 export interface Applied {
   readonly response: WholeResponse
   readonly replayed: boolean
+  /** The event's id is the former id of an event that has run, which may be another one. */
+  readonly metPlaceholder: boolean
 }
 
 /** The handler has returned a response that asks the provider to send the event again. */
@@ -144,7 +146,8 @@ export class Applier<Tx> {
     })
     if (replayed) repeats.add(attempt.id, 'webhook', 'repeated')
     call?.ended({ state: record.state, replayed })
-    return { response: (replayed ? undefined : own) ?? this.#responseOf(record, event, origin), replayed }
+    const response = (replayed ? undefined : own) ?? this.#responseOf(record, event, origin)
+    return { response, replayed, metPlaceholder: replayed && isPlaceholder(record) }
   }
 
   async #settle(
@@ -163,7 +166,8 @@ export class Applier<Tx> {
       ending: new Ending('succeeded', metaOf(200, originOf(this.#setup, { event, secretHashes }))),
     }
     const found = await settleWithFormer(engine, attempts, work, this.#settings)
-    if (found.record.id !== own.id && former.id !== event.id) {
+    const mayBeShared = former.id !== event.id || former.scope.some((part) => part.includes('\ufffd'))
+    if (found.record.id !== own.id && mayBeShared) {
       const { label } = this.#setup
       const cause = 'took an event for a repeat, because release 0.2.0 has stored an id that several events can share'
       const next = "Check in the provider's log that the event had arrived before."

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type Attempt, isFinished } from '../../contracts/store/operation.ts'
+import { type Attempt, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
 import type { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { newRecord } from '../../domain/operation/operation.ts'
@@ -32,6 +32,10 @@ interface Attempts {
 
 /** Another transaction has the former id. */
 class Taken extends Error {}
+
+export function isPlaceholder({ scope }: OperationRecord): boolean {
+  return scope.endsWith(`,"${PLACEHOLDER}"]`)
+}
 
 /** As `settle`. The result may be the record that 0.2.0 has stored under the former id. */
 export async function settleWithFormer<Tx>(

@@ -11,11 +11,16 @@ import type { WebhookRequest } from './provider.ts'
 type Headers = WebhookRequest['headers']
 
 /** The headers that describe `bytes`, or `lost` if the parser has replaced characters, so that two names may have become one. */
-export function headersOfKept(bytes: Uint8Array, headers: Headers): Headers | 'lost' {
+export function headersOfKept(
+  { bytes, wasText = false }: { readonly bytes: Uint8Array; readonly wasText?: boolean },
+  headers: Headers,
+): Headers | 'lost' {
   const { 'content-length': length, 'content-type': declared, 'content-encoding': coding } = headers
-  if (coding !== undefined || Number(length) === bytes.byteLength || !isUtf8(bytes)) return headers
-  const type = asUtf8Type(declared)
-  if (length === undefined && type === declared) return headers
+  // A host may have made bytes from the string, which only their length shows.
+  const isLengthKnown = length !== undefined && coding === undefined
+  const isChanged = isLengthKnown ? Number(length) !== bytes.byteLength : wasText
+  if (!isChanged || !isUtf8(bytes)) return headers
   if (Buffer.from(bytes).includes('\ufffd')) return 'lost'
+  const type = asUtf8Type(declared)
   return type === declared ? headers : { ...headers, 'content-type': type }
 }

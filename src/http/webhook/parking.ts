@@ -20,6 +20,7 @@ import { parseExactly, stringifyExactly } from '../../shared/exact-json.ts'
 import { NO_BODY } from '../response/response.ts'
 import { type Applier, keyOf, type Scoped, scopeOf } from './apply.ts'
 import type { Setup } from './setup.ts'
+import { sendersOf } from './shared-id.ts'
 
 /** The kind of job of a route's parked events. */
 export type ParkedEvents<Tx> = Kind<Tx, string, void>
@@ -27,6 +28,9 @@ export type ParkedEvents<Tx> = Kind<Tx, string, void>
 const PARKED = 'parked'
 /** The provider's ids may be sequential, so the check for weak keys is skipped. */
 const PROVIDERS_IDS = { [OUR_KEYS]: true }
+
+const SHARED_ID =
+  'release 0.2.0 parked this event under an id that another event may have used; have the provider send it again, and cancel this job'
 
 export class Parking<Tx> {
   readonly #once: Once<Tx>
@@ -108,7 +112,8 @@ export class Parking<Tx> {
     const handler = this.#setup.handlerOf({ type: scoped.event.type, subtype: scoped.subtype })
     if (handler === undefined) throw inOwnWords(new TypeError('the route has no handler for this type any more'))
     // The redrive is the operator's decision that the event's age does not matter.
-    await this.#applier.apply({ ...scoped, madeAt: new Date() }, handler)
+    const { metPlaceholder } = await this.#applier.apply({ ...scoped, madeAt: new Date() }, handler)
+    if (metPlaceholder) throw inOwnWords(new TypeError(SHARED_ID))
   }
 
   /** Routes of one provider whose scopes are functions share the name of their kind, so a worker can get the job of another. */
@@ -160,8 +165,10 @@ function showsStoredJob(error: unknown): boolean {
 }
 
 /** Without the post: its headers may hold credentials, and its body other events. A `bigint` keeps its digits. */
-function textOf({ event: { id, type, payload, account, endpoint }, subtype, scope, former }: Scoped): string {
-  return stringifyExactly({ event: { id, type, payload, account, endpoint }, subtype, scope, former })
+function textOf({ event, subtype, scope, former, secretHashes }: Scoped): string {
+  const { id, type, payload, account, endpoint } = event
+  const sender = secretHashes && { secretHashes: sendersOf(secretHashes) }
+  return stringifyExactly({ event: { id, type, payload, account, endpoint }, subtype, scope, former, ...sender })
 }
 
 function scopedOf(text: string): Scoped {

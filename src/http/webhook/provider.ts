@@ -113,6 +113,8 @@ export interface WebhookProvider<Payload = unknown> {
   readonly hasTypes: boolean
   /** Whether a post may hold several events. */
   readonly hasBatches: boolean
+  /** Whether the signature fails if a byte of the body has changed. */
+  readonly signsBytes?: boolean
   /** Hashes of the secrets, which show whether two routes serve the same endpoint. */
   readonly secretHashes: readonly string[]
 }

@@ -113,7 +113,8 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     }
     if (read === 'too-large') return this.#refusals.tooLarge(Number(headers['content-length']))
     if (read.bytes === undefined) return this.#refusals.parsedBefore(read, parserFix)
-    const shown = read.contentDecoded ? headersOfKept(read.bytes, headers) : headers
+    const mayBeChanged = read.contentDecoded && this.#setup.from.signsBytes !== true
+    const shown = mayBeChanged ? headersOfKept(read, headers) : headers
     if (shown === 'lost') return this.#refusals.parsedBefore({ parsed: '' }, parserFix)
 
     const isCoded = headers['content-encoding'] !== undefined

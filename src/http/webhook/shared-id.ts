@@ -32,11 +32,15 @@ export function originOf(
   { from, scope }: Route,
   { event: { type }, secretHashes = from.secretHashes }: Received,
 ): Origin {
-  const senders = scope === undefined ? secretHashes.map((hash) => hash.slice(0, SENDER_DIGITS)) : []
+  const senders = scope === undefined ? sendersOf(secretHashes) : []
   return {
     ...(type === undefined ? {} : { eventType: type.slice(0, KEY_BYTES_MAX).toWellFormed() }),
     ...(senders.length === 0 ? {} : { senders }),
   }
+}
+
+export function sendersOf(secretHashes: readonly string[]): string[] {
+  return secretHashes.map((hash) => hash.slice(0, SENDER_DIGITS))
 }
 
 /** @param record - The readable record that made the event a repeat. */

@@ -16,6 +16,7 @@ import {
 import { createOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/testing/index.ts'
 import { ADYEN_KEY, hmac, type Post, SECRET } from '../../support/http/signers.ts'
+import { drained } from '../../support/scenes/encrypted-shop.ts'
 
 const secrets = SECRET
 const BASE = 'https://shop.example/hook'
@@ -216,6 +217,23 @@ test('two senders are reported also if functions find their secrets', async () =
   }
   expect(await warningsOf('whsec_b')).toEqual(['webhook-shared-scope'])
   expect(await warningsOf(SECRET)).toEqual([])
+})
+
+test('a parked event keeps its sender, so that a second one is reported after the redrive', async () => {
+  const warned: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ code }) => warned.push(code) })
+  const ends = [() => Promise.reject(new Error('down'))]
+  const routeOf = (secret: string) =>
+    webhook(once, { from: stripe({ secrets: () => ({ acme: secret }) }), failuresMax: 1, onError() {} }, async () => {
+      await ends.shift()?.()
+    })
+  const send = (secret: string) =>
+    routeOf(secret)(new Request('http://127.0.0.1/hook', stripe({ secrets: secret }).sign({ id: 'evt_1' })))
+  expect((await send(SECRET)).status).toBe(202)
+  for (const { id } of await once.admin.unfinished()) await once.admin.redrive({ id }, { actor: 'ann', reason: 'up' })
+  await drained(once.worker({ kinds: [routeOf(SECRET).parked] }))
+  await send('whsec_b')
+  expect(warned).toContain('webhook-shared-scope')
 })
 
 test('github: JSON that is cut off is no form', async () => {

@@ -255,6 +255,35 @@ test('text that a parser has decoded is not decoded again, and is refused if it 
   expect(seen).toEqual(['Иван'])
 })
 
+const CHUNKED = { 'transfer-encoding': 'chunked' }
+const GZIP = { 'content-encoding': 'gzip' }
+const NAMED = '{"name":"Müller"}'
+
+test.for([
+  ['text', 'utf-8', CHUNKED, Buffer.from(NAMED, 'latin1'), []],
+  ['text', 'utf-8', GZIP, gzipSync(Buffer.from(NAMED, 'latin1')), []],
+  ['text', 'iso-8859-2', GZIP, gzipSync(Buffer.from(NAMED, 'latin1')), ['Müller']],
+  ['text', 'utf-16le', GZIP, gzipSync(Buffer.from(NAMED, 'utf16le')), ['Müller']],
+  ['raw', 'utf-16le', CHUNKED, Buffer.from('{"name":"Ada"}', 'utf16le'), ['Ada']],
+] as const)(
+  'without a length, the %s parser and %s garble no name (%#)',
+  async ([parser, charset, more, body, ids]) => {
+    const seen: unknown[] = []
+    const signature = { header: 'x-token', algorithm: 'token' } as const
+    const from = custom({ name: 'bank', secrets: SECRET, signature, id: ({ payload }) => payload.name })
+    const route = onExpress.webhook(given()[0], { from, writes: 'none' }, ({ id }) => void seen.push(id))
+    const headers = { 'x-token': SECRET, 'content-type': `application/json; charset=${charset}`, ...more }
+    const status = await statusOf(express().use(express[parser]({ type: '*/*' }), route), { headers, body })
+    expect([status, seen]).toEqual([ids.length === 0 ? 500 : 200, ids])
+  },
+)
+
+test('a signature proves that U+FFFD in a kept text was sent', async () => {
+  const { headers, body } = stripePost({ id: randomUUID(), name: '\ufffd' })
+  const app = express().use(express.text({ type: '*/*' }), onExpress.webhook(...given()))
+  expect(await statusOf(app, { headers: { ...headers, ...GZIP }, body: gzipSync(body) })).toBe(200)
+})
+
 /** Does to a request what serverless-express does. */
 const lambda =
   (listener: Listener): Listener =>

@@ -19,13 +19,14 @@ function bank(scope?: (event: { readonly payload: { readonly customer: string } 
     signature: { header: 'x-sig' },
     id: ({ payload }) => payload.name ?? 'one',
   })
-  const once = createOnce({ store: memory(), quiet: true })
+  const warned: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ code }) => warned.push(code) })
   const route = webhook(once, { from, scope, writes: 'none' }, ({ payload }) => void seen.push(payload))
   async function send(type: string, body: Buffer): Promise<number> {
     const headers = { 'content-type': type, 'x-sig': createHmac('sha256', 'secret').update(body).digest('hex') }
     return (await route(new Request('http://127.0.0.1/hook', { method: 'POST', headers, body }))).status
   }
-  return { seen, send }
+  return { seen, send, warned }
 }
 
 test.for<[string, Buffer, unknown]>([
@@ -87,11 +88,13 @@ test('a copy of a post under another charset, which no signature covers, is a re
 test.for([false, true])(
   'a scope that 0.2.0 read garbled lets the event run once (0.2.0 first: %s)',
   async (isFirst) => {
-    const { seen, send } = bank(({ payload }) => payload.customer)
+    const { seen, send, warned } = bank(({ payload }) => payload.customer)
     const today = () => send(`${JSON_TYPE}; charset=latin1`, latin1('{"customer":"Müller"}'))
     const former = () => send(JSON_TYPE, Buffer.from('{"customer":"M\ufffdller"}'))
     for (const post of isFirst ? [former, today] : [today, former]) expect(await post()).toBe(200)
     expect(seen).toHaveLength(1)
+    // It may have been Möller's event.
+    expect(warned.includes('webhook-former-id')).toBe(isFirst)
   },
 )
 

@@ -78,5 +78,5 @@ function bodyOf({ body, isBase64Encoded }: GatewayEvent, bytesMax: number): Read
   const text: unknown = body ?? ''
   if (typeof text !== 'string') return { parsed: text }
   const bytes = Buffer.from(text, isBase64Encoded === true ? 'base64' : 'utf8')
-  return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: true }
+  return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: true, wasText: isBase64Encoded !== true }
 }

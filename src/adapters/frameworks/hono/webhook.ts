@@ -42,7 +42,8 @@ export function webhook<Tx, Payload, Type extends string>(
     const isKept = (env as NodeBindings)?.incoming?.rawBody instanceof Uint8Array
     const cached = async (bytesMax: number) => {
       const bytes = new Uint8Array(await req.arrayBuffer())
-      return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: form === 'text' || isKept }
+      const wasText = form === 'text'
+      return bytes.byteLength > bytesMax ? 'too-large' : { bytes, contentDecoded: wasText || isKept, wasText }
     }
     const isCached = ['arrayBuffer', 'text', 'blob'].includes(form) || (isKept && !req.raw.bodyUsed)
     return responseOf(await route.answer(isCached ? { ...exchange, body: cached } : exchange))
