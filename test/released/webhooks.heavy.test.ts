@@ -135,7 +135,7 @@ test('an event that 0.2.0 has parked stays parked if another event has used its 
   expect([await old(1), await fresh(2), await runs()]).toEqual([202, 200, 1])
   const { once, route } = fresh
   const parked = async () => (await once.admin.unfinished()).filter((job) => job.scope.includes(scope))
-  const [{ id = '' } = {}] = await parked()
+  const id = (await parked())[0]?.id ?? ''
   await once.admin.redrive({ id }, { actor: 'ann', reason: 'upgraded' })
   const worker = once.worker({ kinds: [route.parked], onEvent() {} })
   await worker.start()

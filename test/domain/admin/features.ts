@@ -76,7 +76,7 @@ const route =
   }
 
 function compressed(key: string, body: unknown): Request {
-  const request = new Request(post(key, body), { body: gzipSync(JSON.stringify(body)) })
+  const request = new Request(post(key, body), { method: 'POST', body: gzipSync(JSON.stringify(body)) })
   request.headers.set('content-encoding', 'gzip')
   return request
 }
