@@ -32,6 +32,7 @@ const EXTRA_CASES_MAX = 150
 const RARE = {
   'a redelivered message stays behind a paused one of its key': 79,
   'the followers of a busy message stay out of its batch': 1_207,
+  'a claim after a late result and an ended lease is a takeover': 753,
 }
 const TRACE_LINES_MAX = 300
 /** The cases of two seeds do not overlap. */
@@ -70,6 +71,10 @@ describe(`any order of answers (SEED=${SEED})`, () => {
 
   test.for(Object.entries(RARE))('%s', async ([, seed]) => {
     await keepsPromises({ ...drawCase(seed), host: undefined, person: undefined })
+  })
+
+  test('a batch that commits beside a busy message reports its applied ones', async () => {
+    await keepsPromises(drawRush(1_296))
   })
 
   test("I11: reconcile catches a person's wrong proof, and the right one lets an encrypted job continue", async () => {

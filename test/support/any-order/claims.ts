@@ -16,15 +16,25 @@ export function recordClaims(store: MemoryStore, history: History): void {
 function recordJobs(store: MemoryStore, history: History): void {
   const table = tableOf(store)
   const jobs = store.jobs as Jobs
-  const { claimDue, settleAhead, cancel } = jobs
+  const { claimDue, settleAhead, cancel, resolveCall } = jobs
   const unsettled = new Set<string>()
+  const leasedNow = () => table.records.jobs().flatMap(({ id, leaseUntilMs }) => (leaseUntilMs === null ? [] : id))
+  /** A late result of a call removes an ended lease, which its owner has not given back. */
+  const cleared = new Set<string>()
   Object.assign(jobs, {
+    resolveCall(call, result, act) {
+      const wasLeased = leasedNow().includes(call.id)
+      const answer = resolveCall(call, result, act)
+      if (wasLeased && !leasedNow().includes(call.id)) cleared.add(call.id)
+      return answer
+    },
     async claimDue(kinds, limit, options) {
-      const leased = table.records.jobs().flatMap(({ id, leaseUntilMs }) => (leaseUntilMs === null ? [] : id))
+      const leased = leasedNow()
       const due = await claimDue(kinds, limit, options)
       for (const { id, fence } of due.claimed) {
         history.claimed(id)
-        if (leased.includes(id)) history.takeovers.set(id, [...(history.takeovers.get(id) ?? []), fence])
+        if (cleared.delete(id) || leased.includes(id))
+          history.takeovers.set(id, [...(history.takeovers.get(id) ?? []), fence])
         if (unsettled.delete(id)) history.reach('a job that was claimed ahead is taken over')
       }
       for (const { id } of due.ahead ?? []) {

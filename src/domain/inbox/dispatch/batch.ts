@@ -35,35 +35,39 @@ export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope
   const startedMs = performance.now()
   const result = await host.attempts.run(batch, host.work)
   if (batch.length > 1 && result.kind === 'failed') return await split(host, batch, result.error, into)
+  const answers: Promise<unknown>[] = []
+  const durationMs = performance.now() - startedMs
+  /** Finishes the message at this place if the transaction has applied it, and returns whether it has. */
+  const finishApplied = (envelope: Envelope, index: number): boolean => {
+    if (result.kind !== 'committed' || result.verdicts[index] !== 'new') return false
+    host.events.applied(envelope, result, durationMs)
+    if (!host.fallback.isRequest(envelope)) into.set(envelope, APPLIED)
+    else
+      answers.push(
+        host.fallback
+          .answer(envelope, result.results?.get(envelope.mark.id))
+          .then((answered) => into.set(envelope, answered)),
+      )
+    return true
+  }
   if (batch.length > 1 && isBlockedByOne(result, first.losses)) {
     host.events.stream.split(batch, 'verdicts' in result ? 'busy' : result.kind)
-    for (const envelope of batch) envelope.marksFirst = true
-    const singles = batch.map((envelope) => [envelope])
+    const rest = batch.filter((envelope, index) => !finishApplied(envelope, index))
+    await Promise.all(answers)
+    for (const envelope of rest) envelope.marksFirst = true
+    const singles = rest.map((envelope) => [envelope])
     return await runInOrder(host, singles, into)
   }
   if (result.kind !== 'committed' && result.kind !== 'refused') {
     for (const envelope of batch) into.set(envelope, await host.fallback.settle(envelope, result))
     return
   }
-  const durationMs = performance.now() - startedMs
   const waitingForKey: Envelope[] = []
-  const answers: Promise<unknown>[] = []
   for (const [index, envelope] of batch.entries()) {
+    if (finishApplied(envelope, index)) continue
     const verdict = result.verdicts[index] ?? 'busy'
-    if (verdict === 'new' && result.kind === 'committed') {
-      host.events.applied(envelope, result, durationMs)
-      if (!host.fallback.isRequest(envelope)) into.set(envelope, APPLIED)
-      else
-        answers.push(
-          host.fallback
-            .answer(envelope, result.results?.get(envelope.mark.id))
-            .then((answered) => into.set(envelope, answered)),
-        )
-    } else if (verdict === 'behind') {
-      waitingForKey.push(envelope)
-    } else {
-      into.set(envelope, await host.fallback.settle(envelope, refused(verdict)))
-    }
+    if (verdict === 'behind') waitingForKey.push(envelope)
+    else into.set(envelope, await host.fallback.settle(envelope, refused(verdict)))
   }
   if (answers.length > 0) await Promise.all(answers)
   if (waitingForKey.length > 0) await host.fallback.waitTogether(waitingForKey, into)
