@@ -93,6 +93,11 @@ test.for(sized([{}], [{}, { isEncrypted: false }, { cancels: false, redrives: tr
   },
 )
 
+test('T7: a cancelled run can be ended and erased although a proof of its call is unchecked', async () => {
+  const drawn = { ...CONTROLS, features: ['proof that waits for its check', 'compensated job'] }
+  await check(drawn, await placeOf(drawn), () => {})
+})
+
 test.for(sized([true], [true, false]))(
   'T7: nothing is left of checked proofs, facts and repeats (encrypted: %s)',
   async (isEncrypted) => {
@@ -325,7 +330,10 @@ async function follow(customer: Customer, left: readonly NotErased[], place: Pla
   const end = async (id: string) => {
     // A call stays open while a person's proof waits for its check.
     if ((await admin.resolve({ id, final: true }, notApplied(), ACT)) !== 'openCall') return
-    await admin.resolve({ id, final: true, wholeOperation: true }, found(customer.data), ACT)
+    const whole = { id, final: true, wholeOperation: true }
+    // A cancelled operation cannot succeed any more, so the operator refunds by hand.
+    if ((await admin.resolve(whole, found(customer.data), ACT)) === 'decided')
+      await admin.resolve(whole, notApplied(), ACT)
   }
   const has = (...reasons: NotErased['reason'][]) => left.some(({ reason }) => reasons.includes(reason))
   customer.isMended = redrives || cancels || has('waiting')

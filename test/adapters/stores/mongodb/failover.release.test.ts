@@ -50,7 +50,9 @@ describe.skipIf(installedServer('mongodb') === undefined)('a fail-over of MongoD
     await failOver()
     expect(await vi.waitFor(orders, PATIENT)).toBe(0)
     expect(await hasty.operations.verifyCommit(attempt, 60_000)).toBe('notCommitted')
-    expect(await once.transaction(ORDER, placeOrder)).toMatchObject({ replayed: false })
+    // The check that gave up after a second may still be retrying, and holds the key for a moment.
+    const waits = { whenInProgress: 'wait', waitMs: 60_000 } as const
+    expect(await once.transaction(ORDER, placeOrder, waits)).toMatchObject({ replayed: false })
     expect(await orders()).toBe(1)
   })
 

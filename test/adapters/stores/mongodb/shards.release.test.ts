@@ -118,7 +118,8 @@ describe.skipIf(installedServer('mongodb') === undefined)('two shards of MongoDB
     await Promise.all([move().finally(() => (isMoving = false)), ...placed.map(write)])
 
     const isIdle = async () =>
-      (await db.collection(MESSAGES.name).countDocuments()) === 0 && (await once.admin.unfinished()).length === 0
+      (await db.collection(MESSAGES.name).countDocuments()) === 0 &&
+      (await once.admin.unfinished({ states: ['processing', 'unknown', 'parked'] })).length === 0
     await eventually('all messages are published and all jobs are finished', isIdle, LONG_MS / 2)
     for (const { orderingKey, keys } of placed) {
       const numbers = accepted.filter((one) => one.orderingKey === orderingKey).map(({ payload }) => Number(payload))
