@@ -38,7 +38,8 @@ async function build(name: string): Promise<string> {
     platform: 'node',
     format: 'esm',
     target: 'node20',
-    external: ['pg-native'],
+    // Graphile Worker would load TypeScript only for a configuration file.
+    external: ['pg-native', 'typescript'],
     plugins: [ownAddresses],
     banner: { js: `${requireOf(source)}\n${NAVIGATOR}` },
     logLevel: 'error',
