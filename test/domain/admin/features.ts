@@ -99,7 +99,8 @@ const event =
         const status = await customer[send]({ id, ...more })
         if (status >= 300) throw new Error(`the provider gets ${status}, and never stops`)
       },
-      { scope: [...customer.scope, 'webhook:stripe'] },
+      // The placeholder has another id, and only the event's type. But it is encrypted with the key that names the customer.
+      { scope: [...customer.scope, 'webhook:stripe'], ...(send === 'postInLatin1' && { hasNoKey: true }) },
     )
 
 const message =

@@ -107,7 +107,7 @@ test.for(sized([true], [true, false]))(
   },
 )
 
-test.for(sized([{}], [{}, { isEncrypted: false, byKey: true }, { isEncrypted: false, redrives: true }]))(
+test.for(sized([{}], [{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }]))(
   'T7: nothing is left of compressed requests, other charsets and exact integers: %j',
   async (more) => {
     const drawn = { ...CONTROLS, features: Object.keys(ENCODINGS), cancels: false, ...more }

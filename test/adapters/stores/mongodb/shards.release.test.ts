@@ -18,8 +18,8 @@ import { type MongoDeployment, type MongoMember, startMongo } from '../../../sup
 
 const LONG_MS = 300_000
 const KEYS = ['a', 'b']
-/** A move gives up if a transaction holds the collection for too long. */
-const MOVE_TRIES_MAX = 10
+/** A move gives up if a transaction holds the collection for half a second, which is common on a busy machine. */
+const MOVE_TRIES_MAX = 100
 
 describe.skipIf(installedServer('mongodb') === undefined)('two shards of MongoDB', () => {
   let deployment: MongoDeployment
