@@ -1,5 +1,5 @@
 /** A primary of three members that has writes which the others lack, and then dies. */
-import { isOnceError } from '../../../src/shared/errors.ts'
+import { type ErrorCode, isOnceError } from '../../../src/shared/errors.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import type { MongoDeployment, MongoMember } from '../services/mongodb.ts'
 
@@ -23,13 +23,14 @@ export async function isolate(deployment: MongoDeployment): Promise<() => Promis
   }
 }
 
-/** Repeats the call as a client does after a 503. */
-export async function retried<T>(call: () => Promise<T>): Promise<T> {
+/** Repeats the call as a client does after a 503, or after an error with the code `also`. */
+export async function retried<T>(call: () => Promise<T>, also?: ErrorCode): Promise<T> {
   for (let tries = 1; ; tries += 1) {
     try {
       return await call()
     } catch (error) {
-      if (!isOnceError(error, 'STORE_UNAVAILABLE') || tries === TRIES_MAX) throw error
+      const mayRepeat = isOnceError(error) && (error.code === 'STORE_UNAVAILABLE' || error.code === also)
+      if (!mayRepeat || tries === TRIES_MAX) throw error
       await pause(AGAIN_MS)
     }
   }

@@ -90,8 +90,9 @@ describe.skipIf(installedServer('mongodb') === undefined)('two shards of MongoDB
         },
         { timeoutMs: 60_000, whenInProgress: 'wait', waitMs: 60_000 },
       )
-    // A shard lets a transaction wait only half a second for the end of a move.
-    const place = (key: string, orderingKey: string) => retried(() => placeOnce(key, orderingKey))
+    // A shard lets a transaction wait only half a second for the end of a move, and to `start` that wait looks like a lock.
+    const place = (key: string, orderingKey: string) =>
+      retried(() => placeOnce(key, orderingKey), 'OPERATION_IN_PROGRESS')
     const placed = KEYS.map((orderingKey) => ({ orderingKey, keys: [] as string[] }))
     const allKeys = () => placed.flatMap(({ keys }) => keys).sort()
     let isMoving = true
