@@ -51,8 +51,8 @@ export async function runBatch<Tx>(host: BatchHost<Tx>, batch: readonly Envelope
     return true
   }
   if (batch.length > 1 && isBlockedByOne(result, first.losses)) {
-    host.events.stream.split(batch, 'verdicts' in result ? 'busy' : result.kind)
     const rest = batch.filter((envelope, index) => !finishApplied(envelope, index))
+    host.events.stream.split(rest, 'verdicts' in result ? 'busy' : result.kind)
     await Promise.all(answers)
     for (const envelope of rest) envelope.marksFirst = true
     const singles = rest.map((envelope) => [envelope])
