@@ -1,6 +1,6 @@
 /**
  * Whole databases as the builds of earlier releases wrote them: each is loaded into the tables of its release, migrated,
- * and used by today's code. test/released/45c9c98/data/write.mjs wrote the rows, and has the names and values used here.
+ * and used by today's code. The newest data/write.mjs has the names and values used here.
  */
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
@@ -10,7 +10,7 @@ import { createLedger, transfer } from '../../src/adapters/ledger/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { runMigrations } from '../../src/adapters/stores/postgres/schema/migrate.ts'
 import { shippedMigrations } from '../../src/adapters/stores/postgres/schema/schema.ts'
-import { stripe } from '../../src/adapters/webhooks/index.ts'
+import { custom, stripe } from '../../src/adapters/webhooks/index.ts'
 import { createOnce, found, type Once, type Op, type ReceivedMessage, type SchedulerEvent } from '../../src/index.ts'
 import { memory, memoryBroker } from '../../tools/testing/index.ts'
 import { createDatabase, type Database } from '../support/database.ts'
@@ -40,6 +40,7 @@ const post = (path: string, key: string) =>
 describe.each([
   { commit: '5e9edd9', newestFile: 11 },
   { commit: '45c9c98', newestFile: 23 },
+  { commit: '2c29a7c', newestFile: 35 },
 ])('the database of $commit', ({ commit, newestFile }) => {
   const rows = readFileSync(`test/released/${commit}/data/rows.sql`, 'utf8')
   const isFirstRelease = commit === '5e9edd9'
@@ -233,6 +234,63 @@ describe.each([
     const check = (environment: string) => createOnce({ store: postgres(pool, { environment }), quiet: true }).check()
     await check('production')
     await expect(check('staging')).rejects.toThrow(/production/)
+  })
+
+  if (commit === '45c9c98') return
+
+  describe.each(['', '-sealed'])('jobs%s', (suffix) => {
+    const by = () => (suffix === '' ? once : sealed)
+
+    test('a continued job gets the failure that it had caught', async () => {
+      const seen: unknown[] = []
+      const handler = async (op: Op<Tx>) => {
+        seen.push(await op.transaction('seat', again).catch(({ code }) => code), await op.memo('number', again))
+      }
+      await drained(by().worker({ kinds: [by().define(`caught${suffix}`, { handler })] }))
+      expect(seen).toEqual(['TAKEN', 17])
+    })
+
+    test.for([
+      ['compensating', 'sold out'],
+      ['cancelled', { code: 'CANCELLED' }],
+    ] as const)('a %s job refunds once, and keeps its rejection', async ([name, rejection]) => {
+      const refunded: unknown[] = []
+      const kind = by().define(name + suffix, {
+        async handler(op) {
+          const charge = await op.effect('charge', { request: { cents: 4200 }, delivery: 'keyed', call: again })
+          op.onRejected('refund', () => void refunded.push(charge))
+          return 'booked'
+        },
+      })
+      await drained(by().worker({ kinds: [kind] }))
+      expect(await kind.run(operation(name + suffix))).toMatchObject({ state: 'rejected', rejection })
+      expect(refunded).toEqual([PAID.charge])
+    })
+  })
+
+  test('a job gets its long integer exactly', async () => {
+    const seen: unknown[] = []
+    await drained(
+      once.worker({ kinds: [once.define('exact', { handler: (_op, job: object) => void seen.push(job) })] }),
+    )
+    expect(seen).toEqual([{ id: 2n ** 53n + 1n }])
+  })
+
+  test('a compressed request is replayed to a plain retry', async () => {
+    const route = idempotency(once, { scope, operation: 'POST /zipped' }, again)
+    expect((await route(post('/zipped', 'key of the zipped order'))).status).toBe(201)
+  })
+
+  test('an event is a repeat, and its placeholder hides no other event', async () => {
+    const seen: unknown[] = []
+    const from = custom({ name: 'bank', signature: 'none', id: ({ payload }) => payload.name })
+    const route = webhook(once, { from, writes: 'none' }, ({ id }) => void seen.push(id))
+    const headers = { 'content-type': 'application/json; charset=iso-8859-1' }
+    for (const name of ['Müller', 'Möller']) {
+      const body = Buffer.from(JSON.stringify({ name }), 'latin1')
+      expect((await route(new Request('http://shop.test/bank', { method: 'POST', headers, body }))).status).toBe(200)
+    }
+    expect(seen).toEqual(['Möller'])
   })
 })
 

@@ -4,7 +4,7 @@
  * changed. `npm run check -- build released` compiles all of them.
  */
 import { execFile } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, inject, type TestContext, test, vi } from 'vitest'
@@ -22,6 +22,13 @@ import { startChosenRabbit } from '../support/services/versions.ts'
 const released = readdirSync('test/released').filter((name) => /^[0-9a-f]{7}$/.test(name))
 const hasBrokers = canStartNode && canStartRedis
 
+/** The files of a frozen folder, without those that examples/ still has word for word: the tests of the examples run these. */
+function changedIn(frozen: string, today: string): readonly string[] {
+  const textOf = (path: string) =>
+    existsSync(path) && statSync(path).isFile() ? readFileSync(path, 'utf8') : undefined
+  return readdirSync(frozen).filter((name) => textOf(`${frozen}/${name}`) !== textOf(`${today}/${name}`))
+}
+
 // Two programs use the processors while a third one waits.
 vi.setConfig({ maxConcurrency: 3 })
 
@@ -38,7 +45,7 @@ let rabbit: RabbitService | undefined
 beforeAll(async () => {
   if (hasBrokers) rabbit = await startChosenRabbit()
   const programs = released.flatMap((commit) =>
-    readdirSync(`test/released/${commit}/run`).map((name) => `${commit}/run/${name}`),
+    changedIn(`test/released/${commit}/run`, 'examples').map((name) => `${commit}/run/${name}`),
   )
   await rabbit?.addVhosts(
     programs.filter((path) => readFileSync(`test/released/${path}`, 'utf8').includes('AMQP_URL')).map(vhostOf),
@@ -54,7 +61,7 @@ describe.each(released)('programs documented in %s', (commit) => {
   })
   afterAll(() => redis?.stop())
 
-  test.concurrent.for(readdirSync(`${folder}/run`))('%s still runs', async (name, context) => {
+  test.concurrent.for(changedIn(`${folder}/run`, 'examples'))('%s still runs', async (name, context) => {
     const code = readFileSync(`${folder}/run/${name}`, 'utf8')
     context.skip(needsBroker(code) && !hasBrokers, 'needs RabbitMQ and Redis')
     const printed = await runExample(`${folder}/run/${name}`, {
@@ -67,7 +74,9 @@ describe.each(released)('programs documented in %s', (commit) => {
     if (output !== undefined) context.expect(printed).toBe(output.replaceAll(/^\/\/ ?/gm, '').trimEnd())
   })
 
-  const servers = readdirSync(`${folder}/examples`).filter((name) => /\.(mjs|ts)$/.test(name) && name !== 'orders.mjs')
+  const servers = changedIn(`${folder}/examples`, 'examples/frameworks').filter(
+    (name) => /\.(mjs|ts)$/.test(name) && name !== 'orders.mjs',
+  )
   test.concurrent.for(servers)('the example %s still places an order once', async (name, context) =>
     placesOneOrder(`${folder}/examples/${name}`, await ownDatabase(context)),
   )
@@ -80,19 +89,24 @@ describe.each(released)('programs documented in %s', (commit) => {
     await runExample(`${projects}/tests/${name}`, {})
   })
 
-  test.concurrent('the Express application in CommonJS still passes its kill test', async (context) => {
-    const env = {
-      ...process.env,
-      DATABASE_URL: await ownDatabase(context, migratedDatabase),
-      PORT: `${await freePort()}`,
-    }
-    const pool = new pg.Pool({ connectionString: env.DATABASE_URL })
-    await pool.query(readFileSync(`${projects}/existing/tables.sql`, 'utf8'))
-    await pool.end()
-    const words = ['kill-test.mjs', process.execPath, 'express-pg/server.cjs']
-    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: `${projects}/existing`, env })
-    context.expect(stdout).toContain('repeated: same answer, no table changed')
-  })
+  // Later releases have a command for it.
+  const hasKillTest = existsSync(`${projects}/existing/kill-test.mjs`)
+  test.concurrent.for(hasKillTest ? ['CommonJS'] : [])(
+    'the Express application in %s still passes its kill test',
+    async (_, context) => {
+      const env = {
+        ...process.env,
+        DATABASE_URL: await ownDatabase(context, migratedDatabase),
+        PORT: `${await freePort()}`,
+      }
+      const pool = new pg.Pool({ connectionString: env.DATABASE_URL })
+      await pool.query(readFileSync(`${projects}/existing/tables.sql`, 'utf8'))
+      await pool.end()
+      const words = ['kill-test.mjs', process.execPath, 'express-pg/server.cjs']
+      const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: `${projects}/existing`, env })
+      context.expect(stdout).toContain('repeated: same answer, no table changed')
+    },
+  )
 
   test('a drill file still passes a window', async () => {
     const window = 'kill after http:POST /v1/charges'

@@ -38,7 +38,7 @@ async function shopOf(name: string, { folder, adapters }: Omit<Sources, 'remove'
   return { kill, ask: (call: Call, n = 0) => child.send([call, n]) && answer() }
 }
 
-test.for(['5e9edd9', '45c9c98', 'bf01064'] as const)(
+test.for(['5e9edd9', '45c9c98', 'bf01064', '2c29a7c'] as const)(
   'an upgrade from %s and its rollback make each effect once, and both releases give the first outcome',
   async (commit) => {
     const sources = sourcesOf(commit)

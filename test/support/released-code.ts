@@ -9,7 +9,7 @@ import type { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { createOnce } from '../../src/index.ts'
 
 /** The folder of each one's adapters. bf01064 is the first commit with the version 0.2.0. */
-const ADAPTERS = { '5e9edd9': 'src', '45c9c98': 'src/adapters', bf01064: 'src/adapters' }
+const ADAPTERS = { '5e9edd9': 'src', '45c9c98': 'src/adapters', bf01064: 'src/adapters', '2c29a7c': 'src/adapters' }
 
 export type Commit = keyof typeof ADAPTERS
 
