@@ -7,6 +7,7 @@
  * @module
  */
 
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { bounded } from '../../src/shared/waiting.ts'
@@ -69,6 +70,8 @@ export interface TcpProxyOptions {
 
 /** Longest wait for connections to be gone when a proxy is closed, milliseconds. */
 const CLOSE_BOUND_MS = 2_000
+/** Below the ports that the system hands out. Any new connection could take one of those while the proxy refuses. */
+const PORTS = { min: 12_000, max: 20_000 }
 
 /** Starts a proxy on a free port of 127.0.0.1. */
 export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
@@ -91,7 +94,7 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
     server.listen(port, '127.0.0.1')
     await once(server, 'listening')
   }
-  await listen(0)
+  await listen(randomInt(PORTS.min, PORTS.max)).catch(() => listen(0))
   const { port } = server.address() as AddressInfo
 
   const arm = (bytes: ClientBytes, act: (link: TcpLink, packet: Buffer, met: () => void) => void): ArmedFault => {
