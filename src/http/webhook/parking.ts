@@ -26,6 +26,7 @@ import { sendersOf } from './shared-id.ts'
 export type ParkedEvents<Tx> = Kind<Tx, string, void>
 
 const PARKED = 'parked'
+const SHOW_STORED_JOB = ['OPERATION_PARKED', 'IDEMPOTENCY_KEY_REUSED', 'NOT_APPLIED', 'ERASED']
 /** The provider's ids may be sequential, so the check for weak keys is skipped. */
 const PROVIDERS_IDS = { [OUR_KEYS]: true }
 
@@ -74,7 +75,7 @@ export class Parking<Tx> {
   /** Parks an event that is older than the retention. */
   async expired(scoped: Scoped): Promise<void> {
     await this.kind.start({ ...jobOf(scoped), madeAt: scoped.madeAt }).catch((error: unknown) => {
-      if (!showsStoredJob(error)) throw error
+      this.#acceptStoredJob(error)
     })
   }
 
@@ -86,11 +87,22 @@ export class Parking<Tx> {
     try {
       await this.kind.run(job)
     } catch (error) {
-      if (error !== cause && !showsStoredJob(error)) throw error
+      if (error !== cause) this.#acceptStoredJob(error)
     } finally {
       this.#causes.delete(job.payload)
     }
     return true
+  }
+
+  /** Throws `error`, unless it shows that a job has the event's id. */
+  #acceptStoredJob(error: unknown): void {
+    if (!isOnceError(error) || !SHOW_STORED_JOB.includes(error.code)) throw error
+    if (error.code !== 'IDEMPOTENCY_KEY_REUSED') return
+    // Providers also change members between deliveries, so this may be a repeat.
+    const { label } = this.#setup
+    const cause = 'took an event for a repeat, but the parked event with its id has other content'
+    const next = 'If two senders share ids, give the newer route a scope, and have the event sent again'
+    engineOf('webhook', this.#once).reporter.trouble('webhook-id-shared', `${label} ${cause}. ${next}.`, label)
   }
 
   async #isErased(scope: readonly string[], id: string): Promise<boolean> {
@@ -156,12 +168,6 @@ function jobOf(scoped: Scoped): Job<string> {
 function countedIfErased(error: unknown): { readonly replayed: true } {
   if (isOnceError(error, 'ERASED')) return { replayed: true }
   throw error
-}
-
-function showsStoredJob(error: unknown): boolean {
-  return (
-    isOnceError(error) && ['OPERATION_PARKED', 'IDEMPOTENCY_KEY_REUSED', 'NOT_APPLIED', 'ERASED'].includes(error.code)
-  )
 }
 
 /** Without the post: its headers may hold credentials, and its body other events. A `bigint` keeps its digits. */

@@ -236,6 +236,22 @@ test('a parked event keeps its sender, so that a second one is reported after th
   expect(warned).toContain('webhook-shared-scope')
 })
 
+test.for([
+  ['keep failing', { failuresMax: 1 }, undefined],
+  ['are too old', { whenExpired: 'keep' }, 1_700_000_000],
+] as const)('two events with one id that %s are reported, but not a repeat', async ([, options, created]) => {
+  const warned: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ code }) => warned.push(code) })
+  const from = stripe({ secrets })
+  const route = webhook(once, { from, ...options, onError() {} }, () => Promise.reject(new Error('down')))
+  const send = async (amount: number) =>
+    (await route(new Request(BASE, from.sign({ id: 'evt_1', created, amount })))).status
+  expect([await send(5), await send(5)]).toEqual([202, 202])
+  expect(warned).not.toContain('webhook-id-shared')
+  expect(await send(7)).toBe(202)
+  expect(warned).toContain('webhook-id-shared')
+})
+
 test('github: JSON that is cut off is no form', async () => {
   const from = github({ secrets })
   const post = from.sign('{"a":', { headers: { 'content-type': 'application/x-www-form-urlencoded' } })
