@@ -1,6 +1,8 @@
 /** The applications of docs/start/first-route.md and docs/guides/existing-applications.md under the kill test, against the built package. */
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
@@ -117,10 +119,27 @@ test('the kill test watches the ledger', async () => {
   await expect(killTest(expressWithout('server.cjs', BEFORE_ANSWER, code))).rejects.toThrow(/kept writes.*ledger_/)
 })
 
-test('a closed terminal ends the kill test in order', async () => {
-  const hangUp = `process.kill(Number(process.env.KILL_TEST_PID), 'SIGHUP')\nawait new Promise(() => {})\n`
+test('a closed terminal ends the kill test and its server', async () => {
+  const watcher = createServer().listen(0, '127.0.0.1')
+  onTestFinished(() => void watcher.close())
+  await once(watcher, 'listening')
+  const serverEnded = once(watcher, 'connection').then(([socket]) => once(socket.resume(), 'close'))
+  const hangUp = `await new Promise((done) => require('net').connect(${(watcher.address() as AddressInfo).port}, '127.0.0.1', done))
+    process.kill(Number(process.env.KILL_TEST_PID), 'SIGHUP')\nawait new Promise(() => {})\n`
   const server = expressWithout('server.cjs', BEFORE_ANSWER, hangUp)
   await expect(killTest(server)).rejects.toMatchObject({ code: 129, signal: null })
+  await serverEnded
+})
+
+test('the kill test passes an encrypted route, and gives no verdict on one that keeps no response', async () => {
+  const encryption = "encryption: { current: 'k', keys: { k: Buffer.alloc(32, 7) } }, "
+  const server = expressWithout('db.cjs', /(?=store: postgres)/, encryption)
+  expect((await killTest(server)).printed).toBe(PASSED)
+  writeFileSync(server, readFileSync(server, 'utf8').replace('required: false', 'keepResponse: false'))
+  await expect(killTest(server)).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('Run the server without `encryption`'),
+  })
 })
 
 test('the kill test refuses a role from which a policy hides rows', async () => {

@@ -42,7 +42,11 @@ export function killTest(program: Command, io: CliIo): void {
     .option('-d, --data <body>', 'the body: JSON, a form such as a=1&b=2, or @FILE')
     .option('-H, --header <line>', "a header such as 'Authorization: Bearer TOKEN'; may be repeated", collect)
     .option('-X, --method <name>', 'the method (default: POST)')
-    .option('--ignore <table>', 'a table that may change outside of the transaction; may be repeated', collect)
+    .option(
+      '--ignore <table>',
+      "a table that may change outside of the transaction, or 'operation' for jobs; may be repeated",
+      collect,
+    )
     .option(
       '--database <url>',
       "the server's PostgreSQL database, which it gets as DATABASE_URL (default: DATABASE_URL)",

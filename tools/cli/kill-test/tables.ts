@@ -4,6 +4,7 @@
  * @module
  */
 
+import { ENCRYPTED } from '../../../src/contracts/store/job.ts'
 import type { Session } from '../../probe/database.ts'
 import { UsageError } from '../io.ts'
 
@@ -25,6 +26,11 @@ end $$`
 /** A route's record, or the claim of a leased operation. Another transaction that starts a job or stores an outcome must commit. */
 const IS_OF_REQUEST = `new.response is not null or new.outcome like '{"http":%' or new.scope like '%"webhook:%' and new.kind is null
   or new.fence is not null and (new.kind is null or new.kind like 'finish:%')`
+const SORTS = {
+  job: 'kind is not null',
+  /** It may be a route's, or that of another transaction in the handler. */
+  unreadable: `kind is null and response is null and outcome_version > ${ENCRYPTED}`,
+}
 const NO_PRIVILEGE = '42501'
 const HELD = 'select pid from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid))'
 const HELD_WRITERS = `select pid from pg_locks
@@ -66,10 +72,10 @@ export class Tables {
     }
   }
 
-  /** Returns a function that says whether a job has been stored since this call. */
-  async watchJobs(): Promise<() => Promise<boolean>> {
-    // sql-built: a name that the server has quoted.
-    const text = `select max(created_at)::text from ${this.#records} where kind is not null`
+  /** Returns a function that says whether such a record has been stored since this call. */
+  async watchRecords(sort: keyof typeof SORTS): Promise<() => Promise<boolean>> {
+    // sql-built: a name that the server has quoted, and a constant.
+    const text = `select max(created_at)::text from ${this.#records} where ${SORTS[sort]}`
     const newest = async () => (await this.#session.rows(text).catch(askForOwner))[0]?.[0]
     const before = await newest()
     return async () => (await newest()) !== before

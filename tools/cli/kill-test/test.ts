@@ -54,7 +54,8 @@ export class KillTest {
 
   async #kill(tables: Tables): Promise<void> {
     const changed = await tables.watch()
-    const hasNewJob = await tables.watchJobs()
+    const hasNewJob = await tables.watchRecords('job')
+    const hasUnreadable = await tables.watchRecords('unreadable')
     await tables.hold()
     let answer: Attempt | undefined
     void this.#send().then((attempt) => {
@@ -68,6 +69,10 @@ export class KillTest {
         return isHeld && ((await tables.holdsWriter()) || (await changed()).length > 0)
       if (!succeeded(answer))
         throw new UsageError(`The request failed with ${this.#text(answer)}. Give one that succeeds`)
+      if (await hasUnreadable())
+        throw new UsageError(
+          'The request stored an encrypted record without a response, which the test cannot recognise. Run the server without `encryption`',
+        )
       throw new Error(
         `The guard did not store this answer: ${this.#text(answer)}. Add a guard to the route, with a store on this database`,
       )
