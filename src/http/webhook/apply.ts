@@ -13,6 +13,7 @@ import { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { checkedPartition, KEY_BYTES_MAX, scopeParts } from '../../domain/operation/identity.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'
+import { decodeOutcome } from '../../domain/operation/outcome.ts'
 import type { Found } from '../../domain/operation/outcome-of-call.ts'
 import { Rejected } from '../../domain/operation/rejected.ts'
 import { META_VERSION, type ResponseMeta } from '../../domain/operation/response.ts'
@@ -200,7 +201,7 @@ export class Applier<Tx> {
   #responseOf(record: OperationRecord, event: WebhookEvent, origin: Origin): WholeResponse {
     const { from, policy } = this.#setup
     const meta = readableMeta(record)
-    if (meta !== undefined) reportSharedId(this.#engine.reporter, this.#setup, origin, record)
+    if (meta !== undefined) reportSharedId(this.#engine.reporter, this.#setup, origin, decodeOutcome(record) as Origin)
     const stored = record.response === undefined ? undefined : decodeResponse(record.response, record.id, policy.ring)
     return stored ?? from.acknowledge(meta?.status === 202 ? 202 : 200, event)
   }

@@ -20,13 +20,12 @@ import { parseExactly, stringifyExactly } from '../../shared/exact-json.ts'
 import { NO_BODY } from '../response/response.ts'
 import { type Applier, keyOf, type Scoped, scopeOf } from './apply.ts'
 import type { Setup } from './setup.ts'
-import { sendersOf } from './shared-id.ts'
+import { type Origin, originOf, reportSharedId, sendersOf, withHashedType } from './shared-id.ts'
 
 /** The kind of job of a route's parked events. */
 export type ParkedEvents<Tx> = Kind<Tx, string, void>
 
 const PARKED = 'parked'
-const SHOW_STORED_JOB = ['OPERATION_PARKED', 'IDEMPOTENCY_KEY_REUSED', 'NOT_APPLIED', 'ERASED']
 /** The provider's ids may be sequential, so the check for weak keys is skipped. */
 const PROVIDERS_IDS = { [OUR_KEYS]: true }
 
@@ -74,35 +73,26 @@ export class Parking<Tx> {
 
   /** Parks an event that is older than the retention. */
   async expired(scoped: Scoped): Promise<void> {
+    await this.#compareOrigin(scoped)
     await this.kind.start({ ...jobOf(scoped), madeAt: scoped.madeAt }).catch((error: unknown) => {
-      this.#acceptStoredJob(error)
+      if (!showsStoredJob(error)) throw error
     })
   }
 
   /** Counts a failure, and returns whether the event is parked. */
   async failed(scoped: Scoped, cause: unknown): Promise<boolean> {
     if (!(await this.#isLastFailure(scoped))) return false
+    await this.#compareOrigin(scoped)
     const job = { ...jobOf(scoped), madeAt: new Date() }
     this.#causes.set(job.payload, cause)
     try {
       await this.kind.run(job)
     } catch (error) {
-      if (error !== cause) this.#acceptStoredJob(error)
+      if (error !== cause && !showsStoredJob(error)) throw error
     } finally {
       this.#causes.delete(job.payload)
     }
     return true
-  }
-
-  /** Throws `error`, unless it shows that a job has the event's id. */
-  #acceptStoredJob(error: unknown): void {
-    if (!isOnceError(error) || !SHOW_STORED_JOB.includes(error.code)) throw error
-    if (error.code !== 'IDEMPOTENCY_KEY_REUSED') return
-    // Providers also change members between deliveries, so this may be a repeat.
-    const { label } = this.#setup
-    const cause = 'took an event for a repeat, but the parked event with its id has other content'
-    const next = 'If two senders share ids, give the newer route a scope, and have the event sent again'
-    engineOf('webhook', this.#once).reporter.trouble('webhook-id-shared', `${label} ${cause}. ${next}.`, label)
   }
 
   async #isErased(scope: readonly string[], id: string): Promise<boolean> {
@@ -142,22 +132,33 @@ export class Parking<Tx> {
     return JSON.stringify(own) !== JSON.stringify(scope)
   }
 
-  async #isLastFailure({ scope, event }: Scoped): Promise<boolean> {
-    const { failuresMax, policy } = this.#setup
+  async #isLastFailure(scoped: Scoped): Promise<boolean> {
+    const { failuresMax } = this.#setup
     if (failuresMax === undefined) return false
-    const id = hash('sha256', keyOf(event.id), 'hex')
-    const options = {
-      whenInProgress: 'wait',
-      retentionMs: policy.transaction.retentionMs,
-      horizonMs: 0,
-      [EVENT_NAME]: null,
-    } as const
     for (let failure = 1; failure < failuresMax; failure++) {
-      const count = { scope: [...scope, 'failures'], key: `${id}:${failure}`, payload: null }
-      const { replayed } = await this.#once.transaction(count, () => null, options).catch(countedIfErased)
-      if (!replayed) return false
+      if ((await this.#note(scoped, String(failure), null))?.replayed === false) return false
     }
     return true
+  }
+
+  /** The job's payload cannot tell two senders from a repeat, because providers change members between deliveries. */
+  async #compareOrigin(scoped: Scoped): Promise<void> {
+    const origin = withHashedType(originOf(this.#setup, scoped))
+    const first = await this.#note(scoped, 'origin', origin)
+    if (first?.replayed !== true) return
+    reportSharedId(engineOf('webhook', this.#once).reporter, this.#setup, origin, first.value as Origin)
+  }
+
+  /** Stores a small record about the event, or finds the earlier one. undefined if that was erased. */
+  async #note({ scope, event }: Scoped, name: string, value: Origin | null) {
+    const note = {
+      scope: [...scope, 'failures'],
+      key: `${hash('sha256', keyOf(event.id), 'hex')}:${name}`,
+      payload: null,
+    }
+    const { retentionMs } = this.#setup.policy.transaction
+    const options = { whenInProgress: 'wait', retentionMs, horizonMs: 0, [EVENT_NAME]: null } as const
+    return await this.#once.transaction(note, () => value, options).catch(nothingIfErased)
   }
 }
 
@@ -165,9 +166,15 @@ function jobOf(scoped: Scoped): Job<string> {
   return { scope: [...scoped.scope, PARKED], key: keyOf(scoped.event.id), payload: textOf(scoped) }
 }
 
-function countedIfErased(error: unknown): { readonly replayed: true } {
-  if (isOnceError(error, 'ERASED')) return { replayed: true }
+function nothingIfErased(error: unknown): undefined {
+  if (isOnceError(error, 'ERASED')) return undefined
   throw error
+}
+
+function showsStoredJob(error: unknown): boolean {
+  return (
+    isOnceError(error) && ['OPERATION_PARKED', 'IDEMPOTENCY_KEY_REUSED', 'NOT_APPLIED', 'ERASED'].includes(error.code)
+  )
 }
 
 /** Without the post: its headers may hold credentials, and its body other events. A `bigint` keeps its digits. */

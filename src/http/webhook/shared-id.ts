@@ -4,9 +4,8 @@
  * @module
  */
 
-import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { KEY_BYTES_MAX } from '../../domain/operation/identity.ts'
-import { decodeOutcome } from '../../domain/operation/outcome.ts'
+import { hash } from '../../shared/crypto.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { WebhookEvent } from './provider.ts'
 import type { Setup } from './setup.ts'
@@ -39,13 +38,18 @@ export function originOf(
   }
 }
 
-export function sendersOf(secretHashes: readonly string[]): string[] {
-  return secretHashes.map((hash) => hash.slice(0, SENDER_DIGITS))
+/** For a record that an erasure by key does not find. */
+export function withHashedType(origin: Origin): Origin {
+  const type = plainType(origin.eventType)
+  return type === undefined ? origin : { ...origin, eventType: hash('sha256', type, 'hex').slice(0, SENDER_DIGITS) }
 }
 
-/** @param record - The readable record that made the event a repeat. */
-export function reportSharedId(reporter: Reporter, route: Route, origin: Origin, record: OperationRecord): void {
-  const first = decodeOutcome(record) as Origin
+export function sendersOf(secretHashes: readonly string[]): string[] {
+  return secretHashes.map((secretHash) => secretHash.slice(0, SENDER_DIGITS))
+}
+
+/** @param first - Of the event that made this one a repeat. */
+export function reportSharedId(reporter: Reporter, route: Route, origin: Origin, first: Origin): void {
   const { eventType, senders } = origin
   if (senders !== undefined && first.senders?.some((sender) => senders.includes(sender)) === false) {
     const cause = 'took an event for a repeat, but a route with other secrets has stored its id'

@@ -239,17 +239,22 @@ test('a parked event keeps its sender, so that a second one is reported after th
 test.for([
   ['keep failing', { failuresMax: 1 }, undefined],
   ['are too old', { whenExpired: 'keep' }, 1_700_000_000],
-] as const)('two events with one id that %s are reported, but not a repeat', async ([, options, created]) => {
-  const warned: string[] = []
-  const once = createOnce({ store: memory(), onEvent: ({ code }) => warned.push(code) })
-  const from = stripe({ secrets })
-  const route = webhook(once, { from, ...options, onError() {} }, () => Promise.reject(new Error('down')))
-  const send = async (amount: number) =>
-    (await route(new Request(BASE, from.sign({ id: 'evt_1', created, amount })))).status
-  expect([await send(5), await send(5)]).toEqual([202, 202])
-  expect(warned).not.toContain('webhook-id-shared')
-  expect(await send(7)).toBe(202)
-  expect(warned).toContain('webhook-id-shared')
+] as const)('events with one id that %s are reported for another sender or type', async ([, options, created]) => {
+  const warningsOf = async (second: string[], changes: object) => {
+    const [store, warned] = [memory(), [] as string[]]
+    const send = async (from: WebhookProvider, more: object) => {
+      const once = createOnce({ store, onEvent: ({ code }) => warned.push(code) })
+      const route = webhook(once, { from, ...options, onError() {} }, () => Promise.reject(new Error('down')))
+      const post = from.sign({ id: 'evt_1', type: 'paid', created, ...more })
+      expect((await route(new Request(BASE, post))).status).toBe(202)
+    }
+    await send(stripe({ secrets }), {})
+    await send(stripe({ secrets: second }), changes)
+    return warned.filter((code) => code?.includes('shared'))
+  }
+  expect(await warningsOf(['whsec_b'], {})).toEqual(['webhook-shared-scope'])
+  expect(await warningsOf([SECRET], { type: 'refunded' })).toEqual(['webhook-id-shared'])
+  expect(await warningsOf(['whsec_b', SECRET], { pending_webhooks: 1 })).toEqual([])
 })
 
 test('github: JSON that is cut off is no form', async () => {
