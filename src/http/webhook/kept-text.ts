@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isUtf8 } from 'node:buffer'
+import { isAscii, isUtf8 } from 'node:buffer'
 import { asUtf8Type } from '../../shared/charset.ts'
 import type { WebhookRequest } from './provider.ts'
 
@@ -18,7 +18,9 @@ export function headersOfKept(
   const { 'content-length': length, 'content-type': declared, 'content-encoding': coding } = headers
   // A host may have made bytes from the string, which only their length shows.
   const isLengthKnown = length !== undefined && coding === undefined
-  const isChanged = isLengthKnown ? Number(length) !== bytes.byteLength : wasText
+  // The parser has left a form's escapes as they were.
+  const isEscaped = /urlencoded/i.test(declared ?? '') && isAscii(bytes)
+  const isChanged = isLengthKnown ? Number(length) !== bytes.byteLength : wasText && !isEscaped
   if (!isChanged || !isUtf8(bytes)) return headers
   if (Buffer.from(bytes).includes('\ufffd')) return 'lost'
   const type = asUtf8Type(declared)

@@ -278,6 +278,16 @@ test.for([
   },
 )
 
+test("without a length, a form behind the text parser keeps its escapes' charset", async () => {
+  const seen: unknown[] = []
+  const signature = { header: 'x-token', algorithm: 'token' } as const
+  const from = custom({ name: 'bank', secrets: SECRET, signature, id: ({ payload }) => payload.name })
+  const route = onExpress.webhook(given()[0], { from, writes: 'none' }, ({ id }) => void seen.push(id))
+  const headers = { 'x-token': SECRET, 'content-type': 'application/x-www-form-urlencoded; charset=latin1', ...CHUNKED }
+  const app = express().use(express.text({ type: '*/*' }), route)
+  expect([await statusOf(app, { headers, body: 'name=M%FCller' }), seen]).toEqual([200, ['Müller']])
+})
+
 test('a signature proves that U+FFFD in a kept text was sent', async () => {
   const { headers, body } = stripePost({ id: randomUUID(), name: '\ufffd' })
   const app = express().use(express.text({ type: '*/*' }), onExpress.webhook(...given()))
