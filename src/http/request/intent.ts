@@ -166,8 +166,9 @@ function mayHoldJson({ headers }: Pick<Exchange<unknown, unknown>, 'headers'>, {
   if (bytes === undefined || bytes.byteLength === 0) return false
   if (requestHeader(headers, 'content-encoding') !== undefined) return true
   const type = requestHeader(headers, 'content-type') ?? ''
-  // A parser may be set up for any type.
-  const isLikeJson = /json/i.test(type) || /^\s*[{[]/.test(Buffer.from(bytes.subarray(0, 16)).toString())
+  // A parser may be set up for any type, and these charsets hide the first character.
+  const isLikeJson =
+    /json|utf-?(?:7|16|32)/i.test(type) || /^\s*[{[]/.test(Buffer.from(bytes.subarray(0, 16)).toString())
   return isLikeJson && (!isUtf8(bytes) || asUtf8Type(type) !== type)
 }
 

@@ -85,6 +85,9 @@ test.for<[string, (text: string) => Buffer]>([
   ['application/json', (text) => Buffer.from(text, 'latin1')],
   ['text/plain', (text) => Buffer.from(text, 'latin1')],
   ['application/json; charset=utf-32le', (text) => Buffer.from(text.replace('ü', 'u').replaceAll(/./g, '$&\0\0\0'))],
+  ['text/plain; charset=utf-32be', (text) => Buffer.from(text.replace('ü', 'u').replaceAll(/./g, '\0\0\0$&'))],
+  ['text/plain; charset=utf-16be', (text) => Buffer.from(text, 'utf16le').swap16()],
+  ['text/plain; charset=utf-7', (text) => Buffer.from(text.replace('{', '+AHs-'))],
   ['application/json; charset=utf-7', (text) => Buffer.from(text.replaceAll('"', '+ACI-'))],
 ])('the option fingerprint tells two amounts apart in JSON that only a parser reads: %s', async ([type, encode]) => {
   const send = shop()
