@@ -142,6 +142,23 @@ test('the kill test passes an encrypted route, and gives no verdict on one that 
   })
 })
 
+test('the kill test passes a route that keeps no response', async () => {
+  const { printed } = await killTest(expressWithout('server.cjs', /required: false/, 'keepResponse: false'))
+  expect(printed).toBe(PASSED.replace('same answer', 'known as completed'))
+})
+
+test('the kill test does not pass a handler that calls another guarded route', async () => {
+  const call = `await fetch('http://127.0.0.1:' + process.env.PORT + '/points', {
+    method: 'POST', headers: { 'idempotency-key': crypto.randomUUID() } })\n`
+  const server = expressWithout('server.cjs', BEFORE_ANSWER, call)
+  const handler = "(_, res) => db.pool.query('insert into points values (1)').then(() => res.json(1))"
+  appendFileSync(server, `app.post('/points', signIn, guard, ${handler})`)
+  await expect(killTest(server, { setUp: 'create table points (n int)' })).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('several guarded operations'),
+  })
+})
+
 test('the kill test refuses a role from which a policy hides rows', async () => {
   // The session of the command has the role that reads all tables, but is no superuser.
   const setUp = `alter table items enable row level security;

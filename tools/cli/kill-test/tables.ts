@@ -28,6 +28,8 @@ const IS_OF_REQUEST = `new.response is not null or new.outcome like '{"http":%' 
   or new.fence is not null and (new.kind is null or new.kind like 'finish:%')`
 const SORTS = {
   job: 'kind is not null',
+  /** A webhook's placeholder commits with its event. */
+  request: `(${IS_OF_REQUEST}) and scope not like '%,"former-id"]'`,
   /** It may be a route's, or that of another transaction in the handler. */
   unreadable: `kind is null and response is null and outcome_version > ${ENCRYPTED}`,
 }
@@ -72,13 +74,14 @@ export class Tables {
     }
   }
 
-  /** Returns a function that says whether such a record has been stored since this call. */
-  async watchRecords(sort: keyof typeof SORTS): Promise<() => Promise<boolean>> {
-    // sql-built: a name that the server has quoted, and a constant.
-    const text = `select max(created_at)::text from ${this.#records} where ${SORTS[sort]}`
-    const newest = async () => (await this.#session.rows(text).catch(askForOwner))[0]?.[0]
-    const before = await newest()
-    return async () => (await newest()) !== before
+  /** Returns a function that counts the records of a sort that have been stored since this call. */
+  async watchRecords(): Promise<(sort: keyof typeof SORTS) => Promise<number>> {
+    const since = (await this.#session.rows('select clock_timestamp()::text'))[0]?.[0]
+    return async (sort) => {
+      // sql-built: a name that the server has quoted, and a constant.
+      const text = `select count(*) from ${this.#records} as new where created_at > $1 and ${SORTS[sort]}`
+      return Number((await this.#session.rows(text, [since]).catch(askForOwner))[0]?.[0])
+    }
   }
 
   /** Holds a request at its commit. */

@@ -54,8 +54,7 @@ export class KillTest {
 
   async #kill(tables: Tables): Promise<void> {
     const changed = await tables.watch()
-    const hasNewJob = await tables.watchRecords('job')
-    const hasUnreadable = await tables.watchRecords('unreadable')
+    const stored = await tables.watchRecords()
     await tables.hold()
     let answer: Attempt | undefined
     void this.#send().then((attempt) => {
@@ -69,12 +68,12 @@ export class KillTest {
         return isHeld && ((await tables.holdsWriter()) || (await changed()).length > 0)
       if (!succeeded(answer))
         throw new UsageError(`The request failed with ${this.#text(answer)}. Give one that succeeds`)
-      if (await hasUnreadable())
+      if ((await stored('unreadable')) > 0)
         throw new UsageError(
           'The request stored an encrypted record without a response, which the test cannot recognise. Run the server without `encryption`',
         )
       throw new Error(
-        `The guard did not store this answer: ${this.#text(answer)}. Add a guard to the route, with a store on this database`,
+        `The guard did not store this answer: ${this.#text(answer)}. Add a guard to the route, with a store on this database. For a webhook, send an event that has a handler, with "{id}" as its id`,
       )
     })
     this.#server?.kill()
@@ -87,7 +86,7 @@ export class KillTest {
       throw new Error(
         `These tables kept writes of the killed request: ${kept.join(', ')}. Their code uses a pool without guardedPool, or an ORM without joinPool. ${IGNORE}`,
       )
-    if (!this.#options.ignored.includes('operation') && (await hasNewJob()))
+    if (!this.#options.ignored.includes('operation') && (await stored('job')) > 0)
       throw new Error(
         'A job was stored although the request was killed. Start it on the store of the guard. If it is started in outside() or by a schedule, add --ignore operation',
       )
@@ -96,8 +95,13 @@ export class KillTest {
 
   async #retry(tables: Tables): Promise<Attempt> {
     const changed = await tables.watch()
+    const stored = await tables.watchRecords()
     const answer = await this.#send()
     if (!succeeded(answer)) throw new Error(`The retry failed with ${this.#text(answer)}`)
+    if ((await stored('request')) > 1)
+      throw new UsageError(
+        'The request ran several guarded operations, so the kill may have come before its last write. Send one event only, and test a handler that calls another guarded route with `drill`',
+      )
     const written = await changed()
     if (written.length === 0) throw new Error(`The retry got ${answer.status} and wrote nothing, so the work is lost`)
     this.#options.io.out(`retried: wrote to ${written.join(', ')}`)
@@ -109,9 +113,11 @@ export class KillTest {
     const answer = await this.#send()
     const written = await changed()
     if (written.length > 0) throw new Error(`The repeat wrote to ${written.join(', ')}. ${IGNORE}`)
-    if (!succeeded(answer) || answer.text !== first.text)
+    // The answer of a route with `keepResponse: false`.
+    const isKnown = answer.status === 409 && answer.text.includes('result-unavailable')
+    if (!isKnown && (!succeeded(answer) || answer.text !== first.text))
       throw new Error(`The repeat got ${this.#text(answer)} after ${this.#text(first)}`)
-    this.#options.io.out('repeated: same answer, no table changed')
+    this.#options.io.out(`repeated: ${isKnown ? 'known as completed' : 'same answer'}, no table changed`)
   }
 
   async #start(): Promise<void> {
