@@ -8,7 +8,9 @@
  * @module
  */
 
+import { decryptedPayload } from '../../domain/job/encrypted.ts'
 import { type Job, type Kind, OUR_KEYS } from '../../domain/job/kind.ts'
+import { jobOf as storedJobOf } from '../../domain/job/stored-job.ts'
 import { EVENT_NAME } from '../../domain/operation/call.ts'
 import { engineOf } from '../../domain/operation/engine.ts'
 import { identify, SCOPE_PARTS_MAX } from '../../domain/operation/identity.ts'
@@ -20,7 +22,7 @@ import { parseExactly, stringifyExactly } from '../../shared/exact-json.ts'
 import { NO_BODY } from '../response/response.ts'
 import { type Applier, keyOf, type Scoped, scopeOf } from './apply.ts'
 import type { Setup } from './setup.ts'
-import { type Origin, originOf, reportSharedId, sendersOf, withHashedType } from './shared-id.ts'
+import { originOf, reportSharedId, sendersOf } from './shared-id.ts'
 
 /** The kind of job of a route's parked events. */
 export type ParkedEvents<Tx> = Kind<Tx, string, void>
@@ -73,26 +75,41 @@ export class Parking<Tx> {
 
   /** Parks an event that is older than the retention. */
   async expired(scoped: Scoped): Promise<void> {
-    await this.#compareOrigin(scoped)
-    await this.kind.start({ ...jobOf(scoped), madeAt: scoped.madeAt }).catch((error: unknown) => {
-      if (!showsStoredJob(error)) throw error
-    })
+    const job = { ...jobOf(this.#setup, scoped), madeAt: scoped.madeAt }
+    await this.kind.start(job).catch((error: unknown) => this.#acceptStoredJob(scoped, error))
   }
 
   /** Counts a failure, and returns whether the event is parked. */
   async failed(scoped: Scoped, cause: unknown): Promise<boolean> {
     if (!(await this.#isLastFailure(scoped))) return false
-    await this.#compareOrigin(scoped)
-    const job = { ...jobOf(scoped), madeAt: new Date() }
+    const job = { ...jobOf(this.#setup, scoped), madeAt: new Date() }
     this.#causes.set(job.payload, cause)
     try {
       await this.kind.run(job)
     } catch (error) {
-      if (error !== cause && !showsStoredJob(error)) throw error
+      if (error !== cause) await this.#acceptStoredJob(scoped, error)
     } finally {
       this.#causes.delete(job.payload)
     }
     return true
+  }
+
+  /** Other content proves no other event, because providers change members between deliveries. So sender and type are compared. */
+  async #acceptStoredJob(scoped: Scoped, error: unknown): Promise<void> {
+    if (!showsStoredJob(error)) throw error
+    if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) return
+    const setup = this.#setup
+    // The event is acknowledged also if this process lacks the job's key.
+    const first = await this.#parkedAs(scoped).catch(() => undefined)
+    if (first === undefined) return
+    reportSharedId(engineOf('webhook', this.#once).reporter, setup, originOf(setup, scoped), originOf(setup, first))
+  }
+
+  async #parkedAs({ scope, event }: Scoped): Promise<Scoped | undefined> {
+    const { jobs } = engineOf('webhook', this.#once).store
+    const job = await jobs.find(identify([...scope, PARKED], keyOf(event.id)).id)
+    const { ring } = this.#setup.policy
+    return job && scopedOf(String(storedJobOf(decryptedPayload(job, ring && { ring, outcome: false })).payload))
   }
 
   async #isErased(scope: readonly string[], id: string): Promise<boolean> {
@@ -132,42 +149,32 @@ export class Parking<Tx> {
     return JSON.stringify(own) !== JSON.stringify(scope)
   }
 
-  async #isLastFailure(scoped: Scoped): Promise<boolean> {
-    const { failuresMax } = this.#setup
+  async #isLastFailure({ scope, event }: Scoped): Promise<boolean> {
+    const { failuresMax, policy } = this.#setup
     if (failuresMax === undefined) return false
+    const id = hash('sha256', keyOf(event.id), 'hex')
+    const options = {
+      whenInProgress: 'wait',
+      retentionMs: policy.transaction.retentionMs,
+      horizonMs: 0,
+      [EVENT_NAME]: null,
+    } as const
     for (let failure = 1; failure < failuresMax; failure++) {
-      if ((await this.#note(scoped, String(failure), null))?.replayed === false) return false
+      const count = { scope: [...scope, 'failures'], key: `${id}:${failure}`, payload: null }
+      const { replayed } = await this.#once.transaction(count, () => null, options).catch(countedIfErased)
+      if (!replayed) return false
     }
     return true
   }
-
-  /** The job's payload cannot tell two senders from a repeat, because providers change members between deliveries. */
-  async #compareOrigin(scoped: Scoped): Promise<void> {
-    const origin = withHashedType(originOf(this.#setup, scoped))
-    const first = await this.#note(scoped, 'origin', origin)
-    if (first?.replayed !== true) return
-    reportSharedId(engineOf('webhook', this.#once).reporter, this.#setup, origin, first.value as Origin)
-  }
-
-  /** Stores a small record about the event, or finds the earlier one. undefined if that was erased. */
-  async #note({ scope, event }: Scoped, name: string, value: Origin | null) {
-    const note = {
-      scope: [...scope, 'failures'],
-      key: `${hash('sha256', keyOf(event.id), 'hex')}:${name}`,
-      payload: null,
-    }
-    const { retentionMs } = this.#setup.policy.transaction
-    const options = { whenInProgress: 'wait', retentionMs, horizonMs: 0, [EVENT_NAME]: null } as const
-    return await this.#once.transaction(note, () => value, options).catch(nothingIfErased)
-  }
 }
 
-function jobOf(scoped: Scoped): Job<string> {
-  return { scope: [...scoped.scope, PARKED], key: keyOf(scoped.event.id), payload: textOf(scoped) }
+function jobOf({ from }: Pick<Setup<unknown>, 'from'>, scoped: Scoped): Job<string> {
+  const payload = textOf({ ...scoped, secretHashes: scoped.secretHashes ?? from.secretHashes })
+  return { scope: [...scoped.scope, PARKED], key: keyOf(scoped.event.id), payload }
 }
 
-function nothingIfErased(error: unknown): undefined {
-  if (isOnceError(error, 'ERASED')) return undefined
+function countedIfErased(error: unknown): { readonly replayed: true } {
+  if (isOnceError(error, 'ERASED')) return { replayed: true }
   throw error
 }
 

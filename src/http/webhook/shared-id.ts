@@ -5,7 +5,6 @@
  */
 
 import { KEY_BYTES_MAX } from '../../domain/operation/identity.ts'
-import { hash } from '../../shared/crypto.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { WebhookEvent } from './provider.ts'
 import type { Setup } from './setup.ts'
@@ -38,14 +37,8 @@ export function originOf(
   }
 }
 
-/** For a record that an erasure by key does not find. */
-export function withHashedType(origin: Origin): Origin {
-  const type = plainType(origin.eventType)
-  return type === undefined ? origin : { ...origin, eventType: hash('sha256', type, 'hex').slice(0, SENDER_DIGITS) }
-}
-
 export function sendersOf(secretHashes: readonly string[]): string[] {
-  return secretHashes.map((secretHash) => secretHash.slice(0, SENDER_DIGITS))
+  return secretHashes.map((hash) => hash.slice(0, SENDER_DIGITS))
 }
 
 /** @param first - Of the event that made this one a repeat. */

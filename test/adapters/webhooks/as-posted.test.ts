@@ -238,6 +238,7 @@ test('a parked event keeps its sender, so that a second one is reported after th
 
 test.for([
   ['keep failing', { failuresMax: 1 }, undefined],
+  ['are encrypted', { failuresMax: 1, encryption: { current: 'k', keys: { k: Buffer.alloc(32) } } }, undefined],
   ['are too old', { whenExpired: 'keep' }, 1_700_000_000],
 ] as const)('events with one id that %s are reported for another sender or type', async ([, options, created]) => {
   const warningsOf = async (second: string[], changes: object) => {
