@@ -10,7 +10,7 @@
 
 import { decryptedPayload } from '../../domain/job/encrypted.ts'
 import { type Job, type Kind, OUR_KEYS } from '../../domain/job/kind.ts'
-import { jobOf as storedJobOf } from '../../domain/job/stored-job.ts'
+import { jobOf } from '../../domain/job/stored-job.ts'
 import { EVENT_NAME } from '../../domain/operation/call.ts'
 import { engineOf } from '../../domain/operation/engine.ts'
 import { identify, SCOPE_PARTS_MAX } from '../../domain/operation/identity.ts'
@@ -75,14 +75,14 @@ export class Parking<Tx> {
 
   /** Parks an event that is older than the retention. */
   async expired(scoped: Scoped): Promise<void> {
-    const job = { ...jobOf(this.#setup, scoped), madeAt: scoped.madeAt }
+    const job = { ...parkedJobOf(this.#setup, scoped), madeAt: scoped.madeAt }
     await this.kind.start(job).catch((error: unknown) => this.#acceptStoredJob(scoped, error))
   }
 
   /** Counts a failure, and returns whether the event is parked. */
   async failed(scoped: Scoped, cause: unknown): Promise<boolean> {
     if (!(await this.#isLastFailure(scoped))) return false
-    const job = { ...jobOf(this.#setup, scoped), madeAt: new Date() }
+    const job = { ...parkedJobOf(this.#setup, scoped), madeAt: new Date() }
     this.#causes.set(job.payload, cause)
     try {
       await this.kind.run(job)
@@ -99,8 +99,7 @@ export class Parking<Tx> {
     if (!showsStoredJob(error)) throw error
     if (!isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) return
     const setup = this.#setup
-    // The event is acknowledged also if this process lacks the job's key.
-    const first = await this.#parkedAs(scoped).catch(() => undefined)
+    const first = await this.#parkedAs(scoped)
     if (first === undefined) return
     reportSharedId(engineOf('webhook', this.#once).reporter, setup, originOf(setup, scoped), originOf(setup, first))
   }
@@ -109,7 +108,12 @@ export class Parking<Tx> {
     const { jobs } = engineOf('webhook', this.#once).store
     const job = await jobs.find(identify([...scope, PARKED], keyOf(event.id)).id)
     const { ring } = this.#setup.policy
-    return job && scopedOf(String(storedJobOf(decryptedPayload(job, ring && { ring, outcome: false })).payload))
+    try {
+      return job && scopedOf(String(jobOf(decryptedPayload(job, ring && { ring, outcome: false })).payload))
+    } catch {
+      // This process lacks the job's key, and another delivery would not change that.
+      return undefined
+    }
   }
 
   async #isErased(scope: readonly string[], id: string): Promise<boolean> {
@@ -168,7 +172,7 @@ export class Parking<Tx> {
   }
 }
 
-function jobOf({ from }: Pick<Setup<unknown>, 'from'>, scoped: Scoped): Job<string> {
+function parkedJobOf({ from }: Pick<Setup<unknown>, 'from'>, scoped: Scoped): Job<string> {
   const payload = textOf({ ...scoped, secretHashes: scoped.secretHashes ?? from.secretHashes })
   return { scope: [...scoped.scope, PARKED], key: keyOf(scoped.event.id), payload }
 }
