@@ -3,16 +3,8 @@
  * finds the paths that a run has not reached. Pure.
  */
 import { FAILING, refundOf } from './names.ts'
+import type { Note } from './stores/application.ts'
 import type { AskedTicket } from './tickets.ts'
-
-/** A row that a ticket's step or the listener has written in its transaction. */
-export interface Note {
-  /** Of a ticket, or the ordering key of an event. */
-  readonly key: string
-  readonly seat?: 'taken' | 'freed'
-  /** `among`: the size of its batch. */
-  readonly event?: { readonly n: number; readonly attempt: number; readonly among: number }
-}
 
 export interface TicketFacts {
   /** `outcome`: `succeeded`, or the code of the rejection. */

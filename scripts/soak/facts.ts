@@ -7,7 +7,7 @@ import type { KeptFacts } from './check-kept.ts'
 import type { TicketFacts } from './check-tickets.ts'
 import type { Entry } from './history.ts'
 import { DEADLY, SCOPE, TICKET } from './names.ts'
-import type { Stored, StoreServer } from './stores/all.ts'
+import type { Stored, StoreServer } from './stores/server.ts'
 import type { AskedTicket } from './tickets.ts'
 
 /** Default of every outcome, milliseconds. */

@@ -2,7 +2,7 @@
 import { pause } from '../../src/shared/waiting.ts'
 import type { Acted, History } from './history.ts'
 import { DEADLY, SCOPE } from './names.ts'
-import type { StoreServer } from './stores/all.ts'
+import type { StoreServer } from './stores/server.ts'
 
 const LOOK_MS = 1_000
 

@@ -4,7 +4,7 @@ import { pause } from '../../src/shared/waiting.ts'
 import { type At, chargeEffect } from '../../test/support/scenes/charge.ts'
 import type { FakeProvider } from '../../tools/testing/provider/index.ts'
 import { refundOf, TICKET } from './names.ts'
-import type { Application } from './stores/all.ts'
+import type { Application } from './stores/application.ts'
 
 export interface Ticket {
   /** The delivery of its charge and its refund. */

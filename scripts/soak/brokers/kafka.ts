@@ -5,7 +5,7 @@ import type { Broker, Source } from '../../../src/contracts/broker/contract.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import { startKafka } from '../../../test/support/services/kafka.ts'
 import { BROKER_LEASE_MS, EXCHANGE, PROJECTION, RECORD } from '../names.ts'
-import type { Arrival, BrokerServer } from './all.ts'
+import type { Arrival, BrokerServer } from './server.ts'
 
 const PARTITIONS = 4
 const READ_MS = 60_000

@@ -4,7 +4,7 @@ import { rabbitmq, rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/
 import type { Broker, Source } from '../../../src/contracts/broker/contract.ts'
 import { startRabbit } from '../../../tools/services/rabbitmq.ts'
 import { EXCHANGE, PROJECTION, RECORD } from '../names.ts'
-import type { Arrival, BrokerServer } from './all.ts'
+import type { Arrival, BrokerServer } from './server.ts'
 
 export const brokerAt = (url: string): Broker => rabbitmq(() => amqp.connect(url), { exchange: EXCHANGE })
 export const sourceAt = (url: string): Source => rabbitmqQueue(() => amqp.connect(url), PROJECTION)

@@ -4,7 +4,7 @@ import { serviceBus, serviceBusQueue } from '../../../src/adapters/brokers/servi
 import type { Broker, Source } from '../../../src/contracts/broker/contract.ts'
 import { connectionStringOf, startStandIn } from '../../../test/support/azure/stand-in.ts'
 import { BROKER_LEASE_MS, EXCHANGE, PROJECTION, RECORD } from '../names.ts'
-import type { Arrival, BrokerServer } from './all.ts'
+import type { Arrival, BrokerServer } from './server.ts'
 
 /** Each death of a consumer counts as a delivery of its messages. */
 const DELIVERIES_MAX = 1_000

@@ -7,7 +7,7 @@ import { awsProxy } from '../../../test/support/services/aws-proxy.ts'
 import { startMoto } from '../../../test/support/services/moto.ts'
 import { folderOf } from '../../servers/programs.ts'
 import { BROKER_LEASE_MS, PROJECTION } from '../names.ts'
-import type { Arrival, BrokerServer } from './all.ts'
+import type { Arrival, BrokerServer } from './server.ts'
 
 const QUEUE = `${PROJECTION}.fifo`
 /** With the default of four days and the soak's many attempts, the consumer would warn of its horizon. */

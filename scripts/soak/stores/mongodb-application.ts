@@ -5,7 +5,7 @@ import { type MongoTx, mongodb } from '../../../src/adapters/stores/mongodb/inde
 import { createOnce } from '../../../src/index.ts'
 import { chargeEffect } from '../../../test/support/scenes/charge.ts'
 import { KEYS_OF_ORDERS } from '../names.ts'
-import type { Application } from './all.ts'
+import type { Application } from './application.ts'
 
 export function applicationAt(url: string, role: string): Application<MongoTx<Db>> {
   const client = new MongoClient(url, { appName: role, heartbeatFrequencyMS: 1_000 })

@@ -9,7 +9,7 @@ import { AUDIT } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
 import { createOnce } from '../../../src/index.ts'
 import { type MongoMember, startMongo } from '../../../test/support/services/mongodb.ts'
 import { DEADLY, KEYS_OF_ORDERS, PROJECTION } from '../names.ts'
-import type { Stored, StoreServer } from './all.ts'
+import type { Stored, StoreServer } from './server.ts'
 
 /** By default a killed process holds its documents for a minute, in which the soak would kill dozens more. */
 const PARAMETERS = { transactionLifetimeLimitSeconds: 5 }

@@ -4,7 +4,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { chargeAndBook } from '../../../test/support/scenes/charge.ts'
 import { KEYS_OF_ORDERS } from '../names.ts'
-import type { Application } from './all.ts'
+import type { Application } from './application.ts'
 
 export function applicationAt(url: string, role: string): Application {
   const pool = new pg.Pool({

@@ -6,7 +6,7 @@ import { pause } from '../../../src/shared/waiting.ts'
 import { crashBackend, crashServer, isRunning } from '../../../test/support/services/crash.ts'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
 import { DEADLY, KEYS_OF_ORDERS, PROJECTION, TICKET } from '../names.ts'
-import type { Stored, StoreServer } from './all.ts'
+import type { Stored, StoreServer } from './server.ts'
 
 /** On a busy machine killed backends take their time to go. */
 const RESTART_MS = 60_000

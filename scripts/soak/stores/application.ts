@@ -1,0 +1,26 @@
+/** A store as the processes of the soak use it. */
+import type pg from 'pg'
+import type { Once, Op } from '../../../src/index.ts'
+import type { At, Charge, Charged } from '../../../test/support/scenes/charge.ts'
+
+/** A row that a ticket's step or the listener has written in its transaction. */
+export interface Note {
+  /** Of a ticket, or the ordering key of an event. */
+  readonly key: string
+  readonly seat?: 'taken' | 'freed'
+  /** `among`: the size of its batch. */
+  readonly event?: { readonly n: number; readonly attempt: number; readonly among: number }
+}
+
+export interface Application<Tx = pg.PoolClient> {
+  readonly once: Once<Tx>
+  /** Stores an order, and counts it under one of the ordering keys. */
+  order(
+    tx: Tx,
+    ref: string,
+    payload: string,
+  ): Promise<{ readonly id: string; readonly key: string; readonly n: number }>
+  project(tx: Tx, message: { readonly key: string; readonly n: number; readonly id: string }): Promise<unknown>
+  readonly note: (tx: Tx, note: Note) => Promise<void>
+  chargeAndBook(op: Op<Tx>, at: At, charge: Charge): Promise<Charged>
+}
