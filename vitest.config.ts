@@ -1,4 +1,5 @@
 import { defineConfig, type ViteUserConfig } from 'vitest/config'
+import { ownErrors } from './scripts/build/own-errors.ts'
 import { writeSqlModules } from './scripts/build/sql-modules.ts'
 import { PLAIN_WASM } from './test/support/plain-wasm.ts'
 import { ProgressReporter } from './test/support/progress-reporter.ts'
@@ -26,6 +27,7 @@ const REPORT = process.env['EO_TEST_REPORT']
 const AFTER_QUICK = { groupOrder: 1 }
 
 const config: ViteUserConfig = defineConfig({
+  plugins: [ownErrors],
   test: {
     // Only what hangs meets these: a busy machine takes many times longer.
     testTimeout: 120_000,

@@ -15,15 +15,14 @@
  * do for both, but npm then warns users of the tarball that the package wants to run it.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, relative, resolve } from 'node:path'
-import { type OutputOptions, type Plugin, rolldown } from 'rolldown'
+import { dirname, relative } from 'node:path'
+import { type Plugin, rolldown } from 'rolldown'
 import { writeCommonJs } from './commonjs.ts'
 import { shippedPage, writePage } from './console.ts'
 import { writeDeclarations } from './declarations.ts'
 import { type Door, doors, manifest, sourceOf } from './doors.ts'
 import { migrations } from './migrations.ts'
 import { ownErrors } from './own-errors.ts'
-import { piecesOf } from './pieces.ts'
 import { writeSqlModules } from './sql-modules.ts'
 
 const CLIENT = 'src/client/'
@@ -44,12 +43,6 @@ const SMALL = /\/src\/(shared\/command|domain\/effect\/suspended|domain\/transac
  */
 const SUITES = /\/tools\/conformance\//
 const PROVIDER = /\/tools\/testing\/provider\//
-
-/** The bundler marks each new error as pure. An error is thrown or passed on, so the mark never lets a bundler remove it. */
-const plainErrors: Plugin = {
-  name: 'plain-errors',
-  renderChunk: (code) => code.replaceAll(/\/\* @__PURE__ \*\/ (?=new (?:Type|Range)?Error\()/g, ''),
-}
 
 /** Only `compare` needs this package, so it is copied into that command's chunk instead of being installed by every user. */
 const BUNDLED = /^csv-parse(\/|$)/
@@ -76,14 +69,13 @@ async function bundle(entries: readonly Door[], programs: readonly string[], chu
     experimental: { attachDebugInfo: 'none' },
     transform: { define: { VERSION: JSON.stringify(manifest().version) } },
   })
-  const output = (pieces: ReadonlyMap<string, string>): OutputOptions => ({
+  await build.write({
     dir: 'dist',
     chunkFileNames: `${chunks}/[name].js`,
     codeSplitting: {
       groups: [
         { name: 'core', test: CORE },
         { name: 'small', test: SMALL },
-        { name: (id) => pieces.get(id), debugName: 'pieces', includeDependenciesRecursively: false },
         { name: 'conformance', test: SUITES, includeDependenciesRecursively: false },
         { name: 'provider', test: PROVIDER },
       ],
@@ -91,14 +83,10 @@ async function bundle(entries: readonly Door[], programs: readonly string[], chu
     minify: false,
     // Without minifying, an alias only makes each list of imports and exports longer.
     minifyInternalExports: false,
-    plugins: [plainErrors, licence],
+    plugins: [licence],
     // The declarations have them; here they would only be read and skipped by each process.
     comments: { legal: true, annotation: true, jsdoc: false },
   })
-  const uncut = (await build.generate(output(new Map()))).output.filter((file) => file.type === 'chunk')
-  // Applications import these doors at their start, where each further file costs time.
-  const quick = uncut.filter(({ isEntry, facadeModuleId }) => isEntry && facadeModuleId?.startsWith(resolve('src')))
-  await build.write(output(piecesOf(uncut, quick)))
   await build.close()
 }
 

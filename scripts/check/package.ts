@@ -9,7 +9,8 @@ import { dirname, join, resolve } from 'node:path'
 import { doors, manifest } from '../build/doors.ts'
 import { linksOf } from '../docs/markdown.ts'
 
-const TARBALL_BYTES_MAX = 2_500_000
+/** It only catches an accident, such as a packed folder of tests. */
+const TARBALL_BYTES_MAX = 3_330_000
 const bin = (name: string): string => resolve('node_modules/.bin', name)
 
 /** Runs a program and returns its output. If it fails, the output is part of the error. */

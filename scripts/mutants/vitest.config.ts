@@ -1,7 +1,9 @@
 import { defineConfig, type ViteUserConfig } from 'vitest/config'
+import { ownErrors } from '../build/own-errors.ts'
 
 /** Tests of a mutant: one PostgreSQL for all runs, MongoDB if the file needs it, no broker, and no waiting for other test runs. */
 const config: ViteUserConfig = defineConfig({
+  plugins: [ownErrors],
   test: {
     globalSetup: ['scripts/mutants/server.ts', 'test/support/global-setup.mongodb.ts'],
     include: ['test/**/*.test.ts'],

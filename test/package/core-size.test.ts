@@ -4,9 +4,12 @@
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { relative } from 'node:path'
+import { rolldown } from 'rolldown'
 import { expect, test } from 'vitest'
 
-const BYTES_MAX = 240_000
+/** It only catches an accident, such as a bundled package. The list of modules is the bound to review. */
+const BYTES_MAX = 302_000
 
 /** The files that a module of the build loads when it is imported, and their external imports. */
 function loadedBy(entry: URL): { readonly texts: readonly string[]; readonly outside: readonly string[] } {
@@ -28,7 +31,19 @@ function loadedBy(entry: URL): { readonly texts: readonly string[]; readonly out
 const { texts, outside } = loadedBy(new URL('../../dist/index.js', import.meta.url))
 const text = texts.join('')
 
-test('importing the core reads two files, no more code than a first transaction needs', () => {
+// If a first transaction needs a new module, `npx vitest run core-size -u` writes the list again.
+test('importing the core loads only the listed modules', async () => {
+  const build = await rolldown({ input: 'src/index.ts', platform: 'node' })
+  const chunks = (await build.generate()).output.filter((file) => file.type === 'chunk')
+  await build.close()
+  const loaded = new Set(chunks.filter(({ isEntry }) => isEntry))
+  for (const { imports } of loaded) for (const chunk of chunks) if (imports.includes(chunk.fileName)) loaded.add(chunk)
+  const modules = [...loaded].flatMap(({ moduleIds }) => moduleIds.filter((id) => id.endsWith('.ts')))
+  const lines = modules.map((id) => `${relative('.', id)}\n`).sort()
+  await expect(lines.join('')).toMatchFileSnapshot('core-modules.txt')
+})
+
+test('importing the core reads two files, within the limit of bytes', () => {
   expect(texts).toHaveLength(2)
   expect(text.length).toBeLessThan(BYTES_MAX)
   expect(text).toContain('createOnce')

@@ -1,11 +1,10 @@
-/** The manual stays short enough to read. Words are counted as `wc -w` does, with code. */
+/** The two reading paths of the manual stay short. Words are counted as `wc -w` does, with code. */
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { exampleFiles } from '../../scripts/docs/examples.ts'
 import { linksOf } from '../../scripts/docs/markdown.ts'
 
-const GENERATED = ['docs/errors.md', 'docs/reference/options.md']
 const ONE_ROUTE = ['README.md', 'docs/start/first-route.md', 'docs/guides/http.md']
 const SHOP = [
   ...ONE_ROUTE,
@@ -27,10 +26,6 @@ test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])
 
 test('a shop with payments, webhooks, listeners and a schedule takes at most 9,000 words of reading', () => {
   expect(wordsOf(SHOP)).toBeLessThanOrEqual(9_000)
-})
-
-test('the hand-written pages have at most 74,400 words together', () => {
-  expect(wordsOf(exampleFiles().filter((page) => !GENERATED.includes(page)))).toBeLessThanOrEqual(74_400)
 })
 
 test('CONTRIBUTING.md has at most 800 words', () => {

@@ -1,7 +1,9 @@
-/** In the built package a warning shows the messages that the package wrote, and no others. */
+/** A warning shows the messages that the package wrote, and no others. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
+import { createOnce } from '../../src/index.ts'
+import { memory } from '../../tools/memory/store/index.ts'
 
 const PROGRAM = `const { createOnce } = await load('effectively-once')
 const { memory } = await load('effectively-once/testing')
@@ -37,4 +39,16 @@ test.for([
     expect.stringMatching(/wrong4.*TypeError/),
   ])
   expect(stderr).not.toMatch(/SECRET|chunks/)
+})
+
+test('a test that imports the source gets the same explanation', async () => {
+  const messages: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ message }) => void messages.push(message) })
+  const wrong = once.define('wrong', { handler: () => void once.schedule('nightly', {} as never), failuresMax: 1 })
+  const worker = once.worker({ kinds: [wrong] })
+  await wrong.start({ scope: 'shop', key: crypto.randomUUID(), payload: null })
+  await worker.start()
+  await worker.drain()
+  await once.close()
+  expect(messages).toContainEqual(expect.stringContaining('once.schedule needs kind'))
 })

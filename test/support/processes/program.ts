@@ -3,17 +3,28 @@
  * hundreds of processes, and loading is most of the cost of a process.
  */
 import { existsSync } from 'node:fs'
-import { rename } from 'node:fs/promises'
+import { readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { inject } from 'vitest'
-import { esbuildOf, ownAddresses } from '../../../tools/drill/file/compile.ts'
+import { markOwnErrors } from '../../../scripts/build/own-errors.ts'
+import { esbuildOf, ownAddresses, type Plugin } from '../../../tools/drill/file/compile.ts'
 
 /** For the CommonJS among the packages. */
 const requireOf = (source: string): string =>
   `import { createRequire as programRequire } from 'node:module'; const require = programRequire(${JSON.stringify(source)});`
 /** Newer Node.js has one. Without it pg loads all of `fetch` to find out where it runs. */
 const NAVIGATOR = "globalThis.navigator ??= { userAgent: 'Node.js' };"
+
+const ownErrors: Plugin = {
+  name: 'own-errors',
+  setup(bundle) {
+    bundle.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const contents = markOwnErrors(await readFile(path, 'utf8'), path)
+      return contents === undefined ? undefined : { contents, loader: 'ts' }
+    })
+  },
+}
 
 const programs = new Map<string, Promise<string>>()
 
@@ -40,7 +51,7 @@ async function build(name: string): Promise<string> {
     target: 'node20',
     // Graphile Worker would load TypeScript only for a configuration file.
     external: ['pg-native', 'typescript'],
-    plugins: [ownAddresses],
+    plugins: [ownAddresses, ownErrors],
     banner: { js: `${requireOf(source)}\n${NAVIGATOR}` },
     logLevel: 'error',
   })
