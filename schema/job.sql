@@ -1,0 +1,686 @@
+-- Written by `npm run schema` from sql/postgres. To change it, add a migration.
+
+-- From 0005_job.sql
+-- Takeovers, failures, hand-backs, parking, acts of people: what happened to an operation, for whoever has to judge it.
+-- The first claim and the completion are in the operation's row and write nothing here.
+create table :schema.job_event (
+  operation_id uuid not null,
+  seq bigint not null generated always as identity,
+  at timestamptz not null default clock_timestamp(),
+  fence bigint not null,
+  event text not null,
+  detail text,
+  constraint job_event_pkey primary key (operation_id, seq),
+  constraint job_event_operation_id_fkey foreign key (operation_id) references :schema.operation(id) on delete cascade
+);
+
+-- From 0016_undo.sql
+create trigger provisional_keep before insert on :schema.job_event for each row when (new.event = any (array['resolved'::text, 'redriven'::text])) execute function :schema.provisional_keep();
+
+-- From 0014_latest.sql
+-- The newest job of those that were started for one key with whenExists: latest. It goes with that job.
+create table :schema.job_latest (
+  series uuid not null,
+  job uuid not null,
+  constraint job_latest_pkey primary key (series),
+  constraint job_latest_job_fkey foreign key (job) references :schema.operation(id) on delete cascade
+);
+
+-- From 0014_latest.sql
+create index job_latest_job on :schema.job_latest (job);
+
+-- From 0027_cancel.sql
+-- Answers as src/contracts/store/cancel.ts describes. p_kind null: any kind. p_actor null: not audited.
+create or replace function :schema.job_cancel(p_id uuid, p_kind text, p_token uuid,
+    p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_response bytea, p_response_ms bigint,
+    p_dry boolean, p_actor text, p_reason text)
+  returns text
+  language plpgsql
+  set lock_timeout to '2s'
+as $function$
+declare
+  v_job :schema.operation;
+  v_answer text;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  select * into v_job from :schema.operation
+    where id = p_id and expires_at > pg_catalog.clock_timestamp() and (p_kind is null or kind = p_kind)
+    for no key update;
+  if not found then
+    return 'notFound';
+  elsif v_job.expires_at < 'infinity' then
+    return case when v_job.kind_version < 0 and v_job.state = 'rejected' then 'cancelled' else 'decided' end;
+  end if;
+  v_answer := case when v_job.kind is null then 'needsRetry' else 'cancelling' end;
+  if v_job.kind_version < 0 then
+    return v_answer;
+  end if;
+  -- Above READ COMMITTED the snapshot may lack a step, so the next owner decides.
+  if (v_job.fence = 0 or pg_catalog.current_setting('transaction_isolation') = 'read committed')
+    and not exists (select from :schema.step where operation_id = p_id) then
+    v_answer := 'cancelled';
+  end if;
+  if p_dry then
+    return v_answer;
+  elsif v_answer = 'cancelled' then
+    update :schema.operation set kind_version = -kind_version, token = p_token, state = 'rejected',
+        outcome_version = p_outcome_version, outcome = p_outcome, response = p_response,
+        expires_at = pg_catalog.clock_timestamp() + p_retention_ms * interval '1 millisecond',
+        response_expires_at = pg_catalog.clock_timestamp() + p_response_ms * interval '1 millisecond',
+        lease_until = null, due_at = null, payload = null, reason = null, resolved = null
+      where id = p_id;
+  else
+    update :schema.operation set kind_version = -kind_version, token = p_token, state = 'processing', claims = 0, failures = 0,
+        due_at = case when kind is not null then pg_catalog.clock_timestamp() end,
+        lease_until = null, reason = null, resolved = null
+      where id = p_id;
+  end if;
+  insert into :schema.job_event (operation_id, fence, event) values (p_id, v_job.fence, 'cancelled');
+  if p_actor is not null then
+    insert into :schema.audit (actor, act, subject, reason, detail)
+      values (p_actor, 'operation.cancel', p_id::text, p_reason, pg_catalog.json_build_object('operation', v_job.state)::text);
+  end if;
+  return v_answer;
+end
+$function$;
+
+-- From 0025_job_claim.sql
+-- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
+-- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+--
+-- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
+-- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
+create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
+    p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
+    p_spares_last boolean)
+  returns table(r_job :schema.operation, r_lease_ms bigint, r_was_due_at timestamptz,
+    r_next_due_at timestamptz, r_has_spared boolean)
+  language plpgsql
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_bitmapscan to 'off'
+  set jit to 'off'
+as $function$
+declare
+  -- A variable can bound an index scan. A volatile function cannot.
+  v_now timestamptz := pg_catalog.clock_timestamp();
+  -- Other workers may have locked the oldest jobs.
+  v_among integer := p_limit * 8 + p_ahead * 2;
+  v_taken integer := 0;
+  v_candidate record;
+  v_found record;
+  v_is_ahead boolean;
+  v_until timestamptz;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  perform :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass);
+  r_has_spared := false;
+  for v_candidate in
+    select oldest.id, sent.*
+    from unnest(p_kind, p_version, p_lease_ms, p_claims_max, p_may_ahead) as sent (kind, version, lease_ms, claims_max, may_ahead)
+    cross join lateral (
+      select job.id, job.due_at from :schema.operation job
+      where job.kind = sent.kind and job.kind_version = sent.version and job.due_at <= v_now
+      order by job.due_at limit v_among
+    ) oldest
+    order by oldest.due_at limit v_among
+  loop
+    exit when v_taken = p_limit + p_ahead;
+    v_is_ahead := v_taken >= p_limit;
+    select job.claims, job.due_at,
+      v_is_ahead and v_candidate.may_ahead and job.fence = 0 and pg_catalog.octet_length(job.payload) <= p_ahead_bytes_max
+        -- A start with `latest` would often have to wait for the worker.
+        and (select false from :schema.job_latest latest where latest.job = job.id limit 1) is null as may_ahead
+    into v_found
+    from :schema.operation job
+    where job.id = v_candidate.id and (
+      job.state in ('processing', 'unknown') and job.kind = v_candidate.kind and job.kind_version = v_candidate.version
+      and job.due_at <= v_now and (job.lease_until is null or job.lease_until <= v_now)
+      and (job.behind is null
+        or (select earlier.lease_until > v_now from :schema.operation earlier where earlier.id = job.behind) is not true)
+    ) is true
+    for no key update of job skip locked;
+    continue when not found;
+    if p_spares_last and v_found.claims > 0 and v_found.claims = v_candidate.claims_max - 1 then
+      r_has_spared := true;
+      continue;
+    end if;
+    -- Later jobs must not overtake this one, which waits for a free slot.
+    exit when v_is_ahead and v_found.may_ahead is not true;
+    v_taken := v_taken + 1;
+    if v_found.claims >= v_candidate.claims_max then
+      update :schema.operation job set state = 'parked', lease_until = null, due_at = null, reason = 'claims', resolved = null
+        where job.id = v_candidate.id returning job.* into r_job;
+      insert into :schema.job_event (operation_id, fence, event, detail) values (r_job.id, r_job.fence, 'parked', 'claims');
+    else
+      v_until := pg_catalog.clock_timestamp() + v_candidate.lease_ms * interval '1 millisecond';
+      update :schema.operation job set state = 'processing', token = pg_catalog.gen_random_uuid(), fence = job.fence + 1,
+          claims = job.claims + (not v_is_ahead)::integer, lease_until = v_until, due_at = v_until, resolved = null
+        where job.id = v_candidate.id returning job.* into r_job;
+      -- The first claim is not a takeover.
+      if r_job.fence > 1 then
+        insert into :schema.job_event (operation_id, fence, event) values (r_job.id, r_job.fence, 'takenOver');
+      end if;
+    end if;
+    r_lease_ms := v_candidate.lease_ms;
+    r_was_due_at := case when v_is_ahead then v_found.due_at end;
+    return next;
+  end loop;
+  r_job := null;
+  select pg_catalog.min(waiting.due_at) into r_next_due_at
+  from unnest(p_kind, p_version) as sent (kind, version)
+  cross join lateral (
+    select job.due_at from :schema.operation job
+    where job.kind = sent.kind and job.kind_version = sent.version and job.due_at is not null
+    order by job.due_at limit 1
+  ) waiting;
+  return next;
+end
+$function$;
+
+-- From 0005_job.sql
+-- Completes what is owned by live leases and locked by nobody. Answers the positions, from 1, of what it completed; null
+-- when that is nothing.
+create or replace function :schema.job_complete(p_id uuid[], p_token uuid[], p_fence bigint[],
+    p_state :schema.operation_state[], p_outcome_version smallint[], p_outcome text[],
+    p_retention_ms bigint[], p_response bytea[], p_response_ms bigint[])
+  returns text
+  language plpgsql
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_done text;
+begin
+  with mine as materialized (
+    select u.* from rows from (
+      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_state),
+      pg_catalog.unnest(p_outcome_version), pg_catalog.unnest(p_outcome), pg_catalog.unnest(p_retention_ms),
+      pg_catalog.unnest(p_response), pg_catalog.unnest(p_response_ms)
+    ) with ordinality as u(id, token, fence, state, outcome_version, outcome, retention_ms, response, response_ms, n)
+    join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = coalesce(u.fence, p_fence[1])
+      and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
+    for no key update of o skip locked
+  ), done as (
+    update :schema.operation o set lease_until = null, due_at = null, payload = null, reason = null, resolved = null,
+        expires_at = pg_catalog.clock_timestamp()
+          + coalesce(u.retention_ms, p_retention_ms[1]) * interval '1 millisecond',
+        state = coalesce(u.state, p_state[1]),
+        outcome_version = coalesce(u.outcome_version, p_outcome_version[1]), outcome = u.outcome, response = u.response,
+        response_expires_at = pg_catalog.clock_timestamp() + u.response_ms * interval '1 millisecond'
+      from mine u where o.id = u.id
+      returning u.n
+  )
+  select pg_catalog.string_agg(n::text, ',') into v_done from done;
+  return v_done;
+end
+$function$;
+
+-- From 0008_replace.sql
+-- Ends an unfinished operation with an outcome, also under the hands of an owner, who is fenced by it. An operation that
+-- is parked, or one of whose effects may have happened, is kept: only its proof or a person ends it (I11).
+-- Answers ended, kept, decided, missing.
+-- Replaced by 0027_cancel.sql
+-- As in 0008, but a cancelled job is kept too: its replacement would skip its compensation.
+-- Replaced by 0028_compensation.sql
+-- As in 0027, but an operation with a stored rejection is kept too.
+create or replace function :schema.job_end(p_id uuid, p_token uuid, p_state :schema.operation_state,
+    p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_detail text)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_job :schema.operation;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  select * into v_job from :schema.operation
+    where id = p_id and expires_at > pg_catalog.clock_timestamp() for no key update;
+  if not found then
+    return 'missing';
+  end if;
+  if v_job.state in ('succeeded', 'rejected') then
+    return 'decided';
+  end if;
+  if v_job.state = 'parked' or v_job.kind_version < 0 or exists (select from :schema.step where operation_id = p_id
+      and (name = '#rejected' or state = 'unknown' or state = 'intended' and looks < 32767)) then
+    return 'kept';
+  end if;
+  update :schema.operation set state = p_state, token = p_token, outcome_version = p_outcome_version,
+      outcome = p_outcome, expires_at = pg_catalog.clock_timestamp() + p_retention_ms * interval '1 millisecond',
+      lease_until = null, due_at = null, payload = null, reason = null, resolved = null
+    where id = p_id;
+  insert into :schema.job_event (operation_id, fence, event, detail)
+    values (p_id, v_job.fence, 'replaced', pg_catalog.left(p_detail, 500));
+  return 'ended';
+end
+$function$;
+
+-- From 0034_timeline.sql
+-- As enqueue (0005) followed by job_keep (0030), but with one write.
+create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
+    p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
+    p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
+    p_member_digests bytea, p_trace text, p_started_by text)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_expires_at timestamptz;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  if pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then
+    return 'ended';
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then
+    return 'busy';
+  end if;
+  select expires_at into v_expires_at from :schema.operation where id = p_id;
+  if found then
+    if v_expires_at > pg_catalog.clock_timestamp() then
+      return 'exists';
+    end if;
+    delete from :schema.operation where id = p_id and expires_at <= pg_catalog.clock_timestamp();
+  end if;
+  insert into :schema.operation (id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
+    outcome_version, expires_at, fence, due_at, claims, failures, kind, kind_version, payload, member_digests, trace, started_by)
+  values (p_id, p_token, 'processing', p_fingerprint_mode, p_fingerprint_key, p_fingerprint,
+    p_scope, 0, 'infinity', 0,
+    case when p_kind is not null then pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond' end,
+    0, 0, p_kind, p_version, p_payload, p_member_digests, p_trace, p_started_by)
+  on conflict (id) do nothing;
+  return case when found then 'stored' else 'exists' end;
+end
+$function$;
+
+-- From 0025_job_claim.sql
+-- Whether a job is claimed ahead, so that only its worker knows whether it has begun. Every other live lease has a claim.
+create or replace function :schema.job_is_ahead(p_id uuid)
+  returns boolean
+  language plpgsql
+  set enable_seqscan to 'off'
+as $function$
+begin
+  return (select claims = 0 and lease_until > pg_catalog.clock_timestamp() from :schema.operation where id = p_id) is true;
+end
+$function$;
+
+-- From 0030_trace.sql
+-- As job_keep_digests (0022), and also adds the trace.
+-- OLDER RELEASES ONLY: this release does not call it.
+create or replace function :schema.job_keep(p_answer text, p_id uuid, p_token uuid,
+    p_member_digests bytea, p_trace text)
+  returns text
+  language plpgsql
+as $function$
+begin
+  if (p_member_digests is not null or p_trace is not null) and p_answer in ('stored', 'started', 'replaced') then
+    update :schema.operation set member_digests = coalesce(p_member_digests, member_digests), trace = coalesce(p_trace, trace)
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
+  end if;
+  return p_answer;
+end
+$function$;
+
+-- From 0022_member_digests.sql
+-- Adds the digests to the job that another function has just written with p_token, and passes that function's answer on.
+-- The statement that called it cannot see the new row; a volatile function can.
+-- OLDER RELEASES ONLY: this release does not call it.
+create or replace function :schema.job_keep_digests(p_answer text, p_id uuid, p_token uuid,
+    p_member_digests bytea)
+  returns text
+  language plpgsql
+as $function$
+begin
+  if p_member_digests is not null and p_answer in ('stored', 'started', 'replaced') then
+    update :schema.operation set member_digests = p_member_digests
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
+  end if;
+  return p_answer;
+end
+$function$;
+
+-- From 0034_timeline.sql
+-- As job_keep (0030), and also adds the starter.
+create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
+    p_member_digests bytea, p_trace text, p_started_by text)
+  returns text
+  language plpgsql
+as $function$
+begin
+  if pg_catalog.num_nonnulls(p_member_digests, p_trace, p_started_by) > 0 and p_answer in ('started', 'replaced') then
+    update :schema.operation
+      set member_digests = coalesce(p_member_digests, member_digests), trace = coalesce(p_trace, trace),
+        started_by = coalesce(p_started_by, started_by)
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
+  end if;
+  return p_answer;
+end
+$function$;
+
+-- From 0005_job.sql
+-- Makes an unfinished operation that nobody holds due, with nothing counted. Answers redriven, notFound, busy.
+create or replace function :schema.job_redrive(p_id uuid, p_actor text, p_reason text)
+  returns text
+  language plpgsql
+  set lock_timeout to '2s'
+as $function$
+declare
+  v_job :schema.operation;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  select * into v_job from :schema.operation
+    where id = p_id and state in ('processing', 'unknown', 'parked') for no key update;
+  if not found then
+    return 'notFound';
+  end if;
+  if v_job.lease_until > pg_catalog.clock_timestamp() then
+    return 'busy';
+  end if;
+  update :schema.operation set state = 'processing', claims = 0, failures = 0, lease_until = null,
+      due_at = case when kind is not null then pg_catalog.clock_timestamp() end
+    where id = p_id;
+  insert into :schema.job_event (operation_id, fence, event, detail) values (p_id, v_job.fence, 'redriven', p_reason);
+  insert into :schema.audit (actor, act, subject, reason, detail)
+    values (p_actor, 'operation.redrive', p_id::text, p_reason, pg_catalog.json_build_object(
+      'operation', v_job.state, 'claims', v_job.claims, 'failures', v_job.failures, 'reason', v_job.reason)::text);
+  return 'redriven';
+end
+$function$;
+
+-- From 0005_job.sql
+-- Renews leases that are live and whose rows nobody has locked. Answers as job_complete does.
+create or replace function :schema.job_renew(p_id uuid[], p_token uuid[], p_fence bigint[],
+    p_lease_ms bigint[])
+  returns text
+  language plpgsql
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_done text;
+begin
+  with mine as materialized (
+    select u.* from rows from (
+      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_lease_ms)
+    ) with ordinality as u(id, token, fence, lease_ms, n)
+    join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence and o.state = 'processing'
+      and o.lease_until > pg_catalog.clock_timestamp()
+    for no key update of o skip locked
+  ), done as (
+    update :schema.operation o set lease_until = pg_catalog.clock_timestamp() + u.lease_ms * interval '1 millisecond',
+        due_at = case when o.kind is not null then pg_catalog.clock_timestamp() + u.lease_ms * interval '1 millisecond' end
+      from mine u where o.id = u.id
+      returning u.n
+  )
+  select pg_catalog.string_agg(n::text, ',') into v_done from done;
+  return v_done;
+end
+$function$;
+
+-- From 0008_replace.sql
+-- Gives a job that nobody has claimed yet new content. p_delay_ms null: it stays due when it was. The lock of the key is
+-- taken as by enqueue. Answers replaced, started (it was claimed before, is finished, or is another kind's), missing, busy.
+create or replace function :schema.job_replace(p_id uuid, p_key_lock bigint, p_token uuid,
+    p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text, p_fingerprint bytea,
+    p_kind text, p_version integer, p_payload text, p_delay_ms bigint)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_job :schema.operation;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then
+    return 'busy';
+  end if;
+  select * into v_job from :schema.operation
+    where id = p_id and expires_at > pg_catalog.clock_timestamp() for no key update;
+  if not found then
+    return 'missing';
+  end if;
+  if v_job.state <> 'processing' or v_job.fence <> 0 or v_job.kind is distinct from p_kind then
+    return 'started';
+  end if;
+  update :schema.operation set token = p_token, fingerprint_mode = p_fingerprint_mode,
+      fingerprint_key = p_fingerprint_key, fingerprint = p_fingerprint, kind_version = p_version, payload = p_payload,
+      due_at = coalesce(pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond', due_at)
+    where id = p_id;
+  insert into :schema.job_event (operation_id, fence, event) values (p_id, 0, 'replaced');
+  return 'replaced';
+end
+$function$;
+
+-- From 0005_job.sql
+-- Attaches an outcome to an unfinished operation that nobody holds. Answers resolved, decided, notFound, busy.
+-- Replaced by 0028_compensation.sql
+-- As in 0005, but an operation that is cancelled or has a stored rejection cannot succeed.
+create or replace function :schema.job_resolve(p_id uuid, p_token uuid, p_state :schema.operation_state,
+    p_not_applied boolean, p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_response bytea,
+    p_response_ms bigint, p_actor text, p_reason text)
+  returns text
+  language plpgsql
+  set lock_timeout to '2s'
+as $function$
+declare
+  v_job :schema.operation;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  select * into v_job from :schema.operation
+    where id = p_id and expires_at > pg_catalog.clock_timestamp() for no key update;
+  if not found then
+    return 'notFound';
+  end if;
+  if v_job.state in ('succeeded', 'rejected') then
+    return 'decided';
+  end if;
+  if v_job.lease_until > pg_catalog.clock_timestamp() then
+    return 'busy';
+  end if;
+  if p_state = 'succeeded' and (v_job.kind_version < 0
+      or exists (select from :schema.step where operation_id = p_id and name = '#rejected')) then
+    return 'decided';
+  end if;
+  update :schema.operation set state = p_state, token = p_token, not_applied = p_not_applied,
+      outcome_version = p_outcome_version, outcome = p_outcome, response = p_response,
+      response_expires_at = pg_catalog.clock_timestamp() + p_response_ms * interval '1 millisecond',
+      expires_at = pg_catalog.clock_timestamp() + p_retention_ms * interval '1 millisecond',
+      lease_until = null, due_at = null, payload = null, reason = null, resolved = null
+    where id = p_id;
+  insert into :schema.job_event (operation_id, fence, event, detail)
+    values (p_id, v_job.fence, 'resolved', case when p_not_applied then 'notApplied' else p_state::text end);
+  insert into :schema.audit (actor, act, subject, reason, detail)
+    values (p_actor, 'operation.resolve', p_id::text, p_reason, pg_catalog.json_build_object(
+      'outcome', p_state, 'notApplied', coalesce(p_not_applied, false), 'operation', v_job.state,
+      'claims', v_job.claims, 'failures', v_job.failures, 'reason', v_job.reason)::text);
+  return 'resolved';
+end
+$function$;
+
+-- From 0014_latest.sql
+-- What is wanted now is done after this call: a job that nobody has claimed gets it, and behind any other one a new job is
+-- stored, under p_id where p_series is taken. p_wait: for another transaction that decides about the same key.
+-- Answers started, replaced, busy, other (the key is another kind's).
+create or replace function :schema.job_want_latest(p_series uuid, p_key_lock bigint,
+    p_wait boolean, p_id uuid, p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode,
+    p_fingerprint_key text, p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text,
+    p_delay_ms bigint)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_job :schema.operation;
+  v_id uuid := p_series;
+  v_due_at timestamptz;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  if p_wait then
+    perform pg_catalog.pg_advisory_xact_lock(p_key_lock);
+  elsif not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then
+    return 'busy';
+  end if;
+  v_due_at := pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond';
+  select * into v_job from :schema.operation
+    where id = coalesce((select job from :schema.job_latest where series = p_series), p_series)
+      and expires_at > pg_catalog.clock_timestamp()
+    for no key update;
+  if v_job.kind is distinct from p_kind and v_job.id is not null then
+    return 'other';
+  end if;
+  if v_job.state = 'processing' and v_job.fence = 0 then
+    update :schema.operation set token = p_token, fingerprint_mode = p_fingerprint_mode,
+        fingerprint_key = p_fingerprint_key, fingerprint = p_fingerprint, kind_version = p_version, payload = p_payload,
+        due_at = v_due_at
+      where id = v_job.id;
+    insert into :schema.job_event (operation_id, fence, event) values (v_job.id, 0, 'replaced');
+    return 'replaced';
+  end if;
+  delete from :schema.operation where id = p_series and expires_at <= pg_catalog.clock_timestamp();
+  if exists (select from :schema.operation where id = p_series) then
+    v_id := p_id;
+  end if;
+  insert into :schema.operation (id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
+    outcome_version, expires_at, fence, due_at, claims, failures, kind, kind_version, payload, behind)
+  values (v_id, p_token, 'processing', p_fingerprint_mode, p_fingerprint_key, p_fingerprint, p_scope, 0, 'infinity', 0,
+    v_due_at, 0, 0, p_kind, p_version, p_payload,
+    case when v_job.state not in ('succeeded', 'rejected') then v_job.id end);
+  insert into :schema.job_latest (series, job) values (p_series, v_id)
+    on conflict (series) do update set job = excluded.job;
+  return 'started';
+end
+$function$;
+
+-- From 0005_job.sql
+-- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
+-- e = a step of this name is there, f = not owned, or locked.
+-- Replaced by 0032_evidence.sql
+-- As in 0005, with p_evidence and p_facts.
+create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
+    p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
+    p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
+    p_provider_key text[])
+  returns text
+  language plpgsql
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_flags text;
+begin
+  with given as materialized (
+    select u.id, u.token, coalesce(u.fence, p_fence[1]) as fence, coalesce(u.name, p_name[1]) as name,
+      coalesce(u.position, p_position[1]) as position, coalesce(u.type, p_type[1]) as type,
+      coalesce(u.state, p_state[1]) as state, coalesce(u.result_version, p_result_version[1]) as result_version,
+      u.result, u.delivery, u.request, u.request_hash, u.provider_key, u.n
+    from rows from (
+      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_name),
+      pg_catalog.unnest(p_position), pg_catalog.unnest(p_type), pg_catalog.unnest(p_state),
+      pg_catalog.unnest(p_result_version), pg_catalog.unnest(p_result), pg_catalog.unnest(p_delivery),
+      pg_catalog.unnest(p_request), pg_catalog.unnest(p_request_hash), pg_catalog.unnest(p_provider_key)
+    ) with ordinality as u(id, token, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, n)
+  ), mine as materialized (
+    select u.n from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence
+      and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
+    for share of o skip locked
+  ), stored as (
+    insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since)
+    select u.id, u.fence, u.name, u.position, u.type, u.state, u.result_version, u.result, u.delivery, u.request,
+      u.request_hash, u.provider_key, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then 1 end, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.state = 'unknown' then pg_catalog.clock_timestamp() end
+    from given u join mine m on m.n = u.n order by u.n
+    on conflict (operation_id, name) do nothing
+    returning operation_id, name
+  )
+  select case when (select count(*) from stored) = pg_catalog.cardinality(p_id)
+      then pg_catalog.repeat('s', pg_catalog.cardinality(p_id))
+      else (select pg_catalog.string_agg(
+          case when s.name is not null then 's' when m.n is null then 'f' else 'e' end, '' order by g.n)
+        from given g left join mine m on m.n = g.n
+          left join stored s on s.operation_id = g.id and s.name = g.name) end
+    into v_flags;
+  return v_flags;
+end
+$function$;
+
+-- From 0005_job.sql
+-- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
+-- e = a step of this name is there, f = not owned, or locked.
+-- Replaced by 0032_evidence.sql
+-- As in 0005, with p_evidence and p_facts.
+create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
+    p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
+    p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
+    p_provider_key text[], p_evidence text[], p_facts text[])
+  returns text
+  language plpgsql
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_flags text;
+begin
+  with given as materialized (
+    select u.id, u.token, coalesce(u.fence, p_fence[1]) as fence, coalesce(u.name, p_name[1]) as name,
+      coalesce(u.position, p_position[1]) as position, coalesce(u.type, p_type[1]) as type,
+      coalesce(u.state, p_state[1]) as state, coalesce(u.result_version, p_result_version[1]) as result_version,
+      u.result, u.delivery, u.request, u.request_hash, u.provider_key, u.evidence, u.facts, u.n
+    from rows from (
+      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_name),
+      pg_catalog.unnest(p_position), pg_catalog.unnest(p_type), pg_catalog.unnest(p_state),
+      pg_catalog.unnest(p_result_version), pg_catalog.unnest(p_result), pg_catalog.unnest(p_delivery),
+      pg_catalog.unnest(p_request), pg_catalog.unnest(p_request_hash), pg_catalog.unnest(p_provider_key),
+      pg_catalog.unnest(p_evidence), pg_catalog.unnest(p_facts)
+    ) with ordinality as u(id, token, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, evidence, facts, n)
+  ), mine as materialized (
+    select u.n from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence
+      and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
+    for share of o skip locked
+  ), stored as (
+    insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, evidence, facts, key_generation, attempts, looks, first_attempt_at, last_attempt_at,
+      unknown_since)
+    select u.id, u.fence, u.name, u.position, u.type, u.state, u.result_version, u.result, u.delivery, u.request,
+      u.request_hash, u.provider_key, u.evidence, u.facts, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then 1 end, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.state = 'unknown' then pg_catalog.clock_timestamp() end
+    from given u join mine m on m.n = u.n order by u.n
+    on conflict (operation_id, name) do nothing
+    returning operation_id, name
+  )
+  select case when (select count(*) from stored) = pg_catalog.cardinality(p_id)
+      then pg_catalog.repeat('s', pg_catalog.cardinality(p_id))
+      else (select pg_catalog.string_agg(
+          case when s.name is not null then 's' when m.n is null then 'f' else 'e' end, '' order by g.n)
+        from given g left join mine m on m.n = g.n
+          left join stored s on s.operation_id = g.id and s.name = g.name) end
+    into v_flags;
+  return v_flags;
+end
+$function$;

@@ -1,0 +1,200 @@
+-- Written by `npm run schema` from sql/postgres. To change it, add a migration.
+
+-- From 0001_operation.sql
+create type :schema.operation_fingerprint_mode as enum ('canonical', 'raw', 'parsed');
+
+-- From 0001_operation.sql
+-- Enums and no check constraints: the server reads every check of a table anew for each INSERT, and three of them cost
+-- as much as the row itself.
+-- Transactions write 'succeeded' and 'rejected' only; the other states belong to leased operations (0005_job.sql).
+create type :schema.operation_state as enum ('succeeded', 'rejected', 'processing', 'unknown', 'parked');
+
+-- From 0001_operation.sql
+create table :schema.operation (
+  -- First 16 bytes of SHA-256 over length-prefixed scope and key: the only key column.
+  id uuid not null,
+  -- The attempt that wrote the row; an ambiguous COMMIT is decided by comparing it.
+  token uuid not null,
+  state :schema.operation_state not null,
+  -- How the fingerprint was made: canonical, raw, parsed.
+  fingerprint_mode :schema.operation_fingerprint_mode not null,
+  -- Id of the secret when the fingerprint is keyed; null when it is a plain SHA-256.
+  fingerprint_key text,
+  fingerprint bytea not null,
+  -- JSON list of the scope's parts, for listing and erasing by tenant.
+  scope text not null,
+  -- Format of outcome; readers know every earlier one.
+  outcome_version smallint not null,
+  -- JSON text (never jsonb, which refuses U+0000); null = the work returned nothing.
+  outcome text,
+  created_at timestamptz not null default clock_timestamp(),
+  expires_at timestamptz not null,
+  -- Envelope of headers and body, encrypted or not; its first byte is the version of its format.
+  response bytea,
+  -- From then on the response is not given out, whether or not it has been erased.
+  response_expires_at timestamptz,
+  -- Number of ownerships so far. Null for records of transactions. Unfinished rows never expire (expires_at infinity).
+  fence bigint,
+  -- Database time until which the owner can be silent; null when nobody holds it.
+  lease_until timestamptz,
+  -- When a worker may take it: the end of the lease, or of a backoff; null when no worker will. Always null for bare
+  -- closures.
+  due_at timestamptz,
+  -- Claims whose end nobody has reported (I15), and attempts that reported a failure.
+  claims smallint,
+  failures smallint,
+  -- The defined kind, the version of the code that started it and what its handler gets; null kind = a closure.
+  kind text,
+  kind_version integer,
+  payload text,
+  -- Why it waits or is parked.
+  reason text,
+  -- true: a person has proven that it was never applied.
+  not_applied boolean,
+  -- true: one of its effects was resolved while an owner worked. It is then due again when it is given back as unknown:
+  -- the owner may have looked before the proof came.
+  resolved boolean,
+  -- The job before this one, which has to end first.
+  behind uuid,
+  -- Encrypted with a fingerprint secret; null without one (src/fingerprint/members/sealed.ts).
+  member_digests bytea,
+  -- `traceparent`, and after a space `tracestate`; null without a tracer.
+  trace text,
+  -- src/domain/transaction/links.ts has the formats. Each link is stored at both ends, so neither needs an index.
+  links text,
+  started_by text,
+  constraint operation_pkey primary key (id)
+);
+
+-- From 0005_job.sql
+-- Each kind and version has a row of its own to wait in: jobs that no worker of this release knows are in nobody's way.
+create index operation_due on :schema.operation (kind, kind_version, due_at) where due_at is not null;
+
+-- From 0004_response.sql
+-- Of an expression and not of both columns: one index to keep at each insert, and an erased answer leaves it. What is
+-- unfinished never expires and is not in it (0005_job.sql).
+create index operation_expiry on :schema.operation (least(expires_at, response_expires_at)) where expires_at < 'infinity'::timestamptz;
+
+-- From indexes/operation_scope.sql
+-- why:      lists the operations of one customer in a period.
+-- optional: scope
+create index operation_scope on :schema.operation (scope collate "C", created_at);
+
+-- From 0005_job.sql
+-- What is unfinished, by state and oldest first, for people. Only unfinished rows never expire.
+create index operation_unfinished on :schema.operation (state, created_at, id) where expires_at = 'infinity'::timestamptz;
+
+-- From 0015_route.sql
+create table :schema.route (
+  -- Last part of the scope of the route's operations: `POST /orders/:id/pay`.
+  name text not null,
+  -- The same without its spelling: `POST /orders/{}/pay`. Null for the names found below, of which one route may have several.
+  identity text,
+  created_at timestamptz not null default clock_timestamp(),
+  constraint route_pkey primary key (name),
+  constraint route_identity_key unique (identity)
+);
+
+-- From 0012_reference.sql
+-- Secrets that belong to this database and not to a configuration.
+create table :schema.secret (
+  name text not null,
+  value bytea not null,
+  -- Operations older than this may still be asked for by the name that the previous release gave them.
+  created_at timestamptz not null default clock_timestamp(),
+  constraint secret_pkey primary key (name)
+);
+
+-- From 0001_operation.sql
+-- The same question without aborting, for a transaction that belongs to the caller (once.in(tx).claim).
+create or replace function :schema.claim(p_id uuid, p_payload_lock bigint, p_key_lock bigint)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_expires_at timestamptz;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_payload_lock) then
+    return 'busy';
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then
+    return 'otherPayload';
+  end if;
+  select expires_at into v_expires_at from :schema.operation where id = p_id;
+  if found then
+    if v_expires_at > pg_catalog.clock_timestamp() then
+      return 'recorded';
+    end if;
+    delete from :schema.operation where id = p_id and expires_at <= pg_catalog.clock_timestamp();
+  end if;
+  return 'claimed ' || pg_catalog.pg_current_xact_id();
+end
+$function$;
+
+-- From 0001_operation.sql
+-- Refuses an outcome above its limit before anything is committed, for outcomes that only the server sees first.
+create or replace function :schema.fit(p_outcome text, p_bytes_max integer)
+  returns text
+  language plpgsql
+  immutable
+as $function$
+begin
+  if pg_catalog.octet_length(p_outcome) > p_bytes_max then
+    raise exception 'outcome too large' using errcode = 'EO006', detail = pg_catalog.octet_length(p_outcome)::text;
+  end if;
+  return p_outcome;
+end
+$function$;
+
+-- From 0001_operation.sql
+-- Decides one attempt inside its own transaction; raising aborts it, so that a first statement sent in the same
+-- trip cannot run for a duplicate (I4). VOLATILE: each statement below has a fresh snapshot in READ COMMITTED,
+-- which is what lets the look-up see a record committed just before the lock was free.
+--   EO001  the same payload is being worked on        EO003  another payload is being worked on under this key
+--   EO002  a live record exists                       EO007, EO005  as in open
+-- Order matters: every owner takes the payload's lock first, so being refused only the key's lock means that
+-- another payload holds it.
+-- Returns the transaction's id. The statement that writes the record compares it, so a work that ended this
+-- transaction (COMMIT, ROLLBACK, COMMIT + BEGIN) can never be recorded as done.
+create or replace function :schema.gate(p_id uuid, p_payload_lock bigint, p_key_lock bigint,
+    p_timeout_ms text)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_expires_at timestamptz;
+  v_limit text;
+begin
+  -- The body of open, and not a call of it: the call is a sixth of what a claim costs a busy server.
+  if pg_catalog.current_setting('transaction_deferrable') <> 'on'
+    or pg_catalog.current_setting('transaction_read_only') = 'on'
+  then
+    perform :schema.refuse_transaction();
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_payload_lock) then
+    raise exception 'busy' using errcode = 'EO001';
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then
+    raise exception 'busy with another payload' using errcode = 'EO003';
+  end if;
+  select expires_at into v_expires_at from :schema.operation where id = p_id;
+  if found then
+    if v_expires_at > pg_catalog.clock_timestamp() then
+      raise exception 'recorded' using errcode = 'EO002';
+    end if;
+    -- An expired record frees its key at once, without waiting for a purge; rolled back with the attempt.
+    delete from :schema.operation where id = p_id and expires_at <= pg_catalog.clock_timestamp();
+  end if;
+  -- One expression each: plpgsql makes every expression ready anew in every transaction.
+  v_limit := pg_catalog.current_setting('transaction_timeout', true);
+  if v_limit = '0' then
+    v_limit := pg_catalog.set_config('transaction_timeout', p_timeout_ms, true);
+  else
+    perform :schema.limit_transaction(p_timeout_ms, v_limit);
+  end if;
+  return pg_catalog.pg_current_xact_id();
+end
+$function$;

@@ -1,0 +1,54 @@
+/** `npm run schema`: migrates a private PostgreSQL, and writes its schema into schema/. With `--check` a difference is an error. */
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import pg from 'pg'
+import { INDEXES, SHIPPED } from '../../src/adapters/stores/postgres/schema/shipped.ts'
+import { startPostgres } from '../../tools/services/postgres.ts'
+import { uncalledFunctions } from './callers.ts'
+import { type Catalog, readCatalog, SCHEMA } from './catalog.ts'
+import { commentsOf } from './comments.ts'
+import { filesOf } from './files.ts'
+
+const indexes = Object.entries(INDEXES).map(([name, text]) => [`indexes/${name}`, text] as const)
+const applied = { ...SHIPPED, ...Object.fromEntries(indexes) }
+const catalog = await migratedCatalog()
+const files = filesOf(catalog, commentsOf(applied), uncalledFunctions(catalog, sourceText()))
+
+const names = new Set([...files.keys(), ...readdirSync('schema').filter((name) => name.endsWith('.sql'))])
+const stale = [...names].filter(
+  (name) => !existsSync(`schema/${name}`) || readFileSync(`schema/${name}`, 'utf8') !== files.get(name),
+)
+if (process.argv.includes('--check') && stale.length > 0) {
+  console.error(
+    `schema/ differs from the migrations in ${stale.join(', ')}. Run \`npm run schema\`, and review the difference.`,
+  )
+  process.exit(1)
+}
+for (const name of stale) {
+  const text = files.get(name)
+  if (text === undefined) rmSync(`schema/${name}`)
+  else writeFileSync(`schema/${name}`, text)
+}
+console.log(
+  `schema/ has the ${catalog.tables.length} tables and ${catalog.functions.length} functions of the migrations`,
+)
+
+async function migratedCatalog(): Promise<Catalog> {
+  const server = await startPostgres({ forgetful: true })
+  // The catalog prints instants in the session's time zone.
+  const pool = new pg.Pool({ connectionString: server.url, options: '-c timezone=UTC -c datestyle=ISO' })
+  try {
+    await pool.query(`create schema ${SCHEMA}`)
+    for (const text of Object.values(applied)) await pool.query(text.replaceAll(':schema', `"${SCHEMA}"`))
+    return await readCatalog(pool)
+  } finally {
+    await pool.end()
+    await server.stop()
+  }
+}
+
+function sourceText(): string {
+  return readdirSync('src', { recursive: true, encoding: 'utf8' })
+    .filter((path) => /\.sql$|(?<!\.sql)\.ts$/.test(path))
+    .map((path) => readFileSync(`src/${path}`, 'utf8'))
+    .join('\n')
+}
