@@ -1,5 +1,5 @@
 /** A checkout fails after the charge, and a job finishes it without the customer. */
-import { createOnce, type Op } from 'effectively-once'
+import { createOnce, type LiveOp } from 'effectively-once'
 import { idempotency, onceOf } from 'effectively-once/express'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
@@ -17,7 +17,7 @@ const chargeCard = (_cart: Cart, _idempotencyKey: string) => ({ id: `ch_${++char
 
 const app = express().use(express.json())
 
-async function checkOut(op: Op<Tx>, cart: Cart) {
+async function checkOut(op: LiveOp<Tx>, cart: Cart) {
   const charge = await op.effect('charge', {
     request: cart,
     call: (request, { idempotencyKey }) => chargeCard(request, idempotencyKey),

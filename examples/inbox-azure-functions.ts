@@ -1,5 +1,5 @@
 /** Triggers of Azure Functions (programming model 4), called with events in the form that its documentation shows. */
-import { createOnce, type HandlerContext } from 'effectively-once'
+import { createOnce, type LiveMessageContext } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 
@@ -8,7 +8,7 @@ const once = createOnce({ store: postgres(pool), quiet: true })
 await once.migrate()
 await pool.query('create table invoices (order_id text, cents int check (cents > 0))')
 
-async function handle({ tx, message }: HandlerContext<Pick<typeof pool, 'query'>>) {
+async function handle({ tx, message }: LiveMessageContext<Pick<typeof pool, 'query'>>) {
   const { orderId, cents } = message.body as { orderId: string; cents: number }
   await tx.query('insert into invoices values ($1, $2)', [orderId, cents])
 }

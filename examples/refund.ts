@@ -1,5 +1,5 @@
 /** A booking charges the card, finds its seat taken, and refunds the charge. */
-import { createOnce, type Op, rejected } from 'effectively-once'
+import { createOnce, type LiveOp, rejected } from 'effectively-once'
 import { createLedger, transfer } from 'effectively-once/ledger'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
@@ -27,7 +27,7 @@ const viaProvider = { call, delivery: 'keyed', provider: 'stripeV1' } as const
 type Tx = Awaited<ReturnType<typeof pool.connect>>
 
 // #region booking
-async function book(op: Required<Op<Tx>>, { seat }: { seat: string }) {
+async function book(op: LiveOp<Tx>, { seat }: { seat: string }) {
   const request = { reference: op.key, amount: 4200 }
   const charge = await op.effect('charge', { request, ...viaProvider })
   op.onRejected('refund', async () => {

@@ -61,7 +61,10 @@ export type IfChecked<Option, Answer> = Option extends 'ifVersion' | 'checkEvide
   ? Answer
   : never
 
-/** Functions for operators. */
+/** Functions for operators: the type of `once.admin`. Later releases add members. */
+export interface LiveAdmin extends OnceAdmin {}
+
+/** The members that `LiveAdmin` had in 0.3.0. */
 export interface OnceAdmin {
   /**
    * Everything that stands still and why, in groups with a count and the age of the oldest. It reads every unfinished row,

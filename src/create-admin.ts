@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OnceAdmin } from './admin.ts'
+import type { LiveAdmin } from './admin.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import { FirstUse } from './shared/first-use.ts'
 
@@ -46,11 +46,11 @@ const LATER = [
   'processes',
 ] as const
 
-export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): OnceAdmin {
+export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): LiveAdmin {
   const upkeep = new FirstUse(async () => (await import('./upkeep.ts')).createUpkeep(engine, workers))
-  // `never` fits every result. With `OnceAdmin[Name]` the compiler gives up on the union of all signatures (TS2590).
+  // `never` fits every result. With `LiveAdmin[Name]` the compiler gives up on the union of all signatures (TS2590).
   const later =
-    (name: Exclude<keyof OnceAdmin, 'routeCounts'>) =>
+    (name: Exclude<keyof LiveAdmin, 'routeCounts'>) =>
     async (...given: unknown[]): Promise<never> => {
       const method = Reflect.get(await upkeep.get(), name) as (...values: unknown[]) => Promise<never>
       return await method(...given)

@@ -41,7 +41,7 @@ import { Unstarted } from './domain/standstill/unstarted.ts'
 import { inBackground, withoutWork } from './domain/transaction/running.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
-import type { Once } from './once.ts'
+import type { LiveOnce } from './live-once.ts'
 import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
 import { copyOf, EventStream } from './shared/events/stream.ts'
 import { FirstUse } from './shared/first-use.ts'
@@ -168,7 +168,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     repeats: engine.repeats,
     nowMs: store.nowMs,
   }
-  const once: Once<Tx> = {
+  const once: LiveOnce<Tx> = {
     transaction: (operation, work, given) =>
       events.isHeard
         ? called(events, 'transaction', 'transaction', given, (call) =>

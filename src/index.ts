@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { FullKind as DefinedKind, Kind as PlainKind } from './domain/job/kind.ts'
+import type { FullKind as DefinedKind, LiveKind as GrowingKind, Kind as PlainKind } from './domain/job/kind.ts'
 
-export { type IfChecked, type OnceAdmin } from './admin.ts'
+export { type IfChecked, type LiveAdmin, type OnceAdmin } from './admin.ts'
 export type {
   Broker,
   ConnectionState,
@@ -126,6 +126,8 @@ export type {
   ConsumerOptions,
   Handler,
   HandlerContext,
+  LiveBatchContext,
+  LiveMessageContext,
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
 export type { Job, JobOfMany, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
@@ -138,7 +140,7 @@ export type {
   StopOptions,
 } from './domain/job/settings.ts'
 export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
-export type { Op } from './domain/job/step/op.ts'
+export type { LiveOp, Op } from './domain/job/step/op.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'
 export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'
@@ -163,7 +165,14 @@ export type { Outbox } from './domain/outbox/buffer.ts'
 export type { Message } from './domain/outbox/message.ts'
 export type { OutboxOptions } from './domain/outbox/options.ts'
 export type { ProcessFilter } from './domain/process/read.ts'
-export type { Checkpoint, Chunk, ChunkContext, ChunkOptions, StreamReference } from './domain/progress/chunk.ts'
+export type {
+  Checkpoint,
+  Chunk,
+  ChunkContext,
+  ChunkOptions,
+  LiveChunkContext,
+  StreamReference,
+} from './domain/progress/chunk.ts'
 export { createRelaySteps } from './domain/relay/create-steps.ts'
 export type { RelayEvent } from './domain/relay/events.ts'
 export type { RelayOptions } from './domain/relay/options.ts'
@@ -174,7 +183,7 @@ export type { LateRepeatOptions } from './domain/retention/late-options.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
 export type { Finding, FindingSource, FindingState } from './domain/standstill/finding.ts'
 export type { StandstillFilter, Standstills, StateAdvice } from './domain/standstill/standstills.ts'
-export type { WorkContext } from './domain/transaction/context.ts'
+export type { LiveWorkContext, WorkContext } from './domain/transaction/context.ts'
 export { outside } from './domain/transaction/outside.ts'
 export { canonicalJson } from './fingerprint/canonical-value.ts'
 export {
@@ -188,13 +197,16 @@ export {
   type RequestHeaders,
   requestFingerprint,
 } from './fingerprint/request.ts'
+export type { LiveOnce } from './live-once.ts'
 export { type Once } from './once.ts'
 export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from './shared/errors.ts'
 export type { HorizonSource } from './shared/horizon-source.ts'
 export type { Logger } from './shared/logger.ts'
 export type { Warning } from './shared/reporter.ts'
 
-/** A defined kind of job, as `once.define` returns it. `Result` is the handler's result, or a promise of it. */
+/** A kind of job, as `once.define` returns it. `Result` is the handler's result, or a promise of it. Later releases add members. */
+export type LiveKind<Tx, Payload, Result> = GrowingKind<Tx, Payload, Awaited<Result>>
+/** The members that `LiveKind` had in 0.3.0. */
 export type FullKind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Result>>
 /** A `FullKind` whose `startMany` and `cancel` are optional, for a test double or a wrapper. */
 export type Kind<Tx, Payload, Result> = PlainKind<Tx, Payload, Awaited<Result>>

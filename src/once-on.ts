@@ -5,7 +5,7 @@
  */
 
 import { type Parts, requirePart } from './domain/operation/store-parts.ts'
-import type { Once } from './once.ts'
+import type { LiveOnce } from './live-once.ts'
 
 /** The members of the store, or of its operations, that a member of `once` needs. */
 const NEEDS = {
@@ -28,12 +28,12 @@ type Needs = { [Member in keyof typeof NEEDS]: (typeof NEEDS)[Member][number] }
 type Lacking<Has> = { [Member in keyof Needs]: Needs[Member] extends Has ? never : Member }[keyof Needs]
 
 /**
- * `Once` for a store with the members `Has`. The other calls stay in the type with a `this` that no caller has, so the
+ * `LiveOnce` for a store with the members `Has`. The other calls stay in the type with a `this` that no caller has, so the
  * compiler names the missing part, and framework adapters still take the object.
  */
 export type OnceOn<Tx, Has> = [Lacking<Has>] extends [never]
-  ? Once<Tx>
-  : Omit<Once<Tx>, Lacking<Has>> & {
+  ? LiveOnce<Tx>
+  : Omit<LiveOnce<Tx>, Lacking<Has>> & {
       readonly [Member in Lacking<Has>]: (
         this: `this store has no ${Exclude<Needs[Member], Has>}`,
         ...given: never[]
@@ -46,7 +46,7 @@ export type WithMembers<Has extends PropertyKey> = { readonly [Member in Has]?: 
 }
 
 /** Replaces the members that need a missing part, so that the others pay for no check. */
-export function onceOn<Tx, Has>(once: Once<Tx>, parts: Parts): OnceOn<Tx, Has> {
+export function onceOn<Tx, Has>(once: LiveOnce<Tx>, parts: Parts): OnceOn<Tx, Has> {
   for (const [member, needs] of Object.entries(NEEDS)) {
     const part = needs.find((need) => parts.missing.includes(need))
     if (part === undefined) continue

@@ -1,5 +1,5 @@
 /**
- * Once: the one object that an application uses. ./create-once.ts implements it.
+ * Once: the one object that an application uses. New members go into ./live-once.ts, and ./create-once.ts implements both.
  *
  * @module
  */
@@ -32,14 +32,7 @@ import type { Scheduler, SchedulerOptions } from './domain/schedule/index.ts'
 import type { WorkContext } from './domain/transaction/context.ts'
 import type { OnceEvent } from './shared/events/event.ts'
 
-/**
- * The object from `createOnce`.
- *
- * - Writes to your database: `transaction`, `statement`, `in`, `chunk`, `checkpoint`.
- * - Calls to other services, and jobs: `run`, `define`, `worker`, `schedule`, `stop`.
- * - Messages: `listen`, `relay`, `consumer`, `wake`.
- * - Setup and operations: `migrate`, `check`, `health`, `close`, `subscribe`, `admin`.
- */
+/** The members that `LiveOnce` had in 0.3.0. Adapters take this type. */
 export interface Once<Tx> extends DeprecatedMembers {
   /** Functions for operators: list and repair stuck work, and delete expired data. */
   readonly admin: OnceAdmin
@@ -114,7 +107,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    */
   define<Payload, Result>(
     name: string,
-    options: FullKindOptions<Tx, Payload, Storable<Result>>,
+    options: FullKindOptions<Tx, Payload, Storable<Result>, Required<Op<Tx>>>,
   ): FullKind<Tx, Payload, Awaited<Result>>
   /** A worker that starts and continues jobs of these kinds until it is stopped. */
   worker(options: WorkerOptions<Tx>): Worker

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OnceAdmin } from './admin.ts'
+import type { LiveAdmin } from './admin.ts'
 import { asAct } from './domain/admin/act-event.ts'
 import { audit } from './domain/admin/audit/audit.ts'
 import { bulk } from './domain/admin/bulk/bulk.ts'
@@ -35,7 +35,7 @@ import { withReadableErrors } from './domain/encrypted/error-text.ts'
 import type { Engine } from './domain/operation/engine.ts'
 import { processes } from './domain/process/read.ts'
 
-export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }): Omit<OnceAdmin, 'routeCounts'> {
+export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }): Omit<LiveAdmin, 'routeCounts'> {
   const { store } = engine
   const relays = { ring: () => store.outbox.bell.ring() }
   // An empty answer must mean that nothing is there.
@@ -59,10 +59,10 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),
-    resolve: onOperation('resolve', resolve) as OnceAdmin['resolve'],
-    redrive: onOperation('redrive', redrive) as OnceAdmin['redrive'],
-    finish: onOperation('finish', finish) as OnceAdmin['finish'],
-    cancel: onOperation('cancel', cancel) as OnceAdmin['cancel'],
+    resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],
+    redrive: onOperation('redrive', redrive) as LiveAdmin['redrive'],
+    finish: onOperation('finish', finish) as LiveAdmin['finish'],
+    cancel: onOperation('cancel', cancel) as LiveAdmin['cancel'],
     unaccounted: (filter) => reading(() => unaccounted(engine, filter)),
     accountFor: (...given) => acting('accountFor', given, () => accountFor(engine, ...given)),
     compare: (...given) => reading(() => compare(engine, ...given)),

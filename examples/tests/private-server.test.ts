@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { createOnce, type Once } from 'effectively-once'
+import { createOnce, type LiveOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 import { type PostgresService, startPostgres } from 'effectively-once/testing'
 import pg from 'pg'
@@ -8,7 +8,7 @@ import pg from 'pg'
 // #region server
 let server: PostgresService
 let pool: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 before(async () => {
   server = await startPostgres({ forgetful: true }) // fast: it does not wait for the disk

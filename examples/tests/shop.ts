@@ -1,5 +1,5 @@
 /** A small application, as its tests see it: a route, a job and the handler of a consumer. */
-import type { Once } from 'effectively-once'
+import type { LiveOnce } from 'effectively-once'
 import { idempotency, onceOf } from 'effectively-once/express'
 import express from 'express'
 import type pg from 'pg'
@@ -9,7 +9,7 @@ export const tables = `
   create table if not exists charges (order_id int primary key, charge text);
   create table if not exists invoices (order_id int primary key)`
 
-export function createApp(once: Once<pg.PoolClient>): express.Express {
+export function createApp(once: LiveOnce<pg.PoolClient>): express.Express {
   const app = express()
   const guard = idempotency(once, { scope: () => 'shop' })
   app.post('/orders', express.json(), guard, async (req, res) => {
@@ -21,7 +21,7 @@ export function createApp(once: Once<pg.PoolClient>): express.Express {
   return app
 }
 
-export function definePayment(once: Once<pg.PoolClient>, providerUrl: string) {
+export function definePayment(once: LiveOnce<pg.PoolClient>, providerUrl: string) {
   return once.define('order.pay', {
     handler: async (op, { orderId, cents }: { orderId: number; cents: number }) => {
       const charge = await op.effect('charge', {

@@ -8,12 +8,12 @@ const RELATIVE_IMPORT = /(?:from |import |import\()["'](\.[^"']+\.ts)["']/g
 
 /**
  * Each file is made from its text alone, as `isolatedDeclarations` allows. This does not look for type errors:
- * `npm run types` does, and takes twenty times as long.
+ * `npm run types` does, and takes twenty times as long. Members that are tagged as internal are left out.
  */
 export function writeDeclarations(doors: readonly string[]): void {
   const sources = new Set(doors)
   for (const source of sources) {
-    const { code, errors } = isolatedDeclarationSync(source, readFileSync(source, 'utf8'))
+    const { code, errors } = isolatedDeclarationSync(source, readFileSync(source, 'utf8'), { stripInternal: true })
     if (errors.length > 0) throw new Error(errors.map(({ codeframe, message }) => codeframe ?? message).join('\n'))
     for (const [, path = ''] of code.replaceAll(COMMENT, '').matchAll(RELATIVE_IMPORT)) {
       sources.add(posix.join(posix.dirname(source), path))

@@ -31,9 +31,10 @@ const steps: readonly Step[] = [
   {
     name: 'layers',
     command:
-      'tsx scripts/check/folders.ts && depcruise src tools console --config .dependency-cruiser.mjs --output-type err',
+      'tsx scripts/check/folders.ts && depcruise src tools console scripts --config .dependency-cruiser.mjs --output-type err',
   },
   { name: 'sql', command: 'tsx scripts/check/sql.ts' },
+  { name: 'schema', command: 'tsx scripts/schema/main.ts --check' },
   { name: 'links', command: 'tsx scripts/check/links.ts' },
   { name: 'errors', command: 'tsx scripts/docs/check-errors.ts' },
   { name: 'options', command: 'tsx scripts/docs/check-options.ts' },
@@ -53,6 +54,7 @@ const steps: readonly Step[] = [
     command: `${TSC} -p test/released && ${TSC} -p test/released/tsconfig.blocks.json`,
     after: ['build'],
   },
+  { name: 'grown', command: `${TSC} -p test/package/grown`, after: ['build'] },
   { name: 'libraries', command: `${TSC} -p test/adapters/stores/postgres/libraries/types`, after: ['build'] },
 ]
 const AT_ONCE = 2

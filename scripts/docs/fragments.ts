@@ -5,7 +5,7 @@
  */
 import { APPLICATION } from './docstrings.ts'
 
-const HANDLER = `(op: import('effectively-once').Op<pg.PoolClient>) => Promise<void>`
+const HANDLER = `(op: import('effectively-once').LiveOp<pg.PoolClient>) => Promise<void>`
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
   'docs/reference/fingerprint.md': `

@@ -5,9 +5,9 @@
  */
 
 import type { Kind } from '../domain/job/kind.ts'
-import type { Op } from '../domain/job/step/op.ts'
+import type { LiveOp, Op } from '../domain/job/step/op.ts'
 import type { Call } from '../domain/operation/call.ts'
-import type { WorkContext } from '../domain/transaction/context.ts'
+import type { LiveWorkContext, WorkContext } from '../domain/transaction/context.ts'
 import type { Watch } from '../domain/transaction/watch.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
 import type { ProblemResponse } from './response/problem.ts'
@@ -15,8 +15,13 @@ import type { HeaderList, Produced, WholeResponse } from './response/response.ts
 
 /**
  * The context of a guarded handler. With `mode: 'run'` it has `op`, and `tx`, `outbox` and `now` throw; otherwise `op`
- * throws. Declare it as `AtomicHandlerContext` or `RunHandlerContext` to have the compiler check that.
+ * throws. Later releases add members.
  */
+export interface LiveRouteContext<Tx> extends FullHandlerContext<Tx>, LiveWorkContext<Tx> {
+  readonly op: LiveOp<Tx>
+}
+
+/** A `FullHandlerContext` whose `op` has optional members. */
 export interface HandlerContext<Tx> extends Required<WorkContext<Tx>> {
   /** Steps and calls to other services, with `mode: 'run'`. */
   readonly op: Op<Tx>
@@ -36,7 +41,7 @@ export interface HandlerContext<Tx> extends Required<WorkContext<Tx>> {
   readonly accept: <Payload>(kind: Kind<Tx, Payload, unknown>, payload: Payload) => Promise<AcceptedJob>
 }
 
-/** The context that a handler gets: its `op` has every member. A test can build a `HandlerContext` without the optional ones. */
+/** The members that `LiveRouteContext` had in 0.3.0. */
 export interface FullHandlerContext<Tx> extends HandlerContext<Tx> {
   readonly op: Required<Op<Tx>>
 }
@@ -106,7 +111,7 @@ export interface Exchange<Tx, Req> {
    *
    * @param passUnstorable - Whether a response that cannot be stored will be sent all the same.
    */
-  run(context: FullHandlerContext<Tx>, passUnstorable: boolean): Promise<Produced>
+  run(context: LiveRouteContext<Tx>, passUnstorable: boolean): Promise<Produced>
   /** The result of `run`, as soon as there is one. */
   produced?(): Produced | undefined
 }

@@ -124,10 +124,10 @@ describe('types', () => {
   })
 
   test.each([
-    ['once', 'Once<PoolClient>'],
+    ['once', 'LiveOnce<PoolClient>'],
     ['transaction', 'Outcome<{ id: number; }, { readonly code: "NO"; }>'],
     ['run', 'Outcome<string, RefusedEffect>'],
-    ['kind', 'FullKind<PoolClient, unknown, number>'],
+    ['kind', 'LiveKind<PoolClient, unknown, number>'],
   ])('an editor shows the result of %s as %s', (name, type) => {
     expect(compiled[name]).toEqual({ errors: [], result: type })
   })

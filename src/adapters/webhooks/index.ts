@@ -5,6 +5,7 @@
  */
 
 export type {
+  LiveWebhookContext,
   PayloadOf,
   WebhookContext,
   WebhookHandler,

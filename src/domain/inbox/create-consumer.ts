@@ -7,7 +7,7 @@
 import { FirstUse } from '../../shared/first-use.ts'
 import type { Registry } from '../../shared/registry.ts'
 import { inBackground } from '../transaction/running.ts'
-import type { Consumer, ConsumerHealth, ConsumerHost, ConsumerOptions } from './options.ts'
+import type { Consumer, ConsumerHealth, ConsumerHost, LiveConsumerOptions } from './options.ts'
 import { checkedSettings } from './settings.ts'
 
 const IDLE: ConsumerHealth = {
@@ -26,7 +26,7 @@ const IDLE: ConsumerHealth = {
  * @throws {OnceError} HORIZON_TOO_SHORT if a repeat can arrive after its mark has expired.
  */
 export function createConsumer<Tx>(
-  options: ConsumerOptions<Tx>,
+  options: LiveConsumerOptions<Tx>,
   host: ConsumerHost<Tx>,
   registry?: Registry,
 ): Required<Consumer> {

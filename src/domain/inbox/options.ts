@@ -43,7 +43,7 @@ export interface HandlerContext<Tx> {
   readonly signal: AbortSignal
   /**
    * A key for a call to another system: a UUID derived from the consumer, the message id and `name`, the same on every
-   * delivery. Optional only for contexts that you build; a handler gets `Required<HandlerContext>`.
+   * delivery.
    */
   readonly downstreamKey?: (name: string) => string
 }
@@ -64,6 +64,25 @@ export type BatchHandler<Tx> = (context: BatchContext<Tx>) => Promise<unknown> |
 
 /** A `Handler` or `BatchHandler` that may use every member of its context. */
 export type HandlerOf<Context> = (context: Required<Context>) => Promise<unknown> | unknown
+
+/** The argument of the handler of a consumer, an inbox or a listener. Later releases add members. */
+export interface LiveMessageContext<Tx> extends Required<HandlerContext<Tx>> {}
+
+/** The argument of `handleBatch`. Later releases add members. */
+export interface LiveBatchContext<Tx> extends Required<BatchContext<Tx>> {}
+
+interface LiveHandlers<Tx> {
+  readonly handle: HandlerOf<LiveMessageContext<Tx>>
+  readonly handlers: Readonly<Record<string, HandlerOf<LiveMessageContext<Tx>>>>
+  readonly handleBatch: HandlerOf<LiveBatchContext<Tx>>
+}
+
+/** `Options` whose handlers get the contexts that grow. */
+export type WithLiveHandlers<Tx, Options> = {
+  [Name in keyof Options]: Name extends keyof LiveHandlers<Tx> ? LiveHandlers<Tx>[Name] | undefined : Options[Name]
+}
+
+export interface LiveConsumerOptions<Tx> extends WithLiveHandlers<Tx, ConsumerOptions<Tx>> {}
 
 export interface ConsumerOptions<Tx> {
   /**

@@ -20,7 +20,7 @@ import type { PollerSettings } from './dispatch/poller.ts'
 import { type ConsumerReport, consumerEvent } from './events.ts'
 import type { FallbackSettings } from './fallback/fallback.ts'
 import type { EnvelopeSettings } from './message/envelope.ts'
-import type { ConsumerHost, ConsumerOptions } from './options.ts'
+import type { ConsumerHost, ConsumerOptions, LiveConsumerOptions } from './options.ts'
 
 export interface ConsumerSettings<Tx>
   extends EnvelopeSettings,
@@ -109,7 +109,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
 
 /** @throws {TypeError} naming the option. @throws {OnceError} HORIZON_TOO_SHORT. */
 export function checkedSettings<Tx>(
-  options: ConsumerOptions<Tx>,
+  options: LiveConsumerOptions<Tx>,
   { horizons, nowMs, traits = {} }: Pick<ConsumerHost<Tx>, 'horizons' | 'nowMs' | 'traits'> = {},
 ): ConsumerSettings<Tx> {
   if (typeof options !== 'object' || options === null) {
@@ -201,7 +201,7 @@ function checkFlag(name: string, value: unknown): boolean {
 }
 
 /** Exactly one way to handle messages. */
-function checkedHandlers<Tx>(options: ConsumerOptions<Tx>): WorkSettings<Tx>['handlerFor'] {
+function checkedHandlers<Tx>(options: LiveConsumerOptions<Tx>): WorkSettings<Tx>['handlerFor'] {
   const { handle, handlers, handleBatch } = options
   const given = [handle, handlers, handleBatch].filter((option) => option !== undefined).length
   if (given !== 1) throw new TypeError('a consumer takes exactly one of handle, handlers and handleBatch')

@@ -46,13 +46,13 @@ import {
 } from './settings.ts'
 import type { Start, Started, StartSettings } from './start.ts'
 import type { StartedMany, StartManyOptions } from './start-many.ts'
-import type { Op } from './step/op.ts'
+import type { LiveOp, Op } from './step/op.ts'
 
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
 export type KindHandler<Tx, Payload, Result> = (op: Op<Tx>, payload: Payload) => Result
 
 /** The same with every member of `op`. A test can call a `KindHandler` with an op that it has built. */
-type GivenHandler<Tx, Payload, Result> = (op: Required<Op<Tx>>, payload: Payload) => Result
+type GivenHandler<Tx, Payload, Result> = (op: LiveOp<Tx>, payload: Payload) => Result
 
 export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   /** Does the job. `op` is the same as in the handler of `once.run`. */
@@ -85,11 +85,11 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly whenReplaced?: 'end' | 'cancel' | undefined
 }
 
-/** `KindOptions` whose handlers may use every member of `op`. */
-export interface FullKindOptions<Tx, Payload, Result>
+/** `KindOptions` whose handlers get an op of the type `Given`. */
+export interface FullKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>>
   extends Omit<KindOptions<Tx, Payload, Result>, 'handler' | 'earlier'> {
-  readonly handler: GivenHandler<Tx, Payload, Result>
-  readonly earlier?: Readonly<Record<number, GivenHandler<Tx, Payload, unknown>>> | undefined
+  readonly handler: (op: Given, payload: Payload) => Result
+  readonly earlier?: Readonly<Record<number, (op: Given, payload: Payload) => unknown>> | undefined
 }
 
 /** 30 days. */
@@ -176,7 +176,10 @@ export interface Kind<Tx, Payload, Result> {
   ): Promise<Outcome<Exclude<Awaited<Result>, Rejected<unknown>>, RefusedEffect | RejectionOf<Result>>>
 }
 
-/** A kind with every member, as `once.define` returns it. */
+/** A kind of job, as `once.define` returns it. Later releases add members. */
+export interface LiveKind<Tx, Payload, Result> extends FullKind<Tx, Payload, Result> {}
+
+/** The members that `LiveKind` had in 0.3.0. */
 export interface FullKind<Tx, Payload, Result> extends Required<Kind<Tx, Payload, Result>> {}
 
 /** A kind as workers see it. */
@@ -220,7 +223,7 @@ export function defineKind<Tx, Payload, Result>(
   wake: { ring(): void },
   name: string,
   options: FullKindOptions<Tx, Payload, unknown>,
-): FullKind<Tx, Payload, Result> {
+): LiveKind<Tx, Payload, Result> {
   if (typeof name !== 'string' || !KIND_NAME.test(name)) {
     throw new TypeError(`once.define: the name of a kind takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
   }
@@ -265,7 +268,7 @@ export function defineKind<Tx, Payload, Result>(
     }
     return started
   }
-  const kind: FullKind<Tx, Payload, Result> = {
+  const kind: LiveKind<Tx, Payload, Result> = {
     name,
     version: settings.version,
     start(job, startOptions = {}) {

@@ -23,7 +23,7 @@ import { screenKey } from '../operation/weak-key.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import type * as Owner from './owner/owner.ts'
 import { type RunOptions, type RunSettings, runSettings } from './settings.ts'
-import type { Op } from './step/op.ts'
+import type { LiveOp } from './step/op.ts'
 
 /**
  * The outcome of an operation whose handler returns `W`. It is also rejected if a provider refuses an effect and the
@@ -37,7 +37,7 @@ export const owner: FirstUse<typeof Owner> = new FirstUse(() => import('./owner/
 export async function runLeased<Tx, T, R>(
   engine: Engine<Tx>,
   operation: Operation,
-  handler: (op: Required<Op<Tx>>) => unknown,
+  handler: (op: LiveOp<Tx>) => unknown,
   options?: RunOptions,
   call?: Call,
 ): Promise<Outcome<T, R>> {
@@ -60,7 +60,7 @@ export async function runLeased<Tx, T, R>(
 export async function runWanted<Tx, T, R>(
   engine: Engine<Tx>,
   wanted: Wanted,
-  handler: (op: Required<Op<Tx>>) => unknown,
+  handler: (op: LiveOp<Tx>) => unknown,
   settings: RunSettings,
   isOurKey = false,
   call?: Call,
@@ -81,7 +81,7 @@ export async function runWanted<Tx, T, R>(
 export async function settleWanted<Tx>(
   engine: Engine<Tx>,
   wanted: Wanted,
-  handler: (op: Required<Op<Tx>>) => unknown,
+  handler: (op: LiveOp<Tx>) => unknown,
   settings: RunSettings,
   call?: Call,
 ): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {

@@ -22,7 +22,7 @@ import { inBackground } from '../transaction/running.ts'
 import type { FanOutHost } from './fan-out.ts'
 import { checkTopics, createListener, type ListenerHost, type ListenerParts } from './listener.ts'
 import { NO_BROKER } from './no-broker.ts'
-import type { Listener, Listeners, ListenersHealth, ListenOptions } from './options.ts'
+import type { Listeners, ListenersHealth, ListenOptions, LiveListener } from './options.ts'
 import { LISTEN_OPTIONS } from './options.ts'
 import { listenerRouting } from './routing.ts'
 import { consumerOf, readSubscriptions, subscribe } from './subscriptions.ts'
@@ -35,7 +35,7 @@ const RELAY_BYTES_MAX = 4_194_304
 export async function listen<Tx>(
   engine: Engine<Tx>,
   wakes: Set<Wake>,
-  listeners: Readonly<Record<string, Listener<Tx>>>,
+  listeners: Readonly<Record<string, LiveListener<Tx>>>,
   options: ListenOptions = {},
 ): Promise<Listeners> {
   refuseWithDebezium(engine.outboxLimits, 'once.listen')
@@ -69,7 +69,7 @@ class RunningListeners<Tx> implements Listeners {
   constructor(
     engine: Engine<Tx>,
     wakes: Set<Wake>,
-    listeners: Readonly<Record<string, Listener<Tx>>>,
+    listeners: Readonly<Record<string, LiveListener<Tx>>>,
     options: ListenOptions,
   ) {
     const { stopTimeoutMs, onError } = LISTEN_OPTIONS.read('once.listen', options, 'once.listen: ')

@@ -13,7 +13,7 @@ import type { WarningFacts } from '../../shared/logger.ts'
 import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import type { Wake } from '../../shared/wake.ts'
 import { ConsumerShell } from '../inbox/consumer.ts'
-import type { BatchContext, HandlerContext, HandlerOf } from '../inbox/options.ts'
+import type { HandlerOf, LiveBatchContext, LiveMessageContext } from '../inbox/options.ts'
 import { checkedSettings } from '../inbox/settings.ts'
 import { unprocessable } from '../inbox/unprocessable.ts'
 import { DIGESTS } from '../job/kind.ts'
@@ -27,7 +27,7 @@ import { reportersOf } from '../standstill/connection-trouble.ts'
 import { withoutWork } from '../transaction/running.ts'
 import { storedNames } from './job-names.ts'
 import { NO_SOURCE } from './no-broker.ts'
-import type { Listener, ListenerJob, ListenOptions } from './options.ts'
+import type { Listener, ListenerJob, ListenOptions, LiveListener } from './options.ts'
 import { consumerOf, type Topics } from './subscriptions.ts'
 import { ERROR_STEP, JobReporter, listenerPart } from './trouble.ts'
 
@@ -75,7 +75,11 @@ const WILDCARD = /(^|\.)(\*+|#)(\.|$)/
 const HANDLERS_DEFAULT = 2
 
 /** Starts nothing. @throws {TypeError} naming the listener and the option. */
-export function createListener<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): ListenerParts<Tx> {
+export function createListener<Tx>(
+  host: ListenerHost<Tx>,
+  name: string,
+  listener: LiveListener<Tx>,
+): ListenerParts<Tx> {
   if (!NAME.test(name)) {
     throw new TypeError(`once.listen: a name is a letter and up to 79 letters, digits and . _ -, got ${shown(name)}`)
   }
@@ -95,7 +99,7 @@ export function createListener<Tx>(host: ListenerHost<Tx>, name: string, listene
   }
 }
 
-function check<Tx>(listener: Listener<Tx>): void {
+function check<Tx>(listener: LiveListener<Tx>): void {
   const { topics = [], retired = [], handle, handleBatch, job, onEvent, decode, alreadyDone } = listener
   checkTopics('topics', topics)
   checkTopics('retired', retired)
@@ -123,7 +127,7 @@ export function checkTopics(option: string, topics: readonly string[]): void {
   }
 }
 
-function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): ConsumerShell<Tx> {
+function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: LiveListener<Tx>): ConsumerShell<Tx> {
   const { store, reporter, outboxLimits, horizons } = host.engine
   const { topics = [], retired = [], handle, handleBatch, job, concurrency = HANDLERS_DEFAULT, ...options } = listener
   // With `keep`, an old message only gets here after a redrive, so its job must not be kept again for the age of the id.
@@ -141,16 +145,18 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
       throw error
     }
   }
-  const handler: HandlerOf<HandlerContext<Tx>> = (context) => {
+  const handler: HandlerOf<LiveMessageContext<Tx>> = (context) => {
     correctRedelivered(context.message)
-    return call<HandlerContext<Tx>>(work, context)
+    return call<LiveMessageContext<Tx>>(work, context)
   }
-  const batchHandler: HandlerOf<BatchContext<Tx>> = (context) => {
+  const batchHandler: HandlerOf<LiveBatchContext<Tx>> = (context) => {
     const messages = context.messages.filter(({ type }) => !retired.includes(type))
     for (const message of messages) correctRedelivered(message)
-    return messages.length === 0 ? undefined : call<BatchContext<Tx>>(handleBatch, Object.assign(context, { messages }))
+    return messages.length === 0
+      ? undefined
+      : call<LiveBatchContext<Tx>>(handleBatch, Object.assign(context, { messages }))
   }
-  const skip: HandlerOf<HandlerContext<Tx>> = () => {}
+  const skip: HandlerOf<LiveMessageContext<Tx>> = () => {}
   const types = [...topics, ...retired]
   const handlers = Object.fromEntries(types.map((topic) => [topic, retired.includes(topic) ? skip : handler]))
   const settings = checkedSettings<Tx>(
@@ -188,7 +194,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listene
 }
 
 /** The inbox counts every waiting row as delivered before. */
-function correctRedelivered(message: HandlerContext<unknown>['message']): void {
+function correctRedelivered(message: LiveMessageContext<unknown>['message']): void {
   Object.assign(message, { redelivered: message.attempt > 1 })
 }
 
@@ -197,7 +203,7 @@ function startingJob<Tx>(
   name: string,
   job: ListenerJob<Tx>,
   madeAt: () => Date | undefined,
-): HandlerOf<HandlerContext<Tx>> {
+): HandlerOf<LiveMessageContext<Tx>> {
   const scope = consumerOf(name)
   return async ({ tx, message }) => {
     const { id, topic, body } = message
@@ -215,7 +221,7 @@ function startingJob<Tx>(
   }
 }
 
-function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: Listener<Tx>): Worker | undefined {
+function workerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: LiveListener<Tx>): Worker | undefined {
   const { job, concurrency, pollMs } = listener
   if (job === undefined) return undefined
   const engine = { ...host.engine, reporter: new JobReporter(host.engine.reporter, name, job.name) }

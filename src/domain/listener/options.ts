@@ -6,7 +6,14 @@
 
 import type { Broker } from '../../contracts/broker/contract.ts'
 import { AS_GIVEN, CALLBACK, integer, OptionTable } from '../../shared/option-table.ts'
-import type { BatchContext, ConsumerHealth, ConsumerOptions, HandlerContext, HandlerOf } from '../inbox/options.ts'
+import type {
+  BatchContext,
+  ConsumerHealth,
+  ConsumerOptions,
+  HandlerContext,
+  HandlerOf,
+  WithLiveHandlers,
+} from '../inbox/options.ts'
 import type { Job } from '../job/kind.ts'
 import type { DrainOptions } from '../job/worker/options.ts'
 import type { WorkerHealth } from '../job/worker/worker.ts'
@@ -61,6 +68,8 @@ export interface Listener<Tx>
   /** Messages, batches or jobs that run at the same time in this process. Default 2, or 10 with `job`; 1 to 1_000. */
   readonly concurrency?: number | undefined
 }
+
+export interface LiveListener<Tx> extends WithLiveHandlers<Tx, Listener<Tx>> {}
 
 export interface ListenOptions {
   /**

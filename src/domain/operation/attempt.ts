@@ -9,7 +9,7 @@
 import { openOperation } from '../../contracts/store/open.ts'
 import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operation.ts'
 import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction.ts'
-import type { WorkContext } from '../transaction/context.ts'
+import type { LiveWorkContext } from '../transaction/context.ts'
 import { DISCARD, type End, type FlowOptions, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
 import { endingOf } from './ending.ts'
 import type { Engine } from './engine.ts'
@@ -24,7 +24,7 @@ export interface AttemptOptions extends FlowOptions {
 }
 
 export type AttemptEnd = End<OperationVerdict, NewRecord>
-type OperationWork<Tx> = (context: Required<WorkContext<Tx>>) => unknown
+type OperationWork<Tx> = (context: LiveWorkContext<Tx>) => unknown
 
 export function runAttempt<Tx>(
   engine: Engine<Tx>,
@@ -63,7 +63,7 @@ class OperationGuard<Tx> implements Guard<Tx, OperationVerdict, NewRecord> {
     })
   }
 
-  work(context: Required<WorkContext<Tx>>): unknown {
+  work(context: LiveWorkContext<Tx>): unknown {
     return this.#rejection === undefined ? this.#work.call(undefined, context) : undefined
   }
 

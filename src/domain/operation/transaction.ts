@@ -17,7 +17,7 @@ import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
 import type { ExpirySettings } from '../retention/late-options.ts'
 import { Contention } from '../transaction/contention.ts'
-import type { WorkContext } from '../transaction/context.ts'
+import type { LiveWorkContext } from '../transaction/context.ts'
 import { connectionLost } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
@@ -61,7 +61,7 @@ export interface TransactionSettings extends AttemptOptions, ExpirySettings {
 export async function runTransaction<Tx, T, R>(
   engine: Engine<Tx>,
   operation: Operation,
-  work: (context: Required<WorkContext<Tx>>) => unknown,
+  work: (context: LiveWorkContext<Tx>) => unknown,
   options?: TransactionOptions,
   isOurKey = false,
   call?: Call,
@@ -83,7 +83,7 @@ export async function runTransaction<Tx, T, R>(
 export function settle<Tx, W>(
   engine: Engine<Tx>,
   first: Attempt,
-  work: (context: Required<WorkContext<Tx>>) => W,
+  work: (context: LiveWorkContext<Tx>) => W,
   settings: TransactionSettings,
 ): Promise<Found> {
   return unlessExpired(engine, first, settings, () => new Transaction(engine, first, work, settings).run())
@@ -92,7 +92,7 @@ export function settle<Tx, W>(
 class Transaction<Tx, W> {
   readonly #engine: Engine<Tx>
   readonly #first: Attempt
-  readonly #work: (context: Required<WorkContext<Tx>>) => W
+  readonly #work: (context: LiveWorkContext<Tx>) => W
   readonly #settings: TransactionSettings
   /** Tokens of this call's attempts: a record with one of them is this call's own work. */
   readonly #tokens: string[] = []
@@ -111,7 +111,7 @@ class Transaction<Tx, W> {
   constructor(
     engine: Engine<Tx>,
     first: Attempt,
-    work: (context: Required<WorkContext<Tx>>) => W,
+    work: (context: LiveWorkContext<Tx>) => W,
     settings: TransactionSettings,
   ) {
     this.#engine = engine

@@ -9,7 +9,7 @@ import type { OperationVerdict } from '../../contracts/store/transaction.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
-import type { WorkContext } from '../transaction/context.ts'
+import type { LiveWorkContext } from '../transaction/context.ts'
 import { DISCARD, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import type { AttemptOptions } from './attempt.ts'
@@ -24,7 +24,7 @@ import { newAttempt } from './operation.ts'
  */
 export async function runUnrecorded<Tx>(
   engine: Engine<Tx>,
-  work: (context: Required<WorkContext<Tx>>) => Promise<boolean>,
+  work: (context: LiveWorkContext<Tx>) => Promise<boolean>,
   { isolation, timeoutMs, route }: Pick<AttemptOptions, 'isolation' | 'timeoutMs' | 'route'>,
   partition?: string,
 ): Promise<void> {

@@ -11,7 +11,7 @@ import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/pro
 import type { Engine } from '../operation/engine.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { runTransaction } from '../operation/transaction.ts'
-import type { WorkContext } from '../transaction/context.ts'
+import type { LiveWorkContext } from '../transaction/context.ts'
 import { workInTransaction } from '../transaction/running.ts'
 import { PROGRESS_SCOPE } from './progress.ts'
 
@@ -36,12 +36,12 @@ export async function advance<Tx>(
   engine: Engine<Tx>,
   identity: ProgressIdentity,
   { number }: Pick<ProgressRecord, 'number'>,
-  work: (context: Required<WorkContext<Tx>>) => Promise<Advance>,
+  work: (context: LiveWorkContext<Tx>) => Promise<Advance>,
   options: Omit<TransactionOptions, 'retentionMs' | 'optimistic'> = {},
 ): Promise<Advanced> {
   const operation = { scope: [PROGRESS_SCOPE, identity.id], key: String(number + 1), payload: null }
   let ended: Advanced = 'advanced'
-  const step = async (context: Required<WorkContext<Tx>>): Promise<null> => {
+  const step = async (context: LiveWorkContext<Tx>): Promise<null> => {
     const { position } = await work(context)
     ended = position === undefined ? 'idle' : 'advanced'
     if (position === undefined) {

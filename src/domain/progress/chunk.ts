@@ -17,7 +17,7 @@ import type { Engine } from '../operation/engine.ts'
 import { type ScopeInput, scopeParts } from '../operation/identity.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { encodeOutcome } from '../operation/outcome.ts'
-import type { WorkContext } from '../transaction/context.ts'
+import type { LiveWorkContext, WorkContext } from '../transaction/context.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import { advance } from './advance.ts'
 import { progressOf } from './progress.ts'
@@ -34,6 +34,10 @@ export interface ChunkOptions
   extends StreamReference,
     Pick<TransactionOptions, 'whenInProgress' | 'waitMs' | 'timeoutMs' | 'attemptsMax' | 'isolation' | 'signal'> {}
 
+/** The argument of the work of a chunk. Later releases add members. */
+export interface LiveChunkContext<Tx, Position> extends LiveWorkContext<Tx>, Required<ChunkContext<Tx, Position>> {}
+
+/** The members that `LiveChunkContext` had in 0.3.0. */
 export interface ChunkContext<Tx, Position> extends WorkContext<Tx> {
   /** The position that the previous chunk returned; undefined for the first chunk. */
   readonly position: Position | undefined
@@ -96,7 +100,7 @@ function factsOf(stream: StreamReference, identifies: boolean): EventFacts {
 export async function runChunk<Tx, Position>(
   engine: Engine<Tx>,
   options: ChunkOptions,
-  work: (context: Required<ChunkContext<Tx, Position>>) => Promise<Position | undefined> | Position | undefined,
+  work: (context: LiveChunkContext<Tx, Position>) => Promise<Position | undefined> | Position | undefined,
 ): Promise<Chunk<Position>> {
   const known = ['scope', 'name', 'whenInProgress', 'waitMs', 'timeoutMs', 'attemptsMax', 'isolation', 'signal']
   refuseUnknownOptions('once.chunk', options, known)
@@ -142,10 +146,10 @@ export async function readCheckpoint<Tx, Position>(
 
 /** The members are read from the work's own context, whose signal is made when it is asked for. */
 function chunkContext<Tx, Position>(
-  context: Required<WorkContext<Tx>>,
+  context: LiveWorkContext<Tx>,
   position: Position | undefined,
   number: number,
-): Required<ChunkContext<Tx, Position>> {
+): LiveChunkContext<Tx, Position> {
   return {
     tx: context.tx,
     outbox: context.outbox,

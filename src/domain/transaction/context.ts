@@ -11,7 +11,10 @@ import { handled } from '../../shared/forgotten.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import { handlerKey } from './downstream-key.ts'
 
-/** The argument of `work`. */
+/** The argument of `work`. Later releases add members. */
+export interface LiveWorkContext<Tx> extends Required<WorkContext<Tx>> {}
+
+/** The members that `LiveWorkContext` had in 0.3.0. */
 export interface WorkContext<Tx> {
   /** Your own database client, inside the transaction of this operation. Do not run COMMIT or ROLLBACK on it. */
   readonly tx: Tx
@@ -22,13 +25,12 @@ export interface WorkContext<Tx> {
   /** Aborts when `work` runs longer than `timeoutMs`, and in a step when the lease ends. */
   readonly signal: AbortSignal
   /**
-   * A key for a call to another system: a UUID derived from this operation and `name`, the same in every attempt. Optional only
-   * for contexts that you build; `work` gets `Required<WorkContext>`.
+   * A key for a call to another system: a UUID derived from this operation and `name`, the same in every attempt.
    */
   readonly downstreamKey?: (name: string) => string
 }
 
-export class TransactionContext<Tx> implements WorkContext<Tx> {
+export class TransactionContext<Tx> implements LiveWorkContext<Tx> {
   readonly tx: Tx
   readonly outbox: Outbox
   readonly now: () => Promise<Date>

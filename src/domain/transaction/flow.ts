@@ -24,7 +24,7 @@ import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
-import { TransactionContext, type WorkContext } from './context.ts'
+import { type LiveWorkContext, TransactionContext } from './context.ts'
 import type { Origin } from './joined.ts'
 import { storedLinks } from './links.ts'
 import { startWork, type WorkInTransaction } from './running.ts'
@@ -64,7 +64,7 @@ export interface Guard<
   /** Opens the store's transaction, with the question in it. */
   open(): Promise<T>
   /** Calls the user's code. `verdict` is undefined if the question travels with the first statement. */
-  work(context: Required<WorkContext<Tx>>, verdict: Verdict | undefined, transaction: T): unknown
+  work(context: LiveWorkContext<Tx>, verdict: Verdict | undefined, transaction: T): unknown
   /** The record for the work's result, or DISCARD to roll back. */
   record(value: unknown): Record | typeof DISCARD
   /** Whether a rollback is final, so that the work does not run again. Default: if the end is `discarded`. */

@@ -5,7 +5,7 @@
  */
 
 import { inOwnWords } from '../../shared/error-name.ts'
-import type { Exchange, FullHandlerContext, GuardAnswer, Raised, RequestBody } from '../exchange.ts'
+import type { Exchange, GuardAnswer, LiveRouteContext, Raised, RequestBody } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
 import { whenReady } from '../hooks.ts'
 import { SetupError } from '../reports/setup-error.ts'
@@ -47,7 +47,7 @@ export interface HandlerRequest {
 export function guardFetch<Tx, Req>(
   guard: Guard<Tx, Req>,
   exchange: FetchExchange<Req>,
-  start: (context: FullHandlerContext<Tx>, readable: HandlerRequest) => Promise<Response | undefined>,
+  start: (context: LiveRouteContext<Tx>, readable: HandlerRequest) => Promise<Response | undefined>,
 ): Promise<Response | undefined> {
   const { raw } = exchange
   const { responseBytesMax, keyHeader } = guard.policy

@@ -12,7 +12,7 @@ import { ownCodeOf } from '../../domain/operation/call.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/transaction.ts'
 import { keyTimeMs } from '../../domain/retention/age.ts'
-import type { WorkContext } from '../../domain/transaction/context.ts'
+import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
@@ -121,7 +121,7 @@ export class AtomicFlow<Tx, Req> {
 
   #workOf(exchange: Exchange<Tx, Req>, { id }: Attempt, key: string | undefined, references: References) {
     let started = false
-    return async (context: Required<WorkContext<Tx>>) => {
+    return async (context: LiveWorkContext<Tx>) => {
       if (started)
         throw new OnceError(
           'STORE_UNAVAILABLE',

@@ -10,7 +10,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runUnrecorded } from '../../domain/operation/unrecorded.ts'
-import type { WorkContext } from '../../domain/transaction/context.ts'
+import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
@@ -87,7 +87,7 @@ export class KeylessFlow<Tx, Req> {
   }
 
   async #runUnrecorded(exchange: Exchange<Tx, Req>, partition: string | undefined): Promise<GuardAnswer> {
-    const work = async (context: Required<WorkContext<Tx>>) => {
+    const work = async (context: LiveWorkContext<Tx>) => {
       const handed = new AtomicContext(context, { engine: this.#engine, policy: this.#policy, exchange })
       // Nothing is stored, so the response may have any size and form.
       const { status } = headOf(await exchange.run(handed, true))

@@ -13,7 +13,7 @@ import { rememberRing } from '../../domain/job/known-rings.ts'
 import { settleWanted } from '../../domain/job/run.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import { STEP_NAME_MAX } from '../../domain/job/step/history.ts'
-import { isBegun, isHalted, isInEffect, noteUncaught, type Op, resourceOf } from '../../domain/job/step/op.ts'
+import { isBegun, isHalted, isInEffect, type LiveOp, noteUncaught, resourceOf } from '../../domain/job/step/op.ts'
 import { ownCodeOf } from '../../domain/operation/call.ts'
 import { LeftToCaller } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
@@ -22,9 +22,9 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError, type OnceError } from '../../shared/errors.ts'
 import {
   type Exchange,
-  type FullHandlerContext,
   type GuardAnswer,
   instead,
+  type LiveRouteContext,
   type RequestBody,
   UNRECORDED,
 } from '../exchange.ts'
@@ -80,7 +80,7 @@ export class LeasedFlow<Tx, Req> {
     /** An earlier attempt has chosen the response. */
     let decided = false
     let isRejected = false
-    const handler = async (op: Required<Op<Tx>>) => {
+    const handler = async (op: LiveOp<Tx>) => {
       decided = isHalted(op)
       repeated = op.fence > 1n
       exchange.isInEffect = () => isInEffect(op)
@@ -200,11 +200,11 @@ function retryLater(own: WholeResponse): GuardAnswer {
 }
 
 function leasedContext<Tx, Req>(
-  op: Required<Op<Tx>>,
+  op: LiveOp<Tx>,
   route: Accepting<Tx, Req>,
   key: string,
   operationRef: string,
-): FullHandlerContext<Tx> {
+): LiveRouteContext<Tx> {
   const noTransaction = (): never => {
     throw inOwnWords(new TypeError("This route has mode: 'run'. Write in op.transaction() instead"))
   }
@@ -225,7 +225,7 @@ function leasedContext<Tx, Req>(
     get tx(): Tx {
       return noTransaction()
     },
-    get outbox(): FullHandlerContext<Tx>['outbox'] {
+    get outbox(): LiveRouteContext<Tx>['outbox'] {
       return noTransaction()
     },
   }

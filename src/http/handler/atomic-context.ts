@@ -6,20 +6,20 @@
  * @module
  */
 
-import type { Op } from '../../domain/job/step/op.ts'
+import type { LiveOp } from '../../domain/job/step/op.ts'
 import { checkedResource } from '../../domain/operation/resource.ts'
-import type { WorkContext } from '../../domain/transaction/context.ts'
+import type { LiveWorkContext, WorkContext } from '../../domain/transaction/context.ts'
 import { handlerKey } from '../../domain/transaction/downstream-key.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import type { FullHandlerContext } from '../exchange.ts'
+import type { LiveRouteContext } from '../exchange.ts'
 import type { References } from '../routes/references.ts'
 import { type Accepting, prepareJob } from './accept.ts'
 
-export class AtomicContext<Tx, Req = unknown> implements FullHandlerContext<Tx> {
+export class AtomicContext<Tx, Req = unknown> implements LiveRouteContext<Tx> {
   readonly tx: Tx
   readonly now: () => Promise<Date>
   readonly key: string | undefined
-  readonly #context: Required<WorkContext<Tx>>
+  readonly #context: LiveWorkContext<Tx>
   readonly #route: Accepting<Tx, Req> | undefined
   readonly #id: string | undefined
   readonly #references: References | undefined
@@ -29,7 +29,7 @@ export class AtomicContext<Tx, Req = unknown> implements FullHandlerContext<Tx> 
 
   /** @param id - Of the record; undefined if the request leaves no record. */
   constructor(
-    context: Required<WorkContext<Tx>>,
+    context: LiveWorkContext<Tx>,
     route: Accepting<Tx, Req> | undefined,
     key?: string,
     id?: string,
@@ -63,21 +63,21 @@ export class AtomicContext<Tx, Req = unknown> implements FullHandlerContext<Tx> 
   }
 
   /** Functions on demand, so that a handler can destructure them. */
-  get resource(): FullHandlerContext<Tx>['resource'] {
+  get resource(): LiveRouteContext<Tx>['resource'] {
     return (name) => {
       this.namedResource = checkedResource(name)
       return Promise.resolve()
     }
   }
 
-  get accept(): FullHandlerContext<Tx>['accept'] {
+  get accept(): LiveRouteContext<Tx>['accept'] {
     return async (kind, payload) => {
       if (this.#route === undefined) throw inOwnWords(new TypeError('In a webhook, start a job with startIn(tx, job)'))
       return await (await prepareJob(this.#route, kind, payload))(this.tx)
     }
   }
 
-  get op(): Required<Op<Tx>> {
+  get op(): LiveOp<Tx> {
     throw inOwnWords(new TypeError("op is for routes with mode: 'run'"))
   }
 }

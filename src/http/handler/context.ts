@@ -8,7 +8,7 @@ import { engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
-import type { FullHandlerContext } from '../exchange.ts'
+import type { LiveRouteContext } from '../exchange.ts'
 import { placeOfCaller } from '../reports/place.ts'
 
 /** A member and no WeakMap: entries of one for each request are work for the garbage collector. */
@@ -18,7 +18,7 @@ const CONTEXT = Symbol.for(`${RELEASE} context`)
  * Also sets the member `once`. A request of Node.js has a method of that name, which body parsers call, so there it stays
  * callable.
  */
-export function lendContext<Tx>(request: object, context: FullHandlerContext<Tx>): void {
+export function lendContext<Tx>(request: object, context: LiveRouteContext<Tx>): void {
   Object.defineProperty(request, CONTEXT, { configurable: true, enumerable: false, value: context, writable: true })
   const inherited: unknown = Reflect.get(request, 'once')
   const value = typeof inherited === 'function' ? callable(inherited, context) : context
@@ -29,7 +29,7 @@ function callable(inherited: object, context: object): object {
   const once = function (this: unknown, ...args: unknown[]): unknown {
     return Reflect.apply(inherited as (...all: unknown[]) => unknown, this, args)
   }
-  once[CONTEXT] = context as FullHandlerContext<unknown>
+  once[CONTEXT] = context as LiveRouteContext<unknown>
   return Object.defineProperties(once, MEMBERS)
 }
 
@@ -53,7 +53,7 @@ const MEMBERS: PropertyDescriptorMap = Object.fromEntries(
     {
       configurable: true,
       enumerable: true,
-      get(this: { readonly [CONTEXT]: FullHandlerContext<unknown> }): unknown {
+      get(this: { readonly [CONTEXT]: LiveRouteContext<unknown> }): unknown {
         return this[CONTEXT][name]
       },
     },
@@ -66,9 +66,9 @@ const MEMBERS: PropertyDescriptorMap = Object.fromEntries(
  * @param once - The object from `createOnce`. It determines the type of `tx`.
  * @throws {TypeError} The request is not guarded.
  */
-export function onceOf<Tx>(once: Once<Tx>, request: object): FullHandlerContext<Tx> {
+export function onceOf<Tx>(once: Once<Tx>, request: object): LiveRouteContext<Tx> {
   const context = lentContext(request)
-  if (context !== undefined) return context as FullHandlerContext<Tx>
+  if (context !== undefined) return context as LiveRouteContext<Tx>
   const isFastify = 'routeOptions' in Object(request)
   const guard = isFastify
     ? 'Await app.register(idempotencyPlugin(once, options)) before a route with config.idempotent (or use idempotency())'
@@ -81,6 +81,6 @@ export function onceOf<Tx>(once: Once<Tx>, request: object): FullHandlerContext<
 }
 
 /** undefined: no guard has started a handler for this request. */
-export function lentContext(request: unknown): FullHandlerContext<unknown> | undefined {
-  return (request as { readonly [CONTEXT]?: FullHandlerContext<unknown> } | undefined)?.[CONTEXT]
+export function lentContext(request: unknown): LiveRouteContext<unknown> | undefined {
+  return (request as { readonly [CONTEXT]?: LiveRouteContext<unknown> } | undefined)?.[CONTEXT]
 }

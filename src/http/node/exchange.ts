@@ -6,7 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { microtask } from '../../shared/timer.ts'
-import type { Exchange, FullHandlerContext, GuardAnswer, Instead, Raised } from '../exchange.ts'
+import type { Exchange, GuardAnswer, Instead, LiveRouteContext, Raised } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
 import { failureProblem } from '../response/problem.ts'
 import { formattedRefusal } from '../response/refusal.ts'
@@ -37,7 +37,7 @@ export interface NodeAdapter<Tx> {
    * an error that the framework answers without logging it. `threw` takes any error that goes to the framework.
    */
   start(
-    context: FullHandlerContext<Tx>,
+    context: LiveRouteContext<Tx>,
     failed: (error: unknown) => void,
     swallowed: (error: unknown) => void,
     threw: (error: unknown) => void,

@@ -19,7 +19,7 @@ import { Rejected } from '../../domain/operation/rejected.ts'
 import { META_VERSION, type ResponseMeta } from '../../domain/operation/response.ts'
 import { decodeResponse } from '../../domain/operation/stored-response.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/transaction.ts'
-import type { WorkContext } from '../../domain/transaction/context.ts'
+import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { workInTransaction } from '../../domain/transaction/running.ts'
 import { watched } from '../../domain/transaction/watching.ts'
 import { type Fingerprint, fingerprint } from '../../fingerprint/fingerprint.ts'
@@ -32,7 +32,7 @@ import { endingOfResponse } from '../response/outcome.ts'
 import { responseMetaOf } from '../response/replay.ts'
 import type { WholeResponse } from '../response/response.ts'
 import { isPlaceholder, settleWithFormer } from './former.ts'
-import type { WebhookContext, WebhookHandler } from './options.ts'
+import type { LiveWebhookContext, LiveWebhookHandler } from './options.ts'
 import type { ReadEvent, WebhookEvent } from './provider.ts'
 import { responseOfResult } from './reply.ts'
 import type { Setup } from './setup.ts'
@@ -118,7 +118,7 @@ export class Applier<Tx> {
   }
 
   /** Rejects with the handler's error, with `Declined`, or with an error of the transaction. */
-  async apply(scoped: Scoped, handler: WebhookHandler<Tx, unknown>): Promise<Applied> {
+  async apply(scoped: Scoped, handler: LiveWebhookHandler<Tx, unknown>): Promise<Applied> {
     refuseGuardInWork()
     const { event, scope, madeAt, call } = scoped
     const origin = originOf(this.#setup, scoped)
@@ -127,7 +127,7 @@ export class Applier<Tx> {
     const attempt = newAttempt({ scope, key, madeAt, partition, fingerprint: this.#fingerprint }, this.#engine.reporter)
     call?.about(attempt, key)
     let own: WholeResponse | undefined
-    const work = async (context: Required<WorkContext<Tx>>) => {
+    const work = async (context: LiveWorkContext<Tx>) => {
       const handed = new AtomicContext(context, undefined, key, attempt.id)
       const result = await this.#run(handler, event, handed)
       own = await responseOfResult(result)
@@ -154,7 +154,7 @@ export class Applier<Tx> {
   async #settle(
     { event, former, secretHashes }: Scoped,
     own: Attempt,
-    work: (context: Required<WorkContext<Tx>>) => Promise<unknown>,
+    work: (context: LiveWorkContext<Tx>) => Promise<unknown>,
   ): Promise<Found> {
     const engine = this.#engine
     // Release 0.2.0 ran on no store that lacks this part.
@@ -179,14 +179,14 @@ export class Applier<Tx> {
     return found
   }
 
-  #run(handler: WebhookHandler<Tx, unknown>, event: WebhookEvent, context: AtomicContext<Tx>): Promise<unknown> {
+  #run(handler: LiveWebhookHandler<Tx, unknown>, event: WebhookEvent, context: AtomicContext<Tx>): Promise<unknown> {
     const { label, policy } = this.#setup
     const warn = () => {
       const cause = `has not finished after ${policy.warnAfterMs} ms, and providers wait only a few seconds`
       const next = 'Start slow work as a job with startIn(tx, job), or raise warnAfterMs.'
       this.#engine.reporter.trouble('no-response', `The handler of ${label} ${cause}. ${next}`, label)
     }
-    return watched(Promise.resolve(handler(event, context as WebhookContext<Tx>)), warn, policy.warnAfterMs)
+    return watched(Promise.resolve(handler(event, context as LiveWebhookContext<Tx>)), warn, policy.warnAfterMs)
   }
 
   #reportWrites(context: AtomicContext<Tx>, status: number): void {

@@ -13,7 +13,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { newRecord } from '../../domain/operation/operation.ts'
 import type { Found } from '../../domain/operation/outcome-of-call.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/transaction.ts'
-import type { WorkContext } from '../../domain/transaction/context.ts'
+import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 
@@ -21,7 +21,7 @@ import { backoffMs, pause } from '../../shared/waiting.ts'
 const PLACEHOLDER = 'former-id'
 const POLL = { minMs: 10, maxMs: 250 }
 
-type Work<Tx> = (context: Required<WorkContext<Tx>>) => Promise<unknown>
+type Work<Tx> = (context: LiveWorkContext<Tx>) => Promise<unknown>
 
 interface Attempts {
   readonly own: Attempt

@@ -8,13 +8,17 @@ import type { Isolation } from '../../contracts/store/operation.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { ISOLATION } from '../../domain/operation/options.ts'
 import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
+import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { WARN_AFTER_MS } from '../../domain/transaction/watch.ts'
 import type { EncryptionKeys } from '../../encryption/key-ring.ts'
 import { AS_GIVEN, CALLBACK, choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 import type { HandlerContext } from '../exchange.ts'
 import type { WebhookEvent, WebhookProvider } from './provider.ts'
 
-/** The second argument of a handler. `key` is the event's id. */
+/** The second argument of a handler. `key` is the event's id. Later releases add members. */
+export interface LiveWebhookContext<Tx> extends WebhookContext<Tx>, LiveWorkContext<Tx> {}
+
+/** The members that `LiveWebhookContext` had in 0.3.0. */
 export type WebhookContext<Tx> = Omit<HandlerContext<Tx>, 'op' | 'operationRef' | 'accept' | 'key'> & {
   readonly key: string
 }
@@ -42,6 +46,13 @@ export type PayloadOf<Payload, Type> = 0 extends 1 & Payload
 export type WebhookHandlers<Tx, Payload, Type extends string = string> =
   | WebhookHandler<Tx, Payload>
   | { readonly [Name in Type]: WebhookHandler<Tx, PayloadOf<Payload, Name>> }
+
+export type LiveWebhookHandler<Tx, Payload> = (event: WebhookEvent<Payload>, context: LiveWebhookContext<Tx>) => unknown
+
+/** `WebhookHandlers` that get the context that grows. */
+export type LiveWebhookHandlers<Tx, Payload, Type extends string = string> =
+  | LiveWebhookHandler<Tx, Payload>
+  | { readonly [Name in Type]: LiveWebhookHandler<Tx, PayloadOf<Payload, Name>> }
 
 /** A first route only needs `from`. */
 export interface WebhookOptions<Payload = unknown> {

@@ -25,7 +25,7 @@ import { endByResponse } from '../routes/events.ts'
 import { checkTablesSoon } from '../routes/start-check.ts'
 import { Applier, Declined, formerOf, type Scoped, scopeOf } from './apply.ts'
 import { headersOfKept } from './kept-text.ts'
-import type { WebhookHandler, WebhookHandlers, WebhookOptions } from './options.ts'
+import type { LiveWebhookHandler, LiveWebhookHandlers, WebhookOptions } from './options.ts'
 import { type ParkedEvents, Parking } from './parking.ts'
 import type { ReadEvent, WebhookEvent, WebhookPost, WebhookRequest } from './provider.ts'
 import { Refusals } from './refusals.ts'
@@ -60,7 +60,7 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
   readonly #parking: Parking<Tx>
 
   /** @throws {TypeError} An option or a handler is wrong, or `once` is not from createOnce. */
-  constructor(once: Once<Tx>, options: WebhookOptions<Payload>, handlers: WebhookHandlers<Tx, Payload, Type>) {
+  constructor(once: Once<Tx>, options: WebhookOptions<Payload>, handlers: LiveWebhookHandlers<Tx, Payload, Type>) {
     this.#engine = engineOf<Tx>('webhook', once)
     this.#setup = readSetup(this.#engine, options as WebhookOptions, handlers)
     this.#refusals = new Refusals(this.#engine.reporter, this.#setup)
@@ -181,7 +181,7 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     }
   }
 
-  async #applyOrPark(scoped: Scoped, handler: WebhookHandler<Tx, unknown>): Promise<WholeResponse> {
+  async #applyOrPark(scoped: Scoped, handler: LiveWebhookHandler<Tx, unknown>): Promise<WholeResponse> {
     const { from, policy, label, failuresMax } = this.#setup
     if (await this.#parking.isErased(scoped)) {
       return withHeader(from.acknowledge(200, scoped.event), policy.replayHeader, 'true')

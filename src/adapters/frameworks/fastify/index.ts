@@ -19,7 +19,13 @@ import { watchFirstSend } from './first-send.ts'
 import { optionsOfHook } from './swagger.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { AcceptedJob, AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
+export type {
+  AcceptedJob,
+  AtomicHandlerContext,
+  HandlerContext,
+  LiveRouteContext,
+  RunHandlerContext,
+} from '../../../http/exchange.ts'
 export { onceOf } from '../../../http/handler/context.ts'
 export type { FastifyReply } from '../../../http/node/fastify-reply.ts'
 export type * from '../../../http/options.ts'

@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import { readReplacedBody } from '../../../http/node/body.ts'
 import { type FastifyReply, sendReply } from '../../../http/node/fastify-reply.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
-import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once.ts'
 
@@ -33,7 +33,7 @@ interface Handler {
 export function webhook<Tx, Payload, Type extends string>(
   once: Once<Tx>,
   options: WebhookOptions<Payload>,
-  handlers: WebhookHandlers<Tx, Payload, Type>,
+  handlers: LiveWebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<Handler, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint<Handler>({

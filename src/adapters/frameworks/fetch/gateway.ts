@@ -6,7 +6,7 @@
 
 import type { ReadBody } from '../../../http/exchange.ts'
 import { headersOf } from '../../../http/webhook/hosts.ts'
-import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once.ts'
 
@@ -44,7 +44,7 @@ export interface GatewayResult {
 export function gatewayWebhook<Tx, Payload, Type extends string>(
   once: Once<Tx>,
   options: WebhookOptions<Payload>,
-  handlers: WebhookHandlers<Tx, Payload, Type>,
+  handlers: LiveWebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<(event: GatewayEvent) => Promise<GatewayResult>, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint(async (event: GatewayEvent) => {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { FullHandlerContext, HandlerContext } from '../../../http/exchange.ts'
+import type { HandlerContext, LiveRouteContext } from '../../../http/exchange.ts'
 import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
@@ -13,7 +13,13 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { AcceptedJob, AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
+export type {
+  AcceptedJob,
+  AtomicHandlerContext,
+  HandlerContext,
+  LiveRouteContext,
+  RunHandlerContext,
+} from '../../../http/exchange.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
@@ -34,7 +40,7 @@ export type FetchHandler<Tx, Rest extends readonly unknown[]> = (
 
 type FullHandler<Tx, Rest extends readonly unknown[]> = (
   request: Request,
-  once: FullHandlerContext<Tx>,
+  once: LiveRouteContext<Tx>,
   ...rest: Rest
 ) => Promise<Response> | Response
 

@@ -6,7 +6,7 @@
 
 import { responseOf } from '../../../http/fetch/exchange.ts'
 import { fetchExchange } from '../../../http/webhook/hosts.ts'
-import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once.ts'
 
@@ -26,7 +26,7 @@ const PARSER_FIX =
 export function webhook<Tx, Payload, Type extends string>(
   once: Once<Tx>,
   options: WebhookOptions<Payload>,
-  handlers: WebhookHandlers<Tx, Payload, Type>,
+  handlers: LiveWebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<(request: Request) => Promise<Response>, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint(async (request: Request) => responseOf(await route.answer(fetchExchange(request, PARSER_FIX))))

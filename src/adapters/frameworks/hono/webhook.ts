@@ -6,7 +6,7 @@
 
 import { responseOf } from '../../../http/fetch/exchange.ts'
 import { fetchExchange } from '../../../http/webhook/hosts.ts'
-import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once.ts'
 
@@ -31,7 +31,7 @@ type Handler = (context: {
 export function webhook<Tx, Payload, Type extends string>(
   once: Once<Tx>,
   options: WebhookOptions<Payload>,
-  handlers: WebhookHandlers<Tx, Payload, Type>,
+  handlers: LiveWebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<Handler, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint<Handler>(async ({ req, env }) => {

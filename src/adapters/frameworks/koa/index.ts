@@ -15,7 +15,13 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { AcceptedJob, AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
+export type {
+  AcceptedJob,
+  AtomicHandlerContext,
+  HandlerContext,
+  LiveRouteContext,
+  RunHandlerContext,
+} from '../../../http/exchange.ts'
 export { onceOf } from '../../../http/handler/context.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'

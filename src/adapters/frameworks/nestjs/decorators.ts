@@ -44,7 +44,7 @@ export function Idempotent<Req extends object = NestRequest>(
 }
 
 /**
- * Passes the context of a guarded handler as a parameter: `@OnceContext() { tx, outbox }: FullHandlerContext<PoolClient>`.
+ * Passes the context of a guarded handler as a parameter: `@OnceContext() { tx, outbox }: LiveRouteContext<PoolClient>`.
  * A request that is not guarded fails with a TypeError.
  */
 export function OnceContext(): (target: object, name: string | symbol, index: number) => void {

@@ -22,6 +22,7 @@ export type {
   AtomicHandlerContext,
   FullHandlerContext,
   HandlerContext,
+  LiveRouteContext,
   RunHandlerContext,
 } from '../../../http/exchange.ts'
 export { onceOf } from '../../../http/handler/context.ts'

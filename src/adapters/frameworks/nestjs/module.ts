@@ -17,7 +17,7 @@ import { interceptor, type NestInterceptor, type NestRequest } from './intercept
 import { type Controller, guardsByMark, type Mark, marksOf, optionsByMark } from './marks.ts'
 import { methodOf } from './metadata.ts'
 
-/** The injection token of `once`: `constructor(@Inject(ONCE) private readonly once: Once<PoolClient>) {}`. */
+/** The injection token of `once`: `constructor(@Inject(ONCE) private readonly once: LiveOnce<PoolClient>) {}`. */
 export const ONCE = 'effectively-once:once'
 
 const OPTIONS = 'effectively-once:options'

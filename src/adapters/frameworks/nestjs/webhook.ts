@@ -6,7 +6,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { nodeExchange } from '../../../http/webhook/hosts.ts'
-import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once.ts'
 import { type NestRequest, send } from './interceptor.ts'
@@ -33,7 +33,7 @@ type Handler = (request: object, response: object) => Promise<void>
 export function webhook<Tx, Payload, Type extends string>(
   once: Once<Tx>,
   options: WebhookOptions<Payload>,
-  handlers: WebhookHandlers<Tx, Payload, Type>,
+  handlers: LiveWebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<Handler, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint<Handler>(async (request, response) => {

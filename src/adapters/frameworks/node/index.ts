@@ -5,7 +5,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { FullHandlerContext, HandlerContext } from '../../../http/exchange.ts'
+import type { HandlerContext, LiveRouteContext } from '../../../http/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { ParsedRequest } from '../../../http/node/body.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
@@ -17,7 +17,13 @@ import type { Once } from '../../../once.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
-export type { AcceptedJob, AtomicHandlerContext, HandlerContext, RunHandlerContext } from '../../../http/exchange.ts'
+export type {
+  AcceptedJob,
+  AtomicHandlerContext,
+  HandlerContext,
+  LiveRouteContext,
+  RunHandlerContext,
+} from '../../../http/exchange.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
@@ -31,7 +37,7 @@ export interface NodeRouteOptions extends RouteOptions<IncomingMessage> {
 /** A handler. For methods that are not guarded, `once` is undefined. */
 export type NodeHandler<Tx> = (request: IncomingMessage, response: ServerResponse, once: HandlerContext<Tx>) => unknown
 
-type FullHandler<Tx> = (request: IncomingMessage, response: ServerResponse, once: FullHandlerContext<Tx>) => unknown
+type FullHandler<Tx> = (request: IncomingMessage, response: ServerResponse, once: LiveRouteContext<Tx>) => unknown
 
 /** A listener for `http.createServer`. */
 export type NodeListener = (request: IncomingMessage, response: ServerResponse) => void
@@ -60,7 +66,7 @@ export function idempotency<Tx>(once: Once<Tx>, options: NodeRouteOptions, handl
       guard.policy.trouble.failed(error, { request, method: request.method ?? '', template: undefined })
       sendWhole(response, failureProblem(guard.policy.problems, 'The request failed.'))
     }
-    const start = (context: FullHandlerContext<Tx>, failed = fail) =>
+    const start = (context: LiveRouteContext<Tx>, failed = fail) =>
       run(() => handler(request, response, context), failed)
     const exchange = {
       request,
@@ -103,8 +109,8 @@ function run(handler: () => unknown, fail: (error: unknown) => void): void {
 }
 
 /** The context of an unguarded request: every member throws an error that names the cause. */
-function unguarded<Tx>(): FullHandlerContext<Tx> {
-  return new Proxy({} as FullHandlerContext<Tx>, {
+function unguarded<Tx>(): LiveRouteContext<Tx> {
+  return new Proxy({} as LiveRouteContext<Tx>, {
     get(_target, name) {
       throw inOwnWords(
         new TypeError(

@@ -7,7 +7,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { sendWhole } from '../../../http/node/whole.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
-import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once.ts'
 
@@ -25,7 +25,7 @@ const PARSER_FIX = `Call this route before any code that reads the request. ${HO
 export function webhook<Tx, Payload, Type extends string>(
   once: Once<Tx>,
   options: WebhookOptions<Payload>,
-  handlers: WebhookHandlers<Tx, Payload, Type>,
+  handlers: LiveWebhookHandlers<Tx, Payload, Type>,
 ): WebhookEndpoint<(request: IncomingMessage, response: ServerResponse) => void, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint((request: IncomingMessage, response: ServerResponse) => {

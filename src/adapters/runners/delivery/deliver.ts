@@ -10,12 +10,12 @@
 
 import { Suspended } from '../../../domain/effect/suspended.ts'
 import { PutBack, Stopping } from '../../../domain/job/owner/stopping.ts'
-import type { Op } from '../../../domain/job/step/op.ts'
+import type { LiveOp, Op } from '../../../domain/job/step/op.ts'
 import { EVENT_NAME } from '../../../domain/operation/call.ts'
 import type { Operation, Outcome } from '../../../domain/operation/operation.ts'
 import { isNotKept } from '../../../domain/operation/outcome.ts'
 import { wasAtWork } from '../../../domain/operation/transaction.ts'
-import type { WorkContext } from '../../../domain/transaction/context.ts'
+import type { LiveWorkContext, WorkContext } from '../../../domain/transaction/context.ts'
 import { currentWork, inBackground, isInWork } from '../../../domain/transaction/running.ts'
 import { Watch } from '../../../domain/transaction/watch.ts'
 import type { Once } from '../../../once.ts'
@@ -28,11 +28,11 @@ import { troubleOf } from './trouble.ts'
 
 export type AtomicHandler<Tx, Job, Result> = (context: WorkContext<Tx>, job: Job) => Result
 /** An `AtomicHandler` that may use every member of its context. */
-export type FullHandler<Tx, Job, Result> = (context: Required<WorkContext<Tx>>, job: Job) => Result
+export type FullHandler<Tx, Job, Result> = (context: LiveWorkContext<Tx>, job: Job) => Result
 export type LeasedHandler<Tx, Job, Result> = (op: Op<Tx>, job: Job) => Result
 /** A `LeasedHandler` that may use every member of its op. */
-export type FullLeasedHandler<Tx, Job, Result> = (op: Required<Op<Tx>>, job: Job) => Result
-export type AnyHandler<Tx, Job> = (context: Required<WorkContext<Tx>> & Required<Op<Tx>>, job: Job) => unknown
+export type FullLeasedHandler<Tx, Job, Result> = (op: LiveOp<Tx>, job: Job) => Result
+export type AnyHandler<Tx, Job> = (context: LiveWorkContext<Tx> & LiveOp<Tx>, job: Job) => unknown
 
 /** The runner's limits for this delivery. */
 export interface Allowance {
@@ -211,7 +211,7 @@ function perform<Tx, Job>(
     const work = (op: Op<Tx>) => stop.race(() => handler(stoppable(op, stop.signal) as AnyContext<Tx>, job))
     return once.run(operation, work, { ...guarded.leased, leaseMs, ...limited })
   }
-  const work = (context: Required<WorkContext<Tx>>) => {
+  const work = (context: LiveWorkContext<Tx>) => {
     const { tx, outbox, downstreamKey } = context
     const now = () => context.now()
     const signal = AbortSignal.any([context.signal, stop.signal])
@@ -220,7 +220,7 @@ function perform<Tx, Job>(
   return once.transaction(operation, work, { ...guarded.atomic, ...limited })
 }
 
-type AnyContext<Tx> = Required<WorkContext<Tx>> & Required<Op<Tx>>
+type AnyContext<Tx> = LiveWorkContext<Tx> & LiveOp<Tx>
 
 /** `op.signal` is read at each use: the compensation of a cancelled operation has another one than its handler. */
 function stoppable<Tx>(op: Op<Tx>, stop: AbortSignal): Op<Tx> {

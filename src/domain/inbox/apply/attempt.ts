@@ -14,12 +14,12 @@ import { type ErrorCode, OnceError } from '../../../shared/errors.ts'
 import { handled } from '../../../shared/forgotten.ts'
 import { pause } from '../../../shared/waiting.ts'
 import { Contention } from '../../transaction/contention.ts'
-import type { WorkContext } from '../../transaction/context.ts'
+import type { LiveWorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
 import { workInTransaction } from '../../transaction/running.ts'
 import type { BodySettings } from '../message/compression.ts'
 import type { Envelope } from '../message/envelope.ts'
-import type { BatchContext, ConsumerHost } from '../options.ts'
+import type { ConsumerHost, LiveBatchContext } from '../options.ts'
 import { Unprocessable } from '../unprocessable.ts'
 import { keepEventIds, violates } from './already-done.ts'
 import { decodeBodies } from './decoding.ts'
@@ -61,11 +61,11 @@ export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'>, P
 
 /** Calls the handler with the messages that are new. */
 export interface Work<Tx> {
-  (context: Required<WorkContext<Tx>>, ifNewer: IfNewer, fresh: readonly Envelope[]): unknown
+  (context: LiveWorkContext<Tx>, ifNewer: IfNewer, fresh: readonly Envelope[]): unknown
   /** Not set for a type without a handler, whose body may have any format. */
   readonly readsBodies?: boolean
 }
-export type IfNewer = BatchContext<unknown>['ifNewer']
+export type IfNewer = LiveBatchContext<unknown>['ifNewer']
 
 /** Makes an activity of an attempt. */
 export interface Observer {
@@ -224,7 +224,7 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     return openInbox(this.#host.store, runs, { retentionMs, idleTimeoutMs, isolation, marksFirst, unmarked })
   }
 
-  work(context: Required<WorkContext<Tx>>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
+  work(context: LiveWorkContext<Tx>, verdicts: Verdicts | undefined, transaction: InboxTransaction<Tx>): unknown {
     this.#verdicts = verdicts
     if (verdicts === undefined && this.#envelopes.some(isCheckOld)) throw CHECK_IS_OLD
     if (verdicts !== undefined && overtakesBusy(this.#envelopes, verdicts)) throw OVERTAKES

@@ -6,11 +6,11 @@
 
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { Outbox } from '../../outbox/buffer.ts'
-import type { WorkContext } from '../../transaction/context.ts'
+import type { LiveWorkContext, WorkContext } from '../../transaction/context.ts'
 import { handlerKey } from '../../transaction/downstream-key.ts'
 import type { Envelope } from '../message/envelope.ts'
 import { isStandIn } from '../message/is-stand-in.ts'
-import type { BatchContext, HandlerContext, HandlerOf } from '../options.ts'
+import type { HandlerOf, LiveBatchContext, LiveMessageContext } from '../options.ts'
 import { unprocessable } from '../unprocessable.ts'
 import type { IfNewer, Work } from './attempt.ts'
 
@@ -28,8 +28,8 @@ export const OTHER_TYPES = {
 
 export interface WorkSettings<Tx> {
   /** Set when messages are handled in batches. */
-  readonly batch: { readonly max: number; readonly handle: HandlerOf<BatchContext<Tx>> } | undefined
-  readonly handlerFor: (type: string) => HandlerOf<HandlerContext<Tx>> | undefined
+  readonly batch: { readonly max: number; readonly handle: HandlerOf<LiveBatchContext<Tx>> } | undefined
+  readonly handlerFor: (type: string) => HandlerOf<LiveMessageContext<Tx>> | undefined
   readonly otherTypes: keyof typeof OTHER_TYPES
   /** Types that have a handler; undefined if no message waits for one. */
   readonly types: readonly string[] | undefined
@@ -56,7 +56,7 @@ export class Works<Tx> {
     return this.#byHandler.get(handler) ?? this.#add(handler)
   }
 
-  #add(handler: HandlerOf<HandlerContext<Tx>>): Work<Tx> {
+  #add(handler: HandlerOf<LiveMessageContext<Tx>>): Work<Tx> {
     const work = readingBodies<Tx>((context, ifNewer, [envelope]) =>
       envelope === undefined ? undefined : handler(new MessageContext(context, ifNewer, envelope)),
     )
@@ -75,9 +75,9 @@ class ConsumerContext<Tx> implements Omit<WorkContext<Tx>, 'downstreamKey'> {
   readonly outbox: Outbox
   readonly now: () => Promise<Date>
   readonly ifNewer: IfNewer
-  readonly #context: Required<WorkContext<Tx>>
+  readonly #context: LiveWorkContext<Tx>
 
-  constructor(context: Required<WorkContext<Tx>>, ifNewer: IfNewer) {
+  constructor(context: LiveWorkContext<Tx>, ifNewer: IfNewer) {
     this.tx = context.tx
     this.outbox = context.outbox
     this.now = context.now
@@ -90,32 +90,32 @@ class ConsumerContext<Tx> implements Omit<WorkContext<Tx>, 'downstreamKey'> {
   }
 }
 
-class MessageContext<Tx> extends ConsumerContext<Tx> implements HandlerContext<Tx> {
-  readonly message: HandlerContext<Tx>['message']
+class MessageContext<Tx> extends ConsumerContext<Tx> implements LiveMessageContext<Tx> {
+  readonly message: LiveMessageContext<Tx>['message']
   readonly #mark: Envelope['mark']
 
-  constructor(context: Required<WorkContext<Tx>>, ifNewer: IfNewer, { message, mark }: Envelope) {
+  constructor(context: LiveWorkContext<Tx>, ifNewer: IfNewer, { message, mark }: Envelope) {
     super(context, ifNewer)
     this.message = message
     this.#mark = mark
   }
 
-  get downstreamKey(): Required<HandlerContext<Tx>>['downstreamKey'] {
+  get downstreamKey(): LiveMessageContext<Tx>['downstreamKey'] {
     return (name) => keyOf(this.#mark, name)
   }
 }
 
-class MessagesContext<Tx> extends ConsumerContext<Tx> implements BatchContext<Tx> {
-  readonly messages: BatchContext<Tx>['messages']
+class MessagesContext<Tx> extends ConsumerContext<Tx> implements LiveBatchContext<Tx> {
+  readonly messages: LiveBatchContext<Tx>['messages']
   readonly #envelopes: readonly Envelope[]
 
-  constructor(context: Required<WorkContext<Tx>>, ifNewer: IfNewer, envelopes: readonly Envelope[]) {
+  constructor(context: LiveWorkContext<Tx>, ifNewer: IfNewer, envelopes: readonly Envelope[]) {
     super(context, ifNewer)
     this.messages = envelopes.map((envelope) => envelope.message)
     this.#envelopes = envelopes
   }
 
-  get downstreamKey(): Required<BatchContext<Tx>>['downstreamKey'] {
+  get downstreamKey(): LiveBatchContext<Tx>['downstreamKey'] {
     return (name, message) => {
       const envelope = this.#envelopes.find((one) => one.message === message)
       if (envelope !== undefined) return keyOf(envelope.mark, name)

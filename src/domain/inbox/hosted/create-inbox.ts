@@ -9,7 +9,7 @@ import { FirstUse } from '../../../shared/first-use.ts'
 import { choice, OptionTable } from '../../../shared/option-table.ts'
 import type { ConsumerHost } from '../options.ts'
 import { CONSUMER_OPTIONS, checkedSettings, type Unset } from '../settings.ts'
-import type { Inbox, InboxOptions } from './options.ts'
+import type { Inbox, InboxOptions, LiveInboxOptions } from './options.ts'
 
 const OF_SUBSCRIPTION = ['source', 'replies', 'prefetch', 'whenMismatch', 'stopTimeoutMs']
 
@@ -26,7 +26,7 @@ const NO_SOURCE: Source = { name: 'inbox', subscribe: () => Promise.reject(new T
  * @throws {TypeError} naming the option.
  * @throws {OnceError} HORIZON_TOO_SHORT if a repeat can arrive after its mark has expired.
  */
-export function createInbox<Tx>(options: InboxOptions<Tx>, host: ConsumerHost<Tx>): Inbox {
+export function createInbox<Tx>(options: LiveInboxOptions<Tx>, host: ConsumerHost<Tx>): Inbox {
   const { whenFailed } = INBOX_OPTIONS.read<typeof options>('inbox', options)
   const { whenFailed: _, ...shared } = options
   const settings = { ...checkedSettings({ ...shared, source: NO_SOURCE }, host), whenFailed }

@@ -5,7 +5,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import type { ConsumerOptions } from '../options.ts'
+import type { ConsumerOptions, WithLiveHandlers } from '../options.ts'
 
 export interface InboxOwnOptions {
   /**
@@ -19,6 +19,8 @@ export interface InboxOwnOptions {
 export interface InboxOptions<Tx>
   extends Omit<ConsumerOptions<Tx>, 'source' | 'replies' | 'prefetch' | 'whenMismatch' | 'stopTimeoutMs'>,
     InboxOwnOptions {}
+
+export interface LiveInboxOptions<Tx> extends WithLiveHandlers<Tx, InboxOptions<Tx>> {}
 
 type Optional<Members> = { readonly [Name in keyof Members]?: Members[Name] | null | undefined }
 

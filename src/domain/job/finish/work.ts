@@ -14,7 +14,7 @@ import { LeftToCaller } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
 import type { KindHandler } from '../kind.ts'
 import type { LeaseSettings } from '../settings.ts'
-import { type Op, resourceOf } from '../step/op.ts'
+import { type LiveOp, resourceOf } from '../step/op.ts'
 import { endingOfJob, responseOfJob } from './response.ts'
 import { callerOf, dataOf, encryptedPart, hasBegun } from './stored.ts'
 import { reportRefusedCall } from './trouble.ts'
@@ -22,7 +22,7 @@ import { reportRefusedCall } from './trouble.ts'
 /** The arguments of one attempt of a worker. */
 export interface Work<Tx> {
   readonly key: string
-  readonly run: (op: Op<Tx>) => unknown
+  readonly run: (op: LiveOp<Tx>) => unknown
   readonly settings: LeaseSettings
 }
 
@@ -43,8 +43,8 @@ export async function finishingWork<Tx>(
   const ring = encryptedPart(job.id, caller, steps) === undefined ? shared : ofKind.encryption?.ring
   const { key, payload } = dataOf(job.id, caller, ring)
   const { response: rules, retentionMs = ofKind.retentionMs } = caller
-  const handle = (op: Op<Tx>) => handler(key === undefined ? withoutKey(op) : op, payload)
-  const run = async (op: Op<Tx>) => {
+  const handle = (op: LiveOp<Tx>) => handler(key === undefined ? withoutKey(op) : op, payload)
+  const run = async (op: LiveOp<Tx>) => {
     if (rules === undefined) return await handle(op)
     const response = await responseOfJob(
       () => handle(op),
@@ -58,7 +58,7 @@ export async function finishingWork<Tx>(
 }
 
 /** An empty key could end up in an order or at a provider. */
-function withoutKey<Tx>(op: Op<Tx>): Op<Tx> {
+function withoutKey<Tx>(op: LiveOp<Tx>): LiveOp<Tx> {
   return Object.defineProperty(op, 'key', {
     get() {
       throw inOwnWords(new TypeError('op.key was not stored by the earlier release; run `finish` again with --key'))

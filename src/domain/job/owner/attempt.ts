@@ -34,7 +34,7 @@ import { cancelledEnding } from '../cancel/outcome.ts'
 import { type OwnerEngine, ownerEngine, refuseEncrypted } from '../encrypted.ts'
 import type { LeaseSettings } from '../settings.ts'
 import { StepHistory } from '../step/history.ts'
-import type { Op } from '../step/op.ts'
+import type { LiveOp } from '../step/op.ts'
 import { OpRun } from '../step/op-run.ts'
 import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } from '../step/rejection-row.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
@@ -60,7 +60,7 @@ export interface Claimed {
   readonly onOutcome?: ((chars: number) => Promise<void> | undefined) | undefined
 }
 
-type Handler<Tx> = (op: Required<Op<Tx>>) => unknown
+type Handler<Tx> = (op: LiveOp<Tx>) => unknown
 
 /** How an attempt ended. `released`: given back; `error` is thrown to its caller. */
 export type Attempted =

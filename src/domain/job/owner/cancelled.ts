@@ -6,7 +6,7 @@
  */
 
 import type { Ending } from '../../operation/ending.ts'
-import type { Op } from '../step/op.ts'
+import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { Rejection } from '../step/rejection-row.ts'
 import { type Rejecting, replayAndReject } from './reject.ts'
@@ -20,7 +20,7 @@ const LEAVE_LOOKS = 10
 /** @param finishes - The handler is that of a job, which must not get a request that its own handler may not have checked. */
 export async function replayCancelled<Tx>(
   attempt: Rejecting<Tx>,
-  handler: (op: Required<Op<Tx>>) => unknown,
+  handler: (op: LiveOp<Tx>) => unknown,
   ending: Ending,
   finishes: boolean,
 ): Promise<Ending> {

@@ -13,7 +13,7 @@ import { OnceError } from '../../../shared/errors.ts'
 import { encodeDone } from '../../operation/done-outcome.ts'
 import type { Ending } from '../../operation/ending.ts'
 import { StepHistory } from '../step/history.ts'
-import type { Op } from '../step/op.ts'
+import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { REJECTION_POSITION, Rejection, rejectionRow } from '../step/rejection-row.ts'
 
@@ -44,7 +44,7 @@ class Halted extends Error {
  */
 export async function replayAndReject<Tx>(
   attempt: Rejecting<Tx>,
-  handler: (op: Required<Op<Tx>>) => unknown,
+  handler: (op: LiveOp<Tx>) => unknown,
   ending: Ending,
 ): Promise<Ending> {
   const { run } = attempt

@@ -10,7 +10,7 @@ import { type Call, fromWork } from '../../operation/call.ts'
 import type { Engine } from '../../operation/engine.ts'
 import type { Wanted } from '../../operation/wanted.ts'
 import type { RunSettings } from '../settings.ts'
-import type { Op } from '../step/op.ts'
+import type { LiveOp } from '../step/op.ts'
 import { type Attempted, runClaimed } from './attempt.ts'
 import { claim } from './claim.ts'
 import { Stopping } from './stopping.ts'
@@ -19,7 +19,7 @@ import { followsEndedLease } from './taken-over.ts'
 export async function settle<Tx>(
   engine: Engine<Tx>,
   wanted: Wanted,
-  handler: (op: Required<Op<Tx>>) => unknown,
+  handler: (op: LiveOp<Tx>) => unknown,
   settings: RunSettings,
   call: Call | undefined,
 ): Promise<{ readonly record: OperationRecord; readonly replayed: boolean }> {
@@ -29,7 +29,7 @@ export async function settle<Tx>(
   if (call !== undefined && result.claimed.job !== undefined && settings.eventName === undefined) {
     void followsEndedLease(engine.store.jobs, result.claimed).then((isTakenOver) => isTakenOver && call.tookOver())
   }
-  const begin = (op: Required<Op<Tx>>) => {
+  const begin = (op: LiveOp<Tx>) => {
     if (engine.runs.isStopping) throw new Stopping()
     return handler(op)
   }

@@ -12,14 +12,14 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import type { EffectPort } from '../../effect/record.ts'
 import { currentWork, isInside, runStep } from '../../transaction/running.ts'
 import { checkName, STEPS_MAX } from './history.ts'
-import type { Op } from './op.ts'
+import type { LiveOp } from './op.ts'
 
 export class Compensation<Tx> {
   readonly #port: EffectPort
-  #works: Map<string, (op: Op<Tx>) => Promise<unknown>> | undefined
+  #works: Map<string, (op: LiveOp<Tx>) => Promise<unknown>> | undefined
   /** The works that belong to the rejection, after it is decided. */
   #decided: readonly string[] | undefined
-  #running: { readonly context: object; readonly op: Op<Tx> } | undefined
+  #running: { readonly context: object; readonly op: LiveOp<Tx> } | undefined
 
   constructor(port: EffectPort) {
     this.#port = port
@@ -31,7 +31,7 @@ export class Compensation<Tx> {
   }
 
   /** The op that takes the caller's steps, if the caller is a part of the running work. */
-  get opOfCaller(): Op<Tx> | undefined {
+  get opOfCaller(): LiveOp<Tx> | undefined {
     return this.#running !== undefined && isInside(this.#running.context) ? this.#running.op : undefined
   }
 
@@ -46,7 +46,7 @@ export class Compensation<Tx> {
     }
     if (this.#works.size >= STEPS_MAX) throw inOwnWords(new TypeError(`op.onRejected takes at most ${STEPS_MAX} works`))
     if (this.#decided?.includes(name) === false) reportTooLate(this.#port, name)
-    const start = (op: Op<Tx>) =>
+    const start = (op: LiveOp<Tx>) =>
       runStep(this, () => {
         this.#running = { context: currentWork() as object, op }
         return work()
@@ -61,7 +61,7 @@ export class Compensation<Tx> {
   }
 
   /** Runs one work. `op` takes its steps. */
-  async run(name: string, op: Op<Tx>): Promise<void> {
+  async run(name: string, op: LiveOp<Tx>): Promise<void> {
     await this.#works?.get(name)?.(op)
   }
 }

@@ -18,7 +18,7 @@ import { effectSettings } from '../../effect/settings.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { decodeOutcome, encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { checkedResource, RESOURCE_STEP } from '../../operation/resource.ts'
-import type { WorkContext } from '../../transaction/context.ts'
+import type { LiveWorkContext } from '../../transaction/context.ts'
 import { handlerKey } from '../../transaction/downstream-key.ts'
 import { refuseNestedStep, runStep } from '../../transaction/running.ts'
 import type { Watch } from '../../transaction/watch.ts'
@@ -28,12 +28,12 @@ import { Compensation } from './compensation.ts'
 import { isFailure } from './failure-rows.ts'
 import { StepFailures } from './failures.ts'
 import type { StartedStep, StepHistory } from './history.ts'
-import { type AttemptState, type Op, type OpFacts, OpOf } from './op.ts'
+import { type AttemptState, type LiveOp, type OpFacts, OpOf } from './op.ts'
 import { refuseRejected, runStepTransaction } from './transaction.ts'
 
 /** An attempt's op, and how it has gone. */
 export class OpRun<Tx> implements AttemptState {
-  readonly op: Required<Op<Tx>>
+  readonly op: LiveOp<Tx>
   readonly compensation: Compensation<Tx>
   /** The stored name, after the handler has called `op.resource`. */
   resource: string | undefined
@@ -206,7 +206,7 @@ export class OpRun<Tx> implements AttemptState {
 
   async #transaction<T>(
     name: string,
-    work: (context: Required<WorkContext<Tx>>) => unknown,
+    work: (context: LiveWorkContext<Tx>) => unknown,
     options?: StepTransactionOptions,
   ): Promise<T> {
     if (typeof work !== 'function') throw inOwnWords(new TypeError('op.transaction takes a name and a work function'))

@@ -8,13 +8,19 @@
 import type { EffectOptions } from '../../effect/options.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import type { StepResult } from '../../operation/storable.ts'
-import type { WorkContext } from '../../transaction/context.ts'
+import type { LiveWorkContext, WorkContext } from '../../transaction/context.ts'
 import type { StepTransactionOptions } from '../settings.ts'
 
-/**
- * The argument of a handler: the steps of an operation. A handler gets `Required<Op<Tx>>`. Some members are optional here, so that
- * a test can build an op without them.
- */
+/** The argument of a handler: the steps of an operation. Later releases add members. */
+export interface LiveOp<Tx> extends Required<Op<Tx>> {
+  transaction<W>(
+    name: string,
+    work: (context: LiveWorkContext<Tx>) => StepResult<W>,
+    options?: StepTransactionOptions,
+  ): Promise<Awaited<W>>
+}
+
+/** The members that `LiveOp` had in 0.3.0. Those that 0.2.0 lacked are optional. */
 export interface Op<Tx> {
   /** The operation's id, as `list`, `show` and warnings name it. */
   readonly id?: string
@@ -84,9 +90,9 @@ export interface Op<Tx> {
   downstreamKey(name: string): string
 }
 
-type Acts<Tx> = Pick<Required<Op<Tx>>, 'transaction' | 'effect' | 'memo' | 'resource' | 'onRejected' | 'downstreamKey'>
+type Acts<Tx> = Pick<LiveOp<Tx>, 'transaction' | 'effect' | 'memo' | 'resource' | 'onRejected' | 'downstreamKey'>
 
-export type OpFacts = Pick<Required<Op<unknown>>, 'scope' | 'attempt' | 'key' | 'version'>
+export type OpFacts = Pick<LiveOp<unknown>, 'scope' | 'attempt' | 'key' | 'version'>
 
 /** The part of an attempt (./op-run.ts) that routes and finishing jobs reach through its op. */
 export interface AttemptState {
@@ -100,7 +106,7 @@ export interface AttemptState {
 }
 
 /** Creates its signal on demand. A class, because a getter in an object literal would give each op its own hidden class. */
-export class OpOf<Tx> implements Op<Tx> {
+export class OpOf<Tx> implements LiveOp<Tx> {
   readonly id: string
   readonly scope: readonly string[]
   readonly attempt: number

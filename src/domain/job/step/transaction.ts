@@ -15,7 +15,7 @@ import type { HeldLease } from '../../lease/lease.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { Rejected } from '../../operation/rejected.ts'
 import { Contention } from '../../transaction/contention.ts'
-import type { WorkContext } from '../../transaction/context.ts'
+import type { LiveWorkContext } from '../../transaction/context.ts'
 import { type End, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { STEP_OPTIONS, type StepTransactionOptions } from '../settings.ts'
@@ -32,7 +32,7 @@ export async function runStepTransaction<Tx, W>(
   engine: OwnerEngine<Tx>,
   held: HeldLease,
   started: StartedStep,
-  work: (context: Required<WorkContext<Tx>>) => W,
+  work: (context: LiveWorkContext<Tx>) => W,
   options: StepTransactionOptions = {},
 ): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
   const { timeoutMs, attemptsMax } = STEP_OPTIONS.read('op.transaction', options)
