@@ -40,8 +40,12 @@ const config: ViteUserConfig = defineConfig({
     // A quarter of the time is spent waiting for time-outs, so a third process keeps two cores busy.
     maxWorkers: 3,
     execArgv: [...PLAIN_WASM],
-    // Tests stay on this machine. With extra certificates Node.js reads all certificates in each process that it starts.
-    env: { NODE_EXTRA_CA_CERTS: '' },
+    env: {
+      // Tests stay on this machine. With extra certificates Node.js reads all certificates in each process that it starts.
+      NODE_EXTRA_CA_CERTS: '',
+      // The notice concerns later versions of the SDK than the pinned one.
+      AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
+    },
     projects: [
       {
         extends: true,

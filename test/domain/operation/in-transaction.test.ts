@@ -117,13 +117,11 @@ describe('once.in(tx)', () => {
         const topic = `after ${name}`
         await client.query('begin')
         const claim = await claimed(client, topic)
-        const rolledBack = client.query('rollback')
-        const late = once.in(client).outbox.add({ topic, payload: 1 })
-        const recorded = once.in(client).succeed(claim, 1)
-        for (const settled of await Promise.allSettled([late, recorded])) {
-          expect(settled).toMatchObject({ status: 'rejected', reason: { code: 'NOT_A_TRANSACTION' } })
-        }
-        await rolledBack
+        const refusedAfterRollback = (call: () => Promise<unknown>) =>
+          Promise.all([client.query('rollback'), expect(call()).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })])
+        await refusedAfterRollback(() => once.in(client).succeed(claim, 1))
+        await client.query('begin')
+        await refusedAfterRollback(() => once.in(client).outbox.add({ topic, payload: 1 }))
         expect(await messages(topic)).toBe(0)
         expect((await once.transaction(operation(topic), () => 1)).replayed).toBe(false)
       },

@@ -63,6 +63,7 @@ const VERDICTS: Readonly<Record<string, Exclude<OperationVerdict, 'claimed'>>> =
 export class PostgresOperations<C extends PgClient> implements OperationStore<C> {
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
+  readonly #adding = new WeakMap<C, { readonly rows: OutboxRow[]; readonly written: Promise<void> }>()
   readonly #sql: Statements
   readonly #locks: SchemaLocks
   readonly #singles: SingleStatements
@@ -203,11 +204,26 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
     return requireTransaction(tx, this.#settings)
   }
 
-  async addIn(tx: C, rows: readonly OutboxRow[]): Promise<void> {
+  /** Concurrent calls share their statements, because the driver has deprecated sending one while another runs. */
+  addIn(tx: C, rows: readonly OutboxRow[]): Promise<void> {
+    let adding = this.#adding.get(tx)
+    // Two `once` objects may share the store, and only one of them use Debezium.
+    if (adding === undefined || adding.rows[0]?.isCaptured !== rows[0]?.isCaptured) {
+      const all: OutboxRow[] = []
+      adding = { rows: all, written: this.#addAll(tx, all) }
+      this.#adding.set(tx, adding)
+    }
+    for (const row of rows) adding.rows.push(row)
+    return adding.written
+  }
+
+  /** `rows` may grow until the id of the transaction is known. */
+  async #addAll(tx: C, rows: readonly OutboxRow[]): Promise<void> {
+    // A ROLLBACK may be waiting in the driver's queue. Both statements would then commit by themselves, each
+    // with an id of its own (B43).
+    const askId = async () => await tx.query(owned(this.#sql.transactionId()))
     try {
-      // A ROLLBACK may be waiting in the driver's queue. Both statements would then commit by themselves, each
-      // with an id of its own (B43).
-      const { rows: ids } = await tx.query(owned(this.#sql.transactionId()))
+      const { rows: ids } = await askId().finally(() => this.#adding.delete(tx))
       const written = await writeOutbox(tx, this.#settings.schema, rows, String(ids[0]?.['xid']))
       if (written.rowCount === rows.length) return
       throw new OnceError('NOT_A_TRANSACTION', 'The transaction ended before the messages were added')

@@ -27,7 +27,7 @@ test.each(POOLS)(
     const names = ['inbox.lookup', 'operation.lookup', 'outbox.quarantined'].map(preparedName)
     pool.on('connect', (client) => {
       // Queued before the pool hands the client out, as if another client had used this server session.
-      for (const name of names) void client.query(`prepare ${name} as select 1`)
+      void client.query(names.map((name) => `prepare ${name} as select 1`).join('; '))
     })
     const { inbox, operations, outbox } = postgres(pool)
     const mark = { id: randomUUID(), consumer: 'c', source: '', messageId: 'm', fingerprint: new Uint8Array(32) }

@@ -21,6 +21,7 @@ interface DriverClient extends PgClient {
   /** A client on another driver brings its own. */
   readonly ownWire?: Wire
   readonly on?: Listen
+  readonly off?: Listen
   readonly getTransactionStatus?: () => unknown
   readonly pipeline?: unknown
   readonly processID?: unknown
@@ -117,6 +118,14 @@ class BatchedWire extends TextWire {
     return readyForQuery === true && _queryable === true && _ending === false
   }
 
+  /** Without `pipeline`, the driver has deprecated its queue. A COMMIT would join it if the work has not awaited its statements. */
+  override send(statements: readonly PgStatement[], prepare: boolean, end: BatchEnd): void {
+    const { pipeline, readyForQuery, _queryable, _ending } = this.client
+    const isBusy = pipeline !== true && readyForQuery === false && _queryable === true && _ending === false
+    if (isBusy) void drained(this.client).then(() => super.send(statements, prepare, end))
+    else super.send(statements, prepare, end)
+  }
+
   /** A batch does not ask the server to describe the rows, which is cheaper. */
   override one(statement: PgStatement, userValues: readonly unknown[] = []): Promise<PgResult> {
     if (statement.columns === undefined || !userValues.every(isPlainValue)) return super.one(statement)
@@ -193,4 +202,16 @@ class PipelinedWire extends BatchedWire implements Pipeline {
     this.port.stream.cork()
     process.nextTick(this.#uncork)
   }
+}
+
+/** Resolves when the client has answered all its statements, or has lost its connection. The caller's time limit ends the client. */
+function drained(client: DriverClient): Promise<void> {
+  const events = ['drain', 'error', 'end']
+  return new Promise((resolve) => {
+    const done = () => {
+      for (const event of events) client.off?.(event, done)
+      resolve()
+    }
+    for (const event of events) client.on?.(event, done)
+  })
 }
