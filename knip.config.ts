@@ -12,6 +12,7 @@ const config: KnipConfig = {
     'test/tools/drill/handlers/*.ts',
     'scripts/*/main.ts',
     'scripts/check/*.ts',
+    'scripts/ci/select.ts',
     'scripts/docs/{check,write,freeze}-*.ts',
     // Read by Vitest in the copies that npm run mutants makes; bundled by npm run soak.
     'scripts/mutants/{vitest.config,server}.ts',
@@ -30,6 +31,7 @@ const config: KnipConfig = {
     'scripts/**/*.ts',
     'test/**/*.ts',
     'test/adapters/stores/postgres/libraries/applications/*.mjs',
+    '!test/package/grown/**',
     '!test/released/*/**/*',
     '!scripts/check/module-systems/**',
     'bench/**/*.ts',
@@ -48,7 +50,7 @@ const config: KnipConfig = {
     'axe-core',
     // Used in examples/existing.
     '@nestjs/typeorm',
-    // Started by name in test/tools/drill/in-tests.heavy.test.ts.
+    // Started by name in test/tools/drill/in-tests.release.test.ts.
     'jest',
     // Fetched by scripts/check/module-systems.ts.
     '@jest/globals',

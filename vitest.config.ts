@@ -11,12 +11,13 @@ writeSqlModules()
 /** Tests that need an installed program or take long. */
 const HEAVY = 'test/**/*.heavy.test.ts'
 
-/** Faults and second clients that only `npm run check:release` tries. */
+/** Tests that only `npm run check:release` runs; scripts/README.md says which belong here. */
 const RELEASE = 'test/**/*.release.test.ts'
 
 /** Each project starts it for itself: at the top it would start once more, for no test. */
 const SERVER = 'test/support/global-setup.ts'
 
+const RABBITMQ = 'test/support/global-setup.heavy.ts'
 const KAFKA = 'test/support/global-setup.kafka.ts'
 const MONGODB = 'test/support/global-setup.mongodb.ts'
 
@@ -65,7 +66,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'heavy',
           include: [HEAVY, ...SIZED, ...THREE_SIZES],
           provide: { heavy: true },
-          globalSetup: [SERVER, 'test/support/global-setup.heavy.ts', KAFKA, MONGODB],
+          globalSetup: [SERVER, RABBITMQ, KAFKA, MONGODB],
           sequence: AFTER_QUICK,
         },
       },
@@ -75,7 +76,7 @@ const config: ViteUserConfig = defineConfig({
           name: 'release',
           include: [RELEASE, ...THREE_SIZES],
           provide: { heavy: true, release: true },
-          globalSetup: [SERVER, KAFKA, MONGODB],
+          globalSetup: [SERVER, RABBITMQ, KAFKA, MONGODB],
           testTimeout: 1_200_000,
           sequence: AFTER_QUICK,
         },

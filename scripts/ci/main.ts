@@ -4,6 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
+import { slowestFiles } from './slowest.ts'
 import { verdict } from './verdict.ts'
 
 const { values, positionals } = parseArgs({
@@ -11,6 +12,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 })
 const reports = values.report.map((script) => [script, read(`.tmp/${script.replace(':', '-')}.json`)] as const)
+console.log(['The slowest test files:', ...slowestFiles(Object.fromEntries(reports)), ''].join('\n'))
 const { lines, ok } = verdict(Object.fromEntries(reports), positionals)
 for (const line of lines) console.log(line)
 process.exitCode = ok ? 0 : 1

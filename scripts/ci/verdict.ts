@@ -10,6 +10,8 @@ export interface Report {
   readonly testResults: readonly {
     readonly name: string
     readonly status: string
+    readonly startTime?: number
+    readonly endTime?: number
     readonly message?: string
     readonly assertionResults: readonly Assertion[]
   }[]
@@ -83,6 +85,6 @@ function startOf(message: string | undefined): readonly string[] {
   return (message?.split('\n', 3) ?? []).map((line) => `  ${line.trim().slice(0, 300)}`)
 }
 
-function isReport(report: unknown): report is Report {
+export function isReport(report: unknown): report is Report {
   return typeof report === 'object' && report !== null && 'testResults' in report && Array.isArray(report.testResults)
 }

@@ -2,7 +2,7 @@
  * `npm run drill:zoo`: drills every pair of examples/zoo. A mistake must be caught with its verdict and its advice in its window;
  * its twin must pass every window.
  *
- * `--only NAME,NAME` these pairs · `--sample N` that many pairs, chosen by the commit ·
+ * `--only NAME,NAME` these pairs ·
  * `--workers N` the workers of a twin's drill, default 3 · `--untimed` prints the times without judging them, for busy
  * machines. The last line is `zoo: 36/36 caught, 36/36 twins clean, slowest 14 s`. The exit code is 1 if a mistake was
  * missed, a twin failed, or a pair or the whole zoo took too long.
@@ -16,7 +16,6 @@ import { steps, verdictText } from '../../tools/drill/report/story.ts'
 import type { WindowResult } from '../../tools/drill/run/campaign.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
 import { startRabbit } from '../../tools/services/rabbitmq.ts'
-import { sampleOf } from '../ci/sample.ts'
 
 const PAIR_MS_MAX = 20_000
 const ZOO_MS_MAX = 900_000
@@ -27,14 +26,13 @@ const LINES_MAX = 40
 const { values: asked } = parseArgs({
   options: {
     only: { type: 'string' },
-    sample: { type: 'string' },
     workers: { type: 'string', default: '3' },
     untimed: { type: 'boolean', default: false },
   },
 })
 const workers = numberOf('--workers', asked.workers, 1, WORKERS_MAX)
 const only = asked.only?.split(',')
-const chosen = sampleOf(pairs, ({ name }) => name, asked.sample).filter(({ name }) => only?.includes(name) ?? true)
+const chosen = pairs.filter(({ name }) => only?.includes(name) ?? true)
 const unknown = only?.filter((name) => !pairs.some((pair) => pair.name === name)) ?? []
 if (chosen.length === 0 || unknown.length > 0)
   fail(`no such pair: ${unknown.join(', ')}; known: ${pairs.map(({ name }) => name).join(', ')}`)

@@ -1,9 +1,9 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const COSMOS = 'src/adapters/stores/cosmos'
-const OPERATIONS = 'test/adapters/stores/cosmos/operations.heavy.test.ts'
-const INBOX = 'test/adapters/stores/cosmos/inbox.heavy.test.ts'
-const RELAY = 'test/adapters/stores/cosmos/relay.heavy.test.ts'
+const OPERATIONS = 'test/adapters/stores/cosmos/operations.release.test.ts'
+const INBOX = 'test/adapters/stores/cosmos/inbox.release.test.ts'
+const RELAY = 'test/adapters/stores/cosmos/relay.release.test.ts'
 const CONFORMANCE = 'test/tools/conformance/cosmos.heavy.test.ts'
 
 export const cosmosMutants: readonly Mutant[] = [

@@ -2,13 +2,12 @@
  * `npm run mutants`: breaks our protocol in one place at a time (scripts/mutants), and checks that the test named for
  * it fails. The same tests must pass on the unchanged code, and the text to replace must occur exactly once.
  *
- * `--only IDS` these mutants, separated by commas (a text that is not an id selects all ids that contain it) · `--sample
- * N` that many of them, chosen by the commit · `--workers N` at once, 1 or 2, default 2. The last
+ * `--only IDS` these mutants, separated by commas (a text that is not an id selects all ids that contain it) ·
+ * `--workers N` at once, 1 or 2, default 2. The last
  * line is `mutants: 41/41 killed`; the exit code is 1 if one survives, is stale, or its test fails by itself.
  */
 import { parseArgs } from 'node:util'
 import { startPostgres } from '../../tools/services/postgres.ts'
-import { sampleOf } from '../ci/sample.ts'
 import { mutants as all } from './all.ts'
 import type { Mutant } from './mutant.ts'
 import { runTests } from './run-tests.ts'
@@ -18,12 +17,11 @@ import { Tree } from './tree.ts'
 const RUN_MS_MAX = 180_000
 
 const { values: asked } = parseArgs({
-  options: { only: { type: 'string' }, sample: { type: 'string' }, workers: { type: 'string', default: '2' } },
+  options: { only: { type: 'string' }, workers: { type: 'string', default: '2' } },
 })
 const wanted = (asked.only ?? '').split(',')
 const known = new Set(all.map(({ id }) => id))
-const within = sampleOf(all, ({ id }) => id, asked.sample)
-const chosen = within.filter(({ id }) => wanted.some((one) => (known.has(one) ? id === one : id.includes(one))))
+const chosen = all.filter(({ id }) => wanted.some((one) => (known.has(one) ? id === one : id.includes(one))))
 if (chosen.length === 0 || known.size !== all.length) {
   console.error(`no such mutant, or two of one id; known: ${all.map(({ id }) => id).join(', ')}`)
   process.exit(2)

@@ -2,8 +2,8 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const STORE = 'src/adapters/stores/mongodb'
-const MAJORITY = 'test/adapters/stores/mongodb/majority.heavy.test.ts'
-const FAULTS = 'test/adapters/stores/mongodb/faults.heavy.test.ts'
+const MAJORITY = 'test/adapters/stores/mongodb/majority.release.test.ts'
+const FAULTS = 'test/adapters/stores/mongodb/faults.release.test.ts'
 const JOB_CASES = 'test/tools/conformance/mongodb-job.heavy.test.ts'
 
 export const mongodbMutants: readonly Mutant[] = [

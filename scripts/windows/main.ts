@@ -2,8 +2,8 @@
  * `npm run windows`: traces every statement, publish and call of this package (scripts/windows/paths), finds the
  * windows in the traces, kills a real process in each of them, delivers again, and counts the effects.
  *
- * `--only TEXT` paths whose name contains it, several separated by | · `--sample N` that many paths, chosen by the
- * commit · `--workers N` paths at once, 1 to 8, default 3 · `--trace` only prints the steps · `--json` prints the full
+ * `--only TEXT` paths whose name contains it, several separated by | ·
+ * `--workers N` paths at once, 1 to 8, default 3 · `--trace` only prints the steps · `--json` prints the full
  * result before the last line. The last line is `windows: 160 found, 160 reached`. The exit code is 1 if a window was not
  * reached, if a kill caused a bad verdict, or if all paths together have fewer than 150 windows.
  */
@@ -17,7 +17,6 @@ import { isGood } from '../../tools/drill/run/judge.ts'
 import { inPool } from '../../tools/drill/run/pool.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
 import { startRabbit } from '../../tools/services/rabbitmq.ts'
-import { sampleOf } from '../ci/sample.ts'
 import { type PathResult, runPath } from './run.ts'
 import { summary } from './summary.ts'
 
@@ -29,7 +28,6 @@ const RUNS_PER_PATH = 2
 const { values: asked } = parseArgs({
   options: {
     only: { type: 'string' },
-    sample: { type: 'string' },
     workers: { type: 'string', default: '3' },
     trace: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
@@ -51,8 +49,7 @@ let failed = 0
 try {
   const { paths } = (await import(compiled.url)) as { readonly paths: Readonly<Record<string, DrillFile>> }
   const wanted = asked.only?.split('|')
-  const drawn = sampleOf(Object.entries(paths), ([name]) => name, asked.sample)
-  const queue = drawn.filter(([name]) => wanted?.some((one) => name.includes(one)) ?? true)
+  const queue = Object.entries(paths).filter(([name]) => wanted?.some((one) => name.includes(one)) ?? true)
   if (queue.length === 0) fail(`no such path; known: ${Object.keys(paths).join(', ')}`)
   const vhosts = await vhostsOf(Math.min(workers, queue.length) * RUNS_PER_PATH)
   await inPool(queue, vhosts.length / RUNS_PER_PATH, async ([name, file], worker) => {
@@ -73,7 +70,7 @@ try {
 } finally {
   await Promise.all([postgres.stop(), rabbit.stop(), compiled.remove()])
 }
-const partial = (asked.only ?? asked.sample) !== undefined || asked.trace
+const partial = asked.only !== undefined || asked.trace
 const { line, ok, report } = summary(results, { partial })
 console.log(`in ${Math.round((performance.now() - began) / 1_000)} s`)
 if (asked.json) console.log(JSON.stringify(report))

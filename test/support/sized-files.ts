@@ -7,6 +7,7 @@ export const THREE_SIZES: readonly string[] = [
   'domain/any-order',
   'adapters/stores/postgres/guarded/random',
   'crash/guard-shared-connections.heavy',
+  'adapters/stores/cosmos/crash.heavy',
   'domain/relay/relay-plan',
   'http/fuzz',
 ].map((name) => `test/${name}.test.ts`)

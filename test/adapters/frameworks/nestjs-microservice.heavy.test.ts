@@ -1,4 +1,4 @@
-/** Nest's own server for RabbitMQ on a real broker. Kafka's runs in ../../package/host-examples.heavy.test.ts. */
+/** Nest's own server for RabbitMQ on a real broker. Kafka's runs in ../../package/host-examples.release.test.ts. */
 import 'reflect-metadata'
 import { EventEmitter } from 'node:events'
 import { Controller, Module } from '@nestjs/common'

@@ -10,8 +10,9 @@ import { eventually } from '../../../support/eventually.ts'
 import { programOf } from '../../../support/processes/program.ts'
 import { cosmosScene } from '../../../support/scenes/cosmos.ts'
 import { busScene } from '../../../support/scenes/service-bus.ts'
+import { sized } from '../../../support/sized.ts'
 
-const KILLS = 15
+const KILLS = sized(1, 1, 15)
 const ORDERS = ['o-1', 'o-2', 'o-3', 'o-4']
 const WAIT_MS = 300_000
 /** What a batch contains at which a process dies: a record, a mark, a copy of a message, a lease, a waiting message. */
@@ -31,7 +32,7 @@ function loseAnswers(standIn: CosmosStandIn, lost = 0): void {
 }
 
 test.skipIf(isRealAccount)(
-  'I1, I7, I8, I9: after 15 kills each payment is counted once, and booked once and in order',
+  'I1, I7, I8, I9: after kills each payment is counted once, and booked once and in order',
   { timeout: 900_000 },
   async (context) => {
     const { database, stored } = await cosmosScene(context)

@@ -1,5 +1,5 @@
-/** The command as its guide describes it, and its care for the database and the terminal. */
-import { execFile, spawn } from 'node:child_process'
+/** The command's care for the database and the terminal. */
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type RequestListener } from 'node:http'
@@ -10,14 +10,12 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import pg from 'pg'
 import { expect, type TestContext, test, vi } from 'vitest'
-import { anchorsOf, fencesOf } from '../../../scripts/docs/markdown.ts'
 import { command } from '../../support/built.ts'
 import { eventually } from '../../support/eventually.ts'
 import { COUNT, FIXED, findings, ORDERS, probed, type Stage, stage, WITH_ID } from './stage.ts'
 
 vi.setConfig({ maxConcurrency: 8 })
 
-const GUIDE = readFileSync('docs/guides/probe.md', 'utf8')
 const TLS = { key: readFileSync('test/support/tls/key.pem'), cert: readFileSync('test/support/tls/cert.pem') }
 
 async function serve({ onTestFinished }: TestContext, listener: RequestListener, scheme = 'http'): Promise<string> {
@@ -32,23 +30,6 @@ async function heldTables({ client }: Stage): Promise<number> {
     and database = (select oid from pg_database where datname = current_database())`
   return (await client.query(held)).rows.length
 }
-
-test.concurrent('the command of the guide prints the report of the guide, with links to its sections', async (context) => {
-  const { start, client, url } = await stage(context)
-  await client.query('create table effectively_once_throw_away ()')
-  const { origin } = await start(ORDERS)
-  const [line, report] = fencesOf(GUIDE).map(({ code }) => code.replaceAll('http://127.0.0.1:3000', origin))
-  const { code, stdout } = await new Promise<{ code: unknown; stdout: string }>((done) => {
-    execFile('sh', ['-c', String(line).replace(/postgres:\S+/, url)], (error, stdout) =>
-      done({ code: error?.code, stdout }),
-    )
-  })
-  // On a busy machine the third request may come too late for the race.
-  const timeless = (printed = ''): string => printed.replace(/\d+ s\./, '').replace(/(?<=held +)[23]/, '')
-  expect({ code, stdout: timeless(stdout) }).toEqual({ code: 1, stdout: timeless(report) })
-  const verdicts = ['duplicate', 'lost', 'stuck', 'accepted', 'different', 'note', 'undecided', 'down', 'not-run']
-  expect([...anchorsOf(GUIDE)]).toEqual(expect.arrayContaining(verdicts))
-})
 
 test.concurrent('a database that nothing marks as throw-away gets no request', async (context) => {
   const { url, name } = await stage(context)

@@ -1,0 +1,24 @@
+/** The areas of `npm run check:release`. A release test or a mutant belongs to the first one that matches its path. */
+const BY_PATH: Readonly<Record<string, RegExp>> = {
+  mongodb: /mongo|\/documents\b/,
+  kafka: /kafka|debezium|host-examples/,
+  aws: /sqs/,
+  azure: /cosmos|service-bus|event-hubs/,
+  drill: /\/(drill|windows)\//,
+  probe: /\/probe\//,
+  console: /console/,
+  cli: /\/cli\//,
+  upgrades: /\/released\//,
+  postgres: /\/postgres/,
+  http: /\/(http|frameworks|webhooks|client)\//,
+  messages: /\/(brokers|inbox|listener|outbox|relay)\//,
+}
+const OTHERS = 'core'
+
+/** `versions` has no files of its own: it runs other tests again. */
+export const AREAS: readonly string[] = [...Object.keys(BY_PATH), OTHERS, 'versions']
+
+/** @param paths - From the root of the repository. A mutant has two: its source and its test. */
+export function areaOf(...paths: readonly string[]): string {
+  return Object.entries(BY_PATH).find(([, pattern]) => paths.some((path) => pattern.test(path)))?.[0] ?? OTHERS
+}

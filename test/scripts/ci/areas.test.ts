@@ -1,0 +1,22 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { AREAS, areaOf } from '../../../scripts/ci/areas.ts'
+
+test.for([
+  ['mongodb', 'test/tools/cli/doctor-mongodb.release.test.ts'],
+  ['mongodb', 'src/domain/job/start.ts test/adapters/stores/mongodb/job/once.heavy.test.ts'],
+  ['kafka', 'test/domain/outbox/debezium.release.test.ts'],
+  ['core', 'test/a-new-folder/new.release.test.ts'],
+] as const)('the area %s has %s', ([area, paths]) => {
+  expect(areaOf(...paths.split(' '))).toBe(area)
+})
+
+test('.ci/release asks only for areas that exist, and the documents name each', () => {
+  const asked = [...readFileSync('.ci/release', 'utf8').matchAll(/if wants ([\w ]+);/g)].flatMap(([, names = '']) =>
+    names.split(' '),
+  )
+  expect(asked).toContain('mongodb')
+  expect(AREAS).toEqual(expect.arrayContaining(asked))
+  const text = readFileSync('scripts/README.md', 'utf8')
+  expect(AREAS.filter((area) => !text.includes(`\`${area}\``))).toEqual([])
+})
