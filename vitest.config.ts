@@ -40,6 +40,8 @@ const config: ViteUserConfig = defineConfig({
     pool: 'forks',
     // A quarter of the time is spent waiting for time-outs, so a third process keeps two cores busy.
     maxWorkers: 3,
+    // Node.js loads the built package as it is; transforming it takes seconds.
+    server: { deps: { external: [/\/dist\//] } },
     execArgv: [...PLAIN_WASM],
     env: {
       // Tests stay on this machine. With extra certificates Node.js reads all certificates in each process that it starts.

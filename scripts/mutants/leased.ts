@@ -86,7 +86,7 @@ export const leasedMutants: readonly Mutant[] = [
       'for share)',
       ')',
       'I5: a step that is committing when its lease ends is not taken over before',
-      'test/adapters/stores/postgres/job/races.test.ts',
+      'test/adapters/stores/postgres/job/races.heavy.test.ts',
     ],
   }),
   ...inStatement('leases', 'take_over', {

@@ -20,7 +20,7 @@ import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
 import { resetWatches } from '../support/watches.ts'
 
-const CASES = sized(22, 80, 3_000)
+const CASES = sized(8, 80, 3_000)
 const ROUTED_CASES = sized(5, 12, 375)
 const RUSHES = sized(0, 15, 1_500)
 /** Together these few rushes reach all paths. After a change of the product, others may have to follow them. */

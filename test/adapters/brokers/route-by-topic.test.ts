@@ -48,7 +48,14 @@ test('I8: while one broker is down the other goes on, except for keys that wait,
   const once = createOnce({ store: memory() })
   const events: RelayEvent[] = []
   const backoff = { minMs: 5, maxMs: 20 }
-  const relay = once.relay({ broker, backoff, pollMs: 10, strictOrder: true, onEvent: (one) => events.push(one) })
+  const relay = once.relay({
+    broker,
+    backoff,
+    pollMs: 10,
+    publishTimeoutMs: 1_000,
+    strictOrder: true,
+    onEvent: (one) => events.push(one),
+  })
   onTestFinished(() => relay.stop())
   await once.transaction({ scope: 'shop', key: 'k', payload: null }, async ({ outbox }) => {
     for (const payload of ['canary a 1', 'usual a 2', 'usual b 1', 'canary c 1', 'canary c 2', 'usual b 2']) {
