@@ -22,7 +22,7 @@ void describe('NATS JetStream', { concurrency: 4 }, () => {
     timeoutMs: 60_000,
   })
   for (const each of cases) {
-    void test(each.name, { skip: each.needs && harness.lacks(each.needs) }, () => each.run(harness))
+    void test(each.name, (t) => each.run(harness, (reason) => t.skip(reason)))
   }
   // #endregion
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import { createOnce } from 'effectively-once'
-import { operationCases, partialHarness, skipReason } from 'effectively-once/testing'
+import { operationCases, partialHarness } from 'effectively-once/testing'
 import { type Batch, batchStore } from './store.ts'
 
 // #region suite
@@ -24,7 +24,7 @@ const harness = partialHarness<Batch>({
 })
 
 for (const each of operationCases) {
-  void test(each.name, { skip: skipReason(each, harness) ?? false }, () => each.run(harness))
+  void test(each.name, (t) => each.run(harness, (reason) => t.skip(reason)))
 }
 // #endregion
 

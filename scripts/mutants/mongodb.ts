@@ -34,6 +34,9 @@ export const mongodbMutants: readonly Mutant[] = [
   ...inFile(`${STORE}/job/fields.ts`, {
     'mongodb-owner-without-fence': ["'job.fence': Number(fence),", '', JOB_CASES, 'token and fence are both compared'],
   }),
+  ...inFile(`${STORE}/job/due.ts`, {
+    'mongodb-last-claim-not-spared': ['options?.sparesLast === true', 'false', JOB_CASES, 'a claim that spares a job'],
+  }),
   ...inFile(`${STORE}/job/steps.ts`, {
     'mongodb-step-without-fence': [
       "if (!(await this.#passFence(lease, stepId))) return 'fenced'",

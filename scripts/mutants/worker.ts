@@ -26,6 +26,12 @@ export const workerMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/adapters/stores/postgres/job/claims.ts', {
+    'store-ignores-spares-last': [
+      'options.sparesLast === true',
+      'false',
+      SUITE,
+      on('I15: a claim that spares a job on its last claim says so, and takes the others'),
+    ],
     'begun-job-given-back': [
       'hasBegun ? null : job.wasDueAtMs',
       'job.wasDueAtMs',

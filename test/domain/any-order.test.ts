@@ -112,7 +112,7 @@ describe(`any order of answers (SEED=${SEED})`, () => {
       claimJobsAhead(opened.store)
       return opened
     }
-    for (const one of jobAheadCases) await one.run({ ...memoryHarness, open })
+    for (const one of jobAheadCases) await one.run({ ...memoryHarness, open }, expect.unreachable)
   })
 
   test('a case takes the same course again, with its faults drawn or given', async () => {

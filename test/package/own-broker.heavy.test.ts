@@ -1,8 +1,10 @@
 /** The adapter of docs/extend/broker.md, with the built package and a real NATS server. */
+
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { runExample } from '../support/example.ts'
 import { canStartNats, startNats } from '../support/services/nats.ts'
+import { pinnedSkips, skipsInTap } from '../tools/conformance/skips.ts'
 
 describe.skipIf(!canStartNats)('examples/nats', () => {
   let nats: Awaited<ReturnType<typeof startNats>>
@@ -22,6 +24,7 @@ describe.skipIf(!canStartNats)('examples/nats', () => {
     const report = await runExample('examples/nats/adapter.test.ts', env).catch(
       (error: Error & { stdout?: string }) => `${error.message}\n${error.stdout}`,
     )
-    expect(report, report).toMatch(/^(?!Command failed).*# pass 29\n# fail 0\n# cancelled 0\n# skipped 1\n/s)
+    expect(report, report).toMatch(/^(?!Command failed).*# pass 28\n# fail 0\n# cancelled 0\n/s)
+    expect(skipsInTap(report)).toEqual(pinnedSkips(['example-nats']))
   })
 })

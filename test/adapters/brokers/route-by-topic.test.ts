@@ -20,7 +20,7 @@ const routed: BrokerHarness = {
     return { ...setup, broker: routeByTopic({ canary: setup.broker }, second) }
   },
 }
-describe.concurrent('conformance', () => runConformance(brokerConformance, { routeByTopic: routed }))
+describe.concurrent('conformance', () => runConformance(brokerConformance, { routeByTopic: routed }, []))
 
 const named = (name: string, broker: MemoryBroker, members: Partial<Broker> = {}): Broker => ({
   name,

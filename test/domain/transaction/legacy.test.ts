@@ -1,4 +1,5 @@
 /** A wrapper written against the store contract of release 0.1.0: it calls the old methods and offers only those. */
+
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test, vi } from 'vitest'
 import { createOnce } from '../../../src/index.ts'
@@ -12,6 +13,7 @@ import {
   type StoreHarness,
 } from '../../../tools/testing/index.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'
+import { pinnedSkips, skipOf } from '../../tools/conformance/skips.ts'
 import { KINDS } from './kinds.ts'
 
 // The released words, written out so that a change of the contract's types fails to compile.
@@ -97,8 +99,9 @@ test('SC60: the wrapper passes the published suites, and gets the released words
       return { ...opened, store }
     },
   }
+  const pinned = pinnedSkips(['memory', 'legacy-wrapper'])
   for (const one of [...operationCases, ...inboxCases, ...jobCases]) {
-    if (one.needs === undefined || harness.lacks(one.needs) === undefined) await one.run(harness)
+    expect(await skipOf(one, harness), one.name).toBe(pinned.get(one.name))
   }
   expect([...words].sort().join(', ')).toBe(
     'inbox committed, inbox duplicate, inbox fenced, operation lost, operation recorded, operation stored, step exists, step fenced, step stored',

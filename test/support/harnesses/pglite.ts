@@ -2,7 +2,6 @@ import type { Duplex } from 'node:stream'
 import type pg from 'pg'
 import { pglite } from '../../../src/adapters/stores/pglite/index.ts'
 import { migrate } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
-import type { ConformanceCase } from '../../../tools/conformance/case.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { empty } from '../tables.ts'
 import { openOn, type PgTx } from './postgres.ts'
@@ -12,7 +11,7 @@ const WAIT_MS = 500
 /** Refused cases never give their clients back. */
 const CLIENTS_MAX = 1_000
 
-export function pglitePool(options: { readonly pipeline: boolean }): pg.Pool {
+export function pglitePool(options: { readonly pipeline: boolean; readonly waitMs?: number }): pg.Pool {
   return pglite(undefined, { quiet: true, max: CLIENTS_MAX, waitMs: WAIT_MS, ...options })
 }
 
@@ -34,32 +33,5 @@ export function pgliteHarness(users: pg.Pool): StoreHarness<PgTx> {
       await users.query('create table if not exists business (name text not null); delete from business')
       return openOn(users, async () => {})
     },
-  }
-}
-
-const REFUSED = [
-  // The store's own words for the refusal.
-  '(55P03)',
-  'the embedded database runs one at a time',
-  'The pool gave no connection to an embedded database',
-  // Of a refused client, for its later statements.
-  'Connection terminated unexpectedly',
-]
-
-/**
- * Runs a case.
- *
- * @returns False when the case needs two transactions at once, which an embedded database refuses.
- */
-export async function holds(one: ConformanceCase<StoreHarness<PgTx>>, harness: StoreHarness<PgTx>): Promise<boolean> {
-  try {
-    await one.run(harness)
-    return true
-  } catch (error) {
-    for (let cause = error; cause instanceof Error; cause = cause.cause) {
-      const { message } = cause
-      if (REFUSED.some((words) => message.includes(words))) return false
-    }
-    throw error
   }
 }

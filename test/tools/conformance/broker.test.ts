@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { type BrokerTraits, brokerCases, brokerConformance } from '../../../tools/conformance/broker/index.ts'
 import { lockingHarness, logHarness } from '../../support/harnesses/kit-brokers.ts'
 import { memoryHarness } from '../../support/harnesses/memory-broker.ts'
-import { runConformance } from './run.ts'
+import { runConformance, withLeftOut } from './run.ts'
 
 const MEMORY: BrokerTraits = {
   countsDeliveries: true,
@@ -35,10 +35,11 @@ const LOG: BrokerTraits = {
 }
 
 describe.concurrent('in this process', () => {
-  runConformance(brokerCases(MEMORY), { 'broker contract on memory': memoryHarness })
-  const withoutFaults = (traits: BrokerTraits) => brokerCases(traits).filter(({ needs }) => needs === undefined)
-  runConformance(withoutFaults(LOCKING), { 'broker contract on a queue with locks': lockingHarness })
-  runConformance(withoutFaults(LOG), { 'broker contract on a log': logHarness })
+  runConformance(withLeftOut(brokerCases(MEMORY)), { 'broker contract on memory': memoryHarness }, ['memory-broker'])
+  runConformance(withLeftOut(brokerCases(LOCKING)), { 'broker contract on a queue with locks': lockingHarness }, [
+    'kit-locking',
+  ])
+  runConformance(withLeftOut(brokerCases(LOG)), { 'broker contract on a log': logHarness }, ['kit-log'])
 })
 
 test('a harness of an earlier release gets its 26 cases, and is asked for no new capability', () => {

@@ -1,26 +1,6 @@
-import {
-  eraseCases,
-  inboxCases,
-  inboxWaitingCases,
-  jobCases,
-  operationCases,
-  outboxCases,
-  progressCases,
-  retentionCases,
-} from '../../../tools/testing/index.ts'
+import { isRealAccount } from '../../support/azure/cosmos/account.ts'
 import { cosmosHarness } from '../../support/harnesses/cosmos.ts'
 import { runConformance } from './run.ts'
+import { storeCases } from './store-cases.ts'
 
-runConformance(
-  [
-    operationCases,
-    inboxCases,
-    inboxWaitingCases,
-    outboxCases,
-    retentionCases,
-    progressCases,
-    jobCases,
-    eraseCases,
-  ].flat(),
-  { cosmos: cosmosHarness },
-)
+runConformance(storeCases, { cosmos: cosmosHarness }, isRealAccount ? ['cosmos', 'cosmos-azure'] : ['cosmos'])

@@ -5,5 +5,5 @@ import { sharedMongo } from '../../support/mongodb.ts'
 import { runConformance } from './run.ts'
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
-  runConformance(jobCases, { 'replica set': mongoHarness(sharedMongo) })
+  runConformance(jobCases, { 'replica set': mongoHarness(sharedMongo) }, ['mongodb'])
 })

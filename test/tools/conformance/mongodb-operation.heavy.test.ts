@@ -5,8 +5,12 @@ import { sharedMongo, sharedShards } from '../../support/mongodb.ts'
 import { runConformance } from './run.ts'
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
-  runConformance(operationCases, {
-    'replica set': mongoHarness(sharedMongo),
-    'two shards': mongoHarness(sharedShards),
-  })
+  runConformance(
+    operationCases,
+    {
+      'replica set': mongoHarness(sharedMongo),
+      'two shards': mongoHarness(sharedShards),
+    },
+    ['mongodb'],
+  )
 })

@@ -20,5 +20,5 @@ const PARTS = {
 }
 
 describe.skipIf(sharedShards === undefined).each(Object.entries(PARTS))('%s on MongoDB', (_part, cases) => {
-  runConformance(cases, { 'two shards': mongoHarness(sharedShards) })
+  runConformance(cases, { 'two shards': mongoHarness(sharedShards) }, ['mongodb'])
 })

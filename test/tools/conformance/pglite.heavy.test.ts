@@ -1,35 +1,35 @@
-import { expect, test } from 'vitest'
-import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
-import { inboxCases } from '../../../tools/conformance/store/inbox.cases.ts'
-import { inboxWaitingCases } from '../../../tools/conformance/store/inbox-waiting.cases.ts'
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
-import { operationCases } from '../../../tools/conformance/store/operation.cases.ts'
-import { outboxCases } from '../../../tools/conformance/store/outbox.cases.ts'
-import { progressCases } from '../../../tools/conformance/store/progress.cases.ts'
-import { retentionCases } from '../../../tools/conformance/store/retention.cases.ts'
-import { holds, pgliteHarness, pglitePool } from '../../support/harnesses/pglite.ts'
+/** An embedded database runs one transaction at a time. The cases that hold two must be refused, and all others must pass. */
+import { describe, expect, test } from 'vitest'
+import { pgliteHarness, pglitePool } from '../../support/harnesses/pglite.ts'
+import { runConformance } from './run.ts'
+import { pinnedSkips } from './skips.ts'
+import { storeCases } from './store-cases.ts'
 
-const BUSY = 'I1: a claim under a key on which a transaction works is busy, until the transaction has ended'
-const harness = pgliteHarness(pglitePool({ pipeline: false }))
-const cases = [
-  ...operationCases,
-  ...inboxCases,
-  ...inboxWaitingCases,
-  ...outboxCases,
-  ...jobCases,
-  ...progressCases,
-  ...retentionCases,
-  ...eraseCases,
-]
-  .filter(({ needs }) => needs === undefined || harness.lacks(needs) === undefined)
-  // Its second transaction is refused as well; the store then answers `unresolved`, not `busy`.
-  .filter(({ name }) => name !== BUSY)
-let held = 0
+/** The errors that the reasons in ./skips/pglite-refused.txt stand for. */
+const REFUSALS: Readonly<Record<string, RegExp>> = {
+  'its second transaction is refused':
+    /\(55P03\)|runs one at a time|gave no connection to an embedded database|Connection terminated unexpectedly/,
+  'its second transaction is refused, so the store answers "unresolved"': /unresolved/,
+}
 
-test.each(cases)('embedded: $name, or its second transaction is refused', { timeout: 120_000 }, async (one) => {
-  if (await holds(one, harness)) held += 1
+const refused = pinnedSkips(['pglite-refused'])
+
+// These wait long for their turn, so that a busy machine causes no refusal.
+runConformance(
+  storeCases.filter(({ name }) => !refused.has(name)),
+  { pglite: pgliteHarness(pglitePool({ pipeline: false, waitMs: 30_000 })) },
+)
+
+describe('pglite', () => {
+  const harness = pgliteHarness(pglitePool({ pipeline: false }))
+  for (const one of storeCases.filter(({ name }) => refused.has(name))) {
+    test(`refuses "${one.name}"`, async () => {
+      const end = await one.run(harness).then(() => 'no refusal', messagesOf)
+      expect(end).toMatch(REFUSALS[String(refused.get(one.name))] ?? 'a known reason')
+    })
+  }
 })
 
-test('embedded: most cases need one transaction at a time, and hold', () => {
-  expect(held).toBeGreaterThan(cases.length * 0.7)
-})
+function messagesOf(error: unknown): string {
+  return error instanceof Error ? `${error.message}\n${messagesOf(error.cause)}` : ''
+}

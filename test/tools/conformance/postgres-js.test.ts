@@ -35,4 +35,4 @@ const others = {
   'postgres.js 4, camelCase, not prepared': postgresJsHarness(DRIVERS[4], { ...unusual(DRIVERS[4]), prepare: false }),
 }
 
-runConformance(cases, sized(usual, usual, { ...usual, ...others }))
+runConformance(cases, sized(usual, usual, { ...usual, ...others }), ['postgres'])

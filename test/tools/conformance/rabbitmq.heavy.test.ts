@@ -2,7 +2,7 @@ import { describe } from 'vitest'
 import { brokerCases } from '../../../tools/conformance/broker/index.ts'
 import { rabbitHarness } from '../../support/harnesses/rabbitmq.ts'
 import { amqpUrl } from '../../support/rabbitmq.ts'
-import { runConformance } from './run.ts'
+import { runConformance, withLeftOut } from './run.ts'
 
 // Each case has an exchange and queues of its own.
 describe.skipIf(amqpUrl === null).concurrent('with a broker', () => {
@@ -12,5 +12,5 @@ describe.skipIf(amqpUrl === null).concurrent('with a broker', () => {
     rejects: true,
     depth: ['ready', 'consumers', 'deadLetters'],
   })
-  runConformance(cases, { 'broker contract on RabbitMQ': rabbitHarness() })
+  runConformance(withLeftOut(cases), { 'broker contract on RabbitMQ': rabbitHarness() }, ['rabbitmq'])
 })

@@ -2,7 +2,7 @@ import { describe } from 'vitest'
 import { type BrokerTraits, brokerCases } from '../../../tools/conformance/broker/index.ts'
 import { isRealNamespace } from '../../support/azure/namespace.ts'
 import { serviceBusHarness } from '../../support/harnesses/service-bus.ts'
-import { runConformance } from './run.ts'
+import { runConformance, withLeftOut } from './run.ts'
 
 /** Only the cases about locks wait for it. A process that stands still for two thirds of it loses its locks. */
 const SHORT_LOCK_MS = 15_000
@@ -30,7 +30,9 @@ describe.concurrent('with the real client', () => {
     const ofLocks = brokerCases({ ...traits, lockMs: SHORT_LOCK_MS, losesLocks: !isRealNamespace }).filter((one) =>
       plain.every((other) => other.name !== one.name),
     )
-    runConformance(plain, { [name]: serviceBusHarness(sessions, 60_000) })
-    runConformance(ofLocks, { [`${name}, short locks`]: serviceBusHarness(sessions, SHORT_LOCK_MS) })
+    const others = withLeftOut([...plain, ...ofLocks]).filter((one) => !ofLocks.includes(one))
+    const lists = [sessions ? 'service-bus-sessions' : 'service-bus', ...(isRealNamespace ? ['service-bus-azure'] : [])]
+    runConformance(others, { [name]: serviceBusHarness(sessions, 60_000) }, lists)
+    runConformance(ofLocks, { [`${name}, short locks`]: serviceBusHarness(sessions, SHORT_LOCK_MS) }, lists)
   }
 })

@@ -3,7 +3,7 @@ import { type BrokerTraits, brokerCases } from '../../../tools/conformance/broke
 import { type SqsKind, sqsHarness } from '../../support/harnesses/sqs.ts'
 import { installedServer } from '../../support/services/installed.ts'
 import { type MotoService, startMoto } from '../../support/services/moto.ts'
-import { runConformance } from './run.ts'
+import { runConformance, withLeftOut } from './run.ts'
 
 const folder = installedServer('moto')
 
@@ -35,8 +35,12 @@ describe.skipIf(folder === undefined).concurrent('with moto', () => {
   afterAll(() => moto.stop())
 
   for (const kind of ['standard', 'fifo', 'sns'] as const) {
-    runConformance(brokerCases(TRAITS[kind]), {
-      [`broker contract on SQS (${kind})`]: sqsHarness(kind, () => moto.port),
-    })
+    runConformance(
+      withLeftOut(brokerCases(TRAITS[kind])),
+      {
+        [`broker contract on SQS (${kind})`]: sqsHarness(kind, () => moto.port),
+      },
+      [`sqs-${kind}`],
+    )
   }
 })

@@ -6,9 +6,9 @@
 
 import assert from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
-import type { Depth } from '../../../src/contracts/broker/contract.ts'
+import type { Depth, Source } from '../../../src/contracts/broker/contract.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import { assertSameIds, type Claim, idsOf, kindsOf, message } from './scene.ts'
+import { assertSameIds, type Claim, idsOf, kindsOf, message, type Scene } from './scene.ts'
 
 export const optionalCases: readonly Claim[] = [
   {
@@ -80,6 +80,7 @@ export const optionalCases: readonly Claim[] = [
   },
   {
     name: 'deliveries whose locks have ended are reported as lost, cannot be settled, and come again',
+    relaxedBy: ['marksRedeliveries'],
     when: ({ losesLocks }) => losesLocks,
     async run(scene) {
       assert.ok(scene.setup.loseLocks !== undefined, 'the set-up needs loseLocks')
@@ -124,19 +125,11 @@ export const optionalCases: readonly Claim[] = [
   },
   {
     name: 'depth counts without a subscription, follows deliveries and acknowledgements, and obeys its signal',
+    relaxedBy: ['depth'],
     when: ({ depth }) => depth.length > 0,
     async run(scene) {
       const source = await scene.setup.queue(['t'])
-      const shows = (expected: Depth) => {
-        let depth: Depth | undefined
-        return scene.eventually(
-          () => `the depth ${JSON.stringify(expected)}, but ${JSON.stringify(depth)}`,
-          async () => {
-            depth = await source.depth?.(scene.signal())
-            return scene.traits.depth.every((name) => !(name in expected) || depth?.[name] === expected[name])
-          },
-        )
-      }
+      const shows = (expected: Depth) => showsDepth(scene, source, expected)
       const ids = await scene.fill(5)
       await shows({ ready: 5, unacknowledged: 0, consumers: 0, lag: 5, deadLetters: 0 })
       const reader = await scene.read(source, 2)
@@ -144,13 +137,20 @@ export const optionalCases: readonly Claim[] = [
       await shows({ ready: 3, unacknowledged: 2, consumers: 1, lag: 5 })
       await scene.drain(reader, ids)
       await shows({ ready: 0, unacknowledged: 0, lag: 0 })
-      if (scene.traits.rejects) {
-        await scene.fill(1)
-        await reader.has(6)
-        reader.subscription.reject?.(reader.deliveries, 'mismatch')
-        await shows({ ready: 0, deadLetters: 1 })
-      }
-      await assert.rejects(async () => await source.depth?.(AbortSignal.abort(new Error('not today'))))
+      await assert.rejects(depthOf(source, AbortSignal.abort(new Error('not today'))))
+    },
+  },
+  {
+    name: 'depth counts a rejected delivery as a dead letter, and not as ready',
+    relaxedBy: ['depth'],
+    when: ({ depth, rejects }) => rejects && (depth.includes('deadLetters') || depth.includes('ready')),
+    async run(scene) {
+      const source = await scene.setup.queue(['t'])
+      await scene.fill(1)
+      const { subscription, deliveries, has } = await scene.read(source, 2)
+      await has(1)
+      assert.equal(subscription.reject?.(deliveries, 'mismatch'), 1)
+      await showsDepth(scene, source, { ready: 0, deadLetters: 1 })
     },
   },
   {
@@ -181,3 +181,20 @@ export const optionalCases: readonly Claim[] = [
     },
   },
 ]
+
+async function depthOf(source: Source, signal: AbortSignal): Promise<Depth> {
+  assert.ok(source.depth !== undefined, 'the source needs depth')
+  return await source.depth(signal)
+}
+
+/** Waits for those of the expected counts that the trait `depth` names. */
+function showsDepth(scene: Scene, source: Source, expected: Depth): Promise<void> {
+  let depth: Depth = {}
+  return scene.eventually(
+    () => `the depth ${JSON.stringify(expected)}, but ${JSON.stringify(depth)}`,
+    async () => {
+      depth = await depthOf(source, scene.signal())
+      return scene.traits.depth.every((name) => !(name in expected) || depth[name] === expected[name])
+    },
+  )
+}

@@ -11,6 +11,7 @@ import { type Claim, idsOf, kindsOf, message, publish } from './scene.ts'
 export const publisherCases: readonly Claim[] = [
   {
     name: 'R23 R24: a confirmed message arrives with its id, topic, type, bytes, headers, time and ordering key',
+    relaxedBy: ['textHeaders'],
     async run(scene) {
       const source = await scene.setup.queue(['order.created.v1'])
       const reader = await scene.read(source, 10)
@@ -112,6 +113,7 @@ export const publisherCases: readonly Claim[] = [
   },
   {
     name: 'B58: two events of one entity keep two ids, and a resend keeps its own',
+    relaxedBy: ['keepsResends', 'order'],
     async run(scene) {
       const { keepsResends, order } = scene.traits
       const source = await scene.setup.queue(['product.updated'])
@@ -132,6 +134,7 @@ export const publisherCases: readonly Claim[] = [
   },
   {
     name: 'B49 SC32 R29: publishes in flight when the connection drops all settle once; resent, none is missing',
+    relaxedBy: ['reportsDisconnects'],
     needs: 'disconnect',
     async run(scene) {
       const source = await scene.setup.queue(['t'])

@@ -25,6 +25,8 @@ export interface Claim {
   readonly needs?: string
   /** Default: the claim holds for every broker. */
   readonly when?: (traits: Traits) => boolean
+  /** The traits that decide how much the case checks. Its name shows those that differ from their defaults. */
+  readonly relaxedBy?: readonly (keyof Traits)[]
   run(scene: Scene): Promise<void>
 }
 

@@ -5,6 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
+import { skip } from '../skip.ts'
 import { assertSameIds, type Claim, idsOf, message, publish } from './scene.ts'
 
 export const sourceCases: readonly Claim[] = [
@@ -12,7 +13,7 @@ export const sourceCases: readonly Claim[] = [
     name: 'R65: a source with openReplies keeps replyTo and correlationId, and sends a reply to the queue of that name',
     async run(scene) {
       const requests = await scene.setup.queue(['t'])
-      if (requests.openReplies === undefined) return
+      if (requests.openReplies === undefined) skip('the source lacks "openReplies"')
       const answers = await scene.setup.queue(['other'])
       const replies = scene.owns(requests.openReplies({ publishTimeoutMs: scene.publishTimeoutMs }))
       const [asked, answered] = [await scene.read(requests, 10), await scene.read(answers, 10)]
@@ -28,6 +29,7 @@ export const sourceCases: readonly Claim[] = [
   },
   {
     name: 'R31: acknowledged messages never come back, and the others do, marked as redelivered',
+    relaxedBy: ['marksRedeliveries'],
     when: ({ settlesSingly }) => settlesSingly,
     async run(scene) {
       const source = await scene.setup.queue(['t'])
@@ -116,6 +118,7 @@ export const sourceCases: readonly Claim[] = [
   },
   {
     name: 'released deliveries go to another consumer, marked redelivered',
+    relaxedBy: ['handsOver', 'marksRedeliveries'],
     async run(scene) {
       const { handsOver, settlesSingly } = scene.traits
       const source = await scene.setup.queue(['t'])
@@ -137,6 +140,7 @@ export const sourceCases: readonly Claim[] = [
   },
   {
     name: 'B67: a paused subscription gets no new deliveries, can settle earlier ones, and goes on when resumed',
+    relaxedBy: ['order'],
     async run(scene) {
       const source = await scene.setup.queue(['t'])
       await scene.fill(2)
@@ -158,6 +162,7 @@ export const sourceCases: readonly Claim[] = [
   },
   {
     name: 'a stopped subscription gets no new deliveries and can settle earlier ones',
+    relaxedBy: ['fetchesAhead'],
     async run(scene) {
       const source = await scene.setup.queue(['t'])
       await scene.fill(3)
@@ -179,6 +184,7 @@ export const sourceCases: readonly Claim[] = [
   },
   {
     name: 'SC43 R28: after a lost connection unsettled deliveries are reported as lost, cannot be settled, and come again',
+    relaxedBy: ['order', 'marksRedeliveries'],
     needs: 'disconnect',
     when: ({ reportsDisconnects }) => reportsDisconnects,
     async run(scene) {
@@ -250,6 +256,7 @@ export const sourceCases: readonly Claim[] = [
   },
   {
     name: 'two queues of one topic get a copy each, with the same id',
+    relaxedBy: ['order'],
     when: ({ fansOut }) => fansOut,
     async run(scene) {
       const [billing, stock] = [await scene.setup.queue(['t', 'other']), await scene.setup.queue(['t'])]

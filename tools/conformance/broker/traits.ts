@@ -98,3 +98,10 @@ export function withDefaults(traits: BrokerTraits): Traits {
   refuseUnknownOptions('brokerCases', traits, Object.keys(DEFAULTS))
   return { ...DEFAULTS, ...Object.fromEntries(Object.entries(traits).filter(([, value]) => value !== undefined)) }
 }
+
+/** Those of the named traits that differ from their defaults, each as `name: value`. */
+export function differences(traits: Traits, names: readonly (keyof Traits)[]): readonly string[] {
+  return names
+    .filter((name) => String(traits[name]) !== String(DEFAULTS[name]))
+    .map((name) => `${name}: ${String(traits[name])}`)
+}

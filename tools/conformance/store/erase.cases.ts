@@ -1,5 +1,5 @@
 /**
- * The cases for erasing. A store without `eraser` passes them, because `once.admin.erase` refuses it.
+ * The cases for erasing.
  *
  * @module
  */
@@ -15,17 +15,19 @@ import {
   type StoredMessage,
 } from '../../../src/contracts/store/eraser.ts'
 import { isFinished } from '../../../src/contracts/store/operation.ts'
+import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, messageOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 
 const ACME = '["acme"]'
 const PAID = { state: 'done', result: '"receipt"', resultVersion: 1 } as const
 
 function withEraser(harness: StoreHarness, run: (bench: JobBench, eraser: Eraser) => Promise<void>): Promise<void> {
   return withJobs(harness, async (bench) => {
-    const eraser = await bench.opened.store.eraser?.()
-    if (eraser !== undefined) await run(bench, eraser)
+    const { store } = bench.opened
+    assert(store.eraser !== undefined)
+    await run(bench, await store.eraser())
   })
 }
 
@@ -121,8 +123,7 @@ const cases: readonly StoreCase[] = [
     name: 'T1: the search returns the operations with this start of a scope and these ids, in pages, also erased ones',
     run: (harness) =>
       withEraser(harness, async (bench, eraser) => {
-        const { search } = eraser
-        if (search === undefined) return
+        const search = eraser.search ?? skip('the eraser of the store lacks "search"')
         const ids = [await finished(bench, ACME), await finished(bench, '["acme","a"]')]
         await finished(bench, '["acme2"]')
         await eraser.operations({ scope: ACME, id: ids[0], limit: 2 }, ACT)
@@ -165,4 +166,4 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
-export const eraseCases: readonly StoreCase[] = requiring(['eraser', 'jobs'], cases)
+export const eraseCases: readonly StoreCase[] = suite(['eraser', 'jobs'], cases)

@@ -1,5 +1,5 @@
 /**
- * The claims of listeners: `ahead` and `checks`. A store may ignore both, and then passes these cases.
+ * The claims of listeners: `ahead` and `checks`. A store may ignore both, and then skips these cases.
  *
  * @module
  */
@@ -7,9 +7,10 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ClaimDueOptions, ClaimedWaiting, InboxRun } from '../../../src/contracts/store/inbox.ts'
+import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { deliveryOf, type InboxBench, markOf, single, waitingOf, withInbox } from './inbox-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 type Bounds = Partial<NonNullable<ClaimDueOptions['ahead']>>
 
@@ -37,7 +38,8 @@ function withClaimed(
   return withInbox(harness, async (bench) => {
     await bench.inbox.wait(names.map(rowOf))
     const claimed = await claimAhead(bench, bounds)
-    if (claimed[0]?.claim.uncounted === true) await run(bench, claimed)
+    if (claimed[0]?.claim.uncounted !== true) skip('the store ignores the option "ahead" of the inbox')
+    await run(bench, claimed)
   })
 }
 
@@ -118,7 +120,9 @@ export const aheadCases: readonly StoreCase[] = [
         await inbox.wait([rowOf('a1'), rowOf('a2'), applied])
         const ahead = { owner: randomUUID(), limit: 100, bytesMax: 1_000_000, perKey: 100 }
         const claimed = await claimDue({ headsOnly: true, checks: true, ahead })
-        assert.deepEqual(namesOf(claimed.filter(({ checked, mark }) => checked && mark.messageId !== 'a1')), [])
+        const checked = claimed.filter((row) => row.checked)
+        if (checked.length === 0) skip('the store ignores the option "checks"')
+        assert.deepEqual(namesOf(checked), ['a1'])
       }),
   },
 ]

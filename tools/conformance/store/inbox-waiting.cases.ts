@@ -22,7 +22,7 @@ import {
   waitingOf,
   withInbox,
 } from './inbox-setup.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 
 const idsOf = (claimed: readonly ClaimedWaiting[]): string[] => claimed.map(({ mark }) => mark.messageId)
 
@@ -496,6 +496,6 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
-export const inboxWaitingCases: readonly StoreCase[] = requiring(['inbox'], [...cases, ...aheadCases])
+export const inboxWaitingCases: readonly StoreCase[] = suite(['inbox'], [...cases, ...aheadCases])
 
 const idsOfEntries = (entries: readonly { readonly id: string }[]): string[] => entries.map(({ id }) => id)

@@ -8,10 +8,12 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { InboxMark, InboxRun, InboxVerdict } from '../../../src/contracts/store/inbox.ts'
 import { openInbox } from '../../../src/contracts/store/open.ts'
+import { skip } from '../skip.ts'
 import {
   CONSUMER,
   DAY_MS,
   deliveryOf,
+  type InboxBench,
   markOf,
   OPTIONS,
   otherContent,
@@ -20,7 +22,7 @@ import {
   withInbox,
 } from './inbox-setup.ts'
 import { inboxDigestCases } from './member-digests.cases.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { MESSAGE } from './transaction-kinds.ts'
 
@@ -28,15 +30,14 @@ const cases: readonly StoreCase[] = [
   ...transactionCases(MESSAGE),
   {
     name: 'R65: a result commits with its mark, or not at all',
-    requires: ['batches'],
+    requires: ['batches', 'inbox.readResult'],
     run: (harness) =>
       withInbox(harness, async ({ inbox, hold }) => {
-        if (inbox.readResult === undefined) return
+        assert(inbox.readResult !== undefined)
         const [first, second, third, undone] = [markOf(), markOf(), markOf(), markOf()]
         const batch = await hold([first, second, third].map((mark) => ({ mark })))
-        // A wrapper from before results passes on `readResult` of our store, but not this member.
-        if (batch.keepResults === undefined) return void (await batch.rollback())
-        batch.keepResults(
+        await keepResults(
+          batch,
           new Map([
             [third.id, '"é, {x}"'],
             [first.id, 'null'],
@@ -44,7 +45,7 @@ const cases: readonly StoreCase[] = [
         )
         assert.equal(await batch.commit(undefined, []), 'committed')
         const open = await hold([{ mark: undone }])
-        open.keepResults?.(new Map([[undone.id, '1']]))
+        await keepResults(open, new Map([[undone.id, '1']]))
         await open.rollback()
         const results = []
         for (const mark of [first, second, third, undone, markOf()]) results.push(await inbox.readResult(mark.id))
@@ -53,15 +54,16 @@ const cases: readonly StoreCase[] = [
   },
   {
     name: 'R65: the result of a single message commits with its mark, or not at all',
+    requires: ['inbox.readResult'],
     run: (harness) =>
       withInbox(harness, async ({ inbox, hold }) => {
+        assert(inbox.readResult !== undefined)
         for (const isCommitted of [true, false]) {
           const mark = markOf()
           const open = await hold([{ mark }])
-          if (open.keepResults === undefined) return void (await open.rollback())
-          open.keepResults(new Map([[mark.id, '"é, {x}"']]))
+          await keepResults(open, new Map([[mark.id, '"é, {x}"']]))
           await (isCommitted ? open.commit(undefined, []) : open.rollback())
-          assert.equal(await inbox.readResult?.(mark.id), isCommitted ? '"é, {x}"' : undefined)
+          assert.equal(await inbox.readResult(mark.id), isCommitted ? '"é, {x}"' : undefined)
         }
       }),
   },
@@ -72,8 +74,8 @@ const cases: readonly StoreCase[] = [
         const options = { ...OPTIONS, unmarked: true }
         const [mark, earlier] = [markOf(), markOf()]
         assert.deepEqual(await apply([{ mark }], options), ['new'])
-        // A store may ignore the option.
-        if (single(await inbox.lookup([mark])) === 'duplicate') return
+        const repeat = single(await inbox.lookup([mark]))
+        if (repeat === 'duplicate') skip('the store ignores the option "unmarked"')
         assert.deepEqual(await apply([{ mark }], { ...options, marksFirst: false }), ['new'])
         assert.equal(await applied(mark), 2)
         assert.deepEqual(await inbox.lookup([mark]), ['new'])
@@ -224,8 +226,8 @@ const cases: readonly StoreCase[] = [
               const finished = await open.commit(undefined, [])
               if (finished === 'conflict') continue
               // Without an exclusive verdict, the commit is the first to meet the other's mark.
-              if (opened.store.traits?.exclusive === false && verdicts[0] === 'new' && finished !== 'committed')
-                continue
+              const mayLose = opened.store.traits?.exclusive === false && verdicts[0] === 'new'
+              if (mayLose && finished !== 'committed') continue
               return verdicts[0]
             }
           })
@@ -255,7 +257,7 @@ const cases: readonly StoreCase[] = [
               if (verdicts[index] === 'new') await opened.write(open.tx, mark.messageId)
             }
             const finished = await open.commit(undefined, [])
-            if (finished !== 'conflict') return
+            if (finished !== 'conflict') break
           }
         }
         const forwards = marks.map((mark) => ({ mark }))
@@ -364,7 +366,19 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
-export const inboxCases: readonly StoreCase[] = requiring(['inbox'], cases)
+export const inboxCases: readonly StoreCase[] = suite(['inbox'], cases)
+
+/** A wrapper from before results passes on `readResult` of our store, but not this member. */
+async function keepResults(
+  open: Awaited<ReturnType<InboxBench['hold']>>,
+  results: ReadonlyMap<string, string>,
+): Promise<void> {
+  if (open.keepResults === undefined) {
+    await open.rollback()
+    skip('the transactions of the store lack "keepResults"')
+  }
+  open.keepResults(results)
+}
 
 async function known(apply: (runs: readonly InboxRun[]) => Promise<unknown>): Promise<InboxMark> {
   const mark = markOf()

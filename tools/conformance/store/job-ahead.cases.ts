@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import type { AheadJob, NewJob } from '../../../src/contracts/store/job.ts'
 import { AHEAD_BYTES_MAX } from '../../../src/contracts/store/job-ahead.ts'
+import { skip } from '../skip.ts'
 import {
   again,
   CLAIMS_MAX,
@@ -19,9 +20,10 @@ import {
   still,
   withJobs,
 } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const KINDS = [{ ...KIND, mayAhead: true }]
+const IGNORES_AHEAD = 'the store ignores the option "ahead" of jobs'
 const idsOf = (jobs: readonly { readonly id: string }[] = []) => jobs.map(({ id }) => id)
 
 /** Stores the jobs so that they are due in this order. */
@@ -32,18 +34,23 @@ async function enqueue({ jobs, opened }: JobBench, ...all: readonly NewJob[]): P
   }
 }
 
-/** Runs `check` with the second of two jobs claimed ahead, unless the store claims nothing ahead. */
+function settle(jobs: JobBench['jobs'], job: AheadJob, hasBegun: boolean): Promise<readonly string[]> {
+  assert(jobs.settleAhead !== undefined, 'a store that claims ahead has settleAhead')
+  return jobs.settleAhead([{ job, hasBegun }])
+}
+
+/** Runs `check` with the second of two jobs claimed ahead. */
 function withAhead(check: (bench: JobBench, held: AheadJob, job: NewJob) => Promise<void>): StoreCase['run'] {
   return (harness) =>
     withJobs(harness, async (bench) => {
       const job = jobOf()
       await enqueue(bench, jobOf(), job)
       const [held] = (await bench.jobs.claimDue(KINDS, 1, { ahead: 5 })).ahead ?? []
-      if (held !== undefined) await check(bench, held, job)
+      await check(bench, held ?? skip(IGNORES_AHEAD), job)
     })
 }
 
-export const jobAheadCases: readonly StoreCase[] = [
+const cases: readonly StoreCase[] = [
   {
     name: 'I15: a claim that spares a job on its last claim says so, and takes the others',
     run: (harness) =>
@@ -55,7 +62,7 @@ export const jobAheadCases: readonly StoreCase[] = [
         const other = jobOf()
         await enqueue(bench, other)
         const { claimed, hasSpared } = await jobs.claimDue(KINDS, 1, { sparesLast: true })
-        if (idsOf(claimed).includes(id)) return
+        if (idsOf(claimed).includes(id)) skip('the store ignores the option "sparesLast"')
         assert.deepEqual([idsOf(claimed), hasSpared, (await find(id)).claims], [[other.id], true, CLAIMS_MAX - 1])
         assert.deepEqual(idsOf(await claimDue()), [id])
       }),
@@ -80,7 +87,7 @@ export const jobAheadCases: readonly StoreCase[] = [
           [begun, last],
         ] as const) {
           const { claimed, ahead } = await jobs.claimDue(kinds, 1, { ahead: 10 })
-          if (ahead === undefined && counted === first) return
+          if (ahead === undefined && counted === first) skip(IGNORES_AHEAD)
           assert.deepEqual([idsOf(claimed), idsOf(ahead)], [[counted.id], [early.id]])
         }
       }),
@@ -90,7 +97,7 @@ export const jobAheadCases: readonly StoreCase[] = [
     run: withAhead(async (bench, held) => {
       const { jobs, find, claimDue, happened } = bench
       await enqueue(bench, jobOf())
-      assert.deepEqual(await jobs.settleAhead?.([{ job: held, hasBegun: false }]), ['settled'])
+      assert.deepEqual(await settle(jobs, held, false), ['settled'])
       const { fence, claims, leaseLeftMs } = await find(held.id)
       assert.deepEqual([fence, claims, leaseLeftMs], [0n, 0, null])
       const next = present((await claimDue(1))[0])
@@ -101,10 +108,10 @@ export const jobAheadCases: readonly StoreCase[] = [
   {
     name: 'a late repeat of giving a job back leaves its next claim ahead alone',
     run: withAhead(async ({ jobs, find }, held) => {
-      await jobs.settleAhead?.([{ job: held, hasBegun: false }])
+      await settle(jobs, held, false)
       assert.deepEqual(idsOf((await jobs.claimDue(KINDS, 0, { ahead: 1 })).ahead), [held.id])
       const before = still(await find(held.id))
-      assert.deepEqual(await jobs.settleAhead?.([{ job: held, hasBegun: false }]), ['settled'])
+      assert.deepEqual(await settle(jobs, held, false), ['settled'])
       assert.deepEqual(still(await find(held.id)), before)
     }),
   },
@@ -121,7 +128,7 @@ export const jobAheadCases: readonly StoreCase[] = [
   {
     name: 'I15: the claim of a job that was claimed ahead and has begun is counted once, and its lease goes on',
     run: withAhead(async ({ jobs, find, runStep }, held) => {
-      for (let times = 0; times < 2; times++) await jobs.settleAhead?.([{ job: held, hasBegun: true }])
+      for (let times = 0; times < 2; times++) await settle(jobs, held, true)
       assert.equal((await find(held.id)).claims, 1)
       assert.equal(await runStep(held.lease, 'write'), 'committed')
     }),
@@ -132,10 +139,12 @@ export const jobAheadCases: readonly StoreCase[] = [
       const [answer] = await Promise.all([
         jobs.replace({ ...again(job), payload: '"newer"' }, 0),
         // A look-up first, so that the replacement usually comes before the worker's word.
-        find(held.id).then(() => jobs.settleAhead?.([{ job: held, hasBegun }])),
+        find(held.id).then(() => settle(jobs, held, hasBegun)),
       ])
       const expected = hasBegun ? ['started', job.payload] : ['replaced', '"newer"']
       assert.deepEqual([answer, (await find(held.id)).payload], expected)
     }),
   })),
 ]
+
+export const jobAheadCases: readonly StoreCase[] = cases.map((each) => ({ ...each, needs: 'clock' }))

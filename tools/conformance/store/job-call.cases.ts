@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { type EffectCall, type EffectIntent, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
 import { ACT, again, DAY_MS, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const PAID = { result: '"paid"', resultVersion: 1 } as const
 const ATTEMPT = { to: 'attempt', attempt: 2, keyAgeMaxMs: null } as const

@@ -7,8 +7,9 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Cancel, CancelAnswer } from '../../../src/contracts/store/cancel.ts'
-import { REJECTION_STEP, REJECTION_VERSION } from '../../../src/contracts/store/job.ts'
+import { type NewJob, REJECTION_STEP, REJECTION_VERSION } from '../../../src/contracts/store/job.ts'
 import { isFinished } from '../../../src/contracts/store/operation.ts'
+import type { StoreFeature } from './features.ts'
 import {
   ACT,
   again,
@@ -25,7 +26,7 @@ import {
   stepOf,
   withJobs,
 } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const CANCELLED = '{"code":"CANCELLED"}'
 const COMPENSATING = { ...KIND, version: -KIND.version }
@@ -38,13 +39,17 @@ interface CancelBench extends JobBench {
   readonly outcome: (id: string) => Promise<string | null | undefined>
 }
 
-function cancelCase(name: string, run: (bench: CancelBench) => Promise<void>): StoreCase {
+function cancelCase(
+  name: string,
+  run: (bench: CancelBench) => Promise<void>,
+  requires: readonly StoreFeature[] = [],
+): StoreCase {
   return {
     name,
+    requires: ['jobs.cancel', ...requires],
     run: (harness) =>
       withJobs(harness, async (bench) => {
-        const send = bench.jobs.cancel?.bind(bench.jobs)
-        if (send === undefined) return
+        const send = present(bench.jobs.cancel?.bind(bench.jobs))
         const rejection = { state: 'rejected', outcome: CANCELLED, outcomeVersion: 1, retentionMs: DAY_MS } as const
         await run({
           ...bench,
@@ -59,25 +64,41 @@ function cancelCase(name: string, run: (bench: CancelBench) => Promise<void>): S
   }
 }
 
+/** A job that was cancelled after a step, and one that has stored its rejection. */
+async function compensating({ jobs, claim, cancel }: CancelBench): Promise<readonly NewJob[]> {
+  const [cancelled, rejected] = [jobOf(), jobOf()]
+  const memo = { type: 'memo', resultVersion: REJECTION_VERSION } as const
+  await jobs.writeStep(await claim(cancelled), stepOf('seen', memo))
+  await cancel(cancelled.id)
+  const lease = await claim(rejected)
+  await jobs.writeStep(lease, stepOf(REJECTION_STEP, memo))
+  await jobs.release(lease, releaseOf())
+  return [cancelled, rejected]
+}
+
 export const jobCancelCases: readonly StoreCase[] = [
-  cancelCase('I5: a cancelled operation without steps ends at once, and its owner is fenced', async (bench) => {
-    const { jobs, opened, cancel, outcome } = bench
-    const [waiting, held] = [jobOf(), jobOf()]
-    await jobs.enqueue(waiting, DAY_MS)
-    const lease = await bench.claim(held)
-    for (const { id } of [waiting, held]) {
-      assert.equal(await cancel(id, { act: ACT, dryRun: true }), 'cancelled')
-      assert.equal(await cancel(id, { kind: 'another' }), 'notFound')
-      assert.equal(await outcome(id), undefined)
-      assert.equal(await cancel(id, { act: ACT, kind: KIND.kind }), 'cancelled')
-      assert.equal(await cancel(id, { act: ACT }), 'cancelled')
-      assert.equal(await outcome(id), CANCELLED)
-      assert.deepEqual(await bench.happened(id), ['cancelled'])
-    }
-    await assertFenced(bench, lease, held)
-    const audited = (await opened.audited()).map(({ act, subject, actor }) => `${act} ${subject} ${actor}`)
-    assert.deepEqual(audited.sort(), [waiting, held].map(({ id }) => `operation.cancel ${id} ${ACT.actor}`).sort())
-  }),
+  cancelCase(
+    'I5: a cancelled operation without steps ends at once, and its owner is fenced',
+    async (bench) => {
+      const { jobs, opened, cancel, outcome } = bench
+      const [waiting, held] = [jobOf(), jobOf()]
+      await jobs.enqueue(waiting, DAY_MS)
+      const lease = await bench.claim(held)
+      for (const { id } of [waiting, held]) {
+        assert.equal(await cancel(id, { act: ACT, dryRun: true }), 'cancelled')
+        assert.equal(await cancel(id, { kind: 'another' }), 'notFound')
+        assert.equal(await outcome(id), undefined)
+        assert.equal(await cancel(id, { act: ACT, kind: KIND.kind }), 'cancelled')
+        assert.equal(await cancel(id, { act: ACT }), 'cancelled')
+        assert.equal(await outcome(id), CANCELLED)
+        assert.deepEqual(await bench.happened(id), ['cancelled'])
+      }
+      await assertFenced(bench, lease, held)
+      const audited = (await opened.audited()).map(({ act, subject, actor }) => `${act} ${subject} ${actor}`)
+      assert.deepEqual(audited.sort(), [waiting, held].map(({ id }) => `operation.cancel ${id} ${ACT.actor}`).sort())
+    },
+    ['outbox'],
+  ),
   cancelCase('I1: a cancel leaves an outcome as it is, and stores nothing for a free key', async (bench) => {
     const job = jobOf()
     assert.equal(await bench.cancel(job.id), 'notFound')
@@ -86,51 +107,58 @@ export const jobCancelCases: readonly StoreCase[] = [
     assert.equal(await bench.cancel(job.id), 'decided')
     assert.equal(await bench.outcome(job.id), '"done"')
   }),
-  cancelCase('I5: a cancelled job with steps is claimed only under its negated version', async (bench) => {
-    const { jobs, opened, cancel, find } = bench
-    const job = jobOf()
-    const lease = await bench.claimWithEffect({}, job)
-    assert.equal(await cancel(job.id), 'cancelling')
-    await assertFenced(bench, lease, job)
-    const stale = { id: job.id, former: lease.token, token: randomUUID(), leaseMs: LEASE_MS, claimsMax: CLAIMS_MAX }
-    assert.equal((await jobs.takeOver(stale)).kind, 'busy')
-    // Neither a proof nor a redrive removes the mark, and a newer job does not skip the compensation.
-    const paid = { state: 'done', result: '"ch_1"', resultVersion: 1 } as const
-    assert.equal(await jobs.resolveEffect({ id: job.id, name: 'charge' }, paid, ACT), 'resolved')
-    assert.equal(await jobs.redrive(job.id, ACT), 'redriven')
-    assert.equal(await opened.transaction((tx) => jobs.endIn(tx, recordOf(job, randomUUID()), 'newer')), 'kept')
-    assert.deepEqual(await bench.claimDue(), [])
-    const next = present((await jobs.claimDue([COMPENSATING], 10)).claimed[0])
-    assert.deepEqual([next.version, next.payload], [COMPENSATING.version, job.payload])
-    assert.equal(await cancel(job.id), 'cancelling')
-    assert.equal((await find(job.id)).version, COMPENSATING.version)
-    const rejected = recordOf(job, next.token, { state: 'rejected', outcome: CANCELLED })
-    assert.equal(await jobs.complete(next.lease, rejected), 'stored')
-    assert.equal(await cancel(job.id), 'cancelled')
-  }),
+  cancelCase(
+    'I5: a cancelled job with steps is claimed only under its negated version',
+    async (bench) => {
+      const { jobs, opened, cancel, find } = bench
+      const job = jobOf()
+      const lease = await bench.claimWithEffect({}, job)
+      assert.equal(await cancel(job.id), 'cancelling')
+      await assertFenced(bench, lease, job)
+      const stale = { id: job.id, former: lease.token, token: randomUUID(), leaseMs: LEASE_MS, claimsMax: CLAIMS_MAX }
+      assert.equal((await jobs.takeOver(stale)).kind, 'busy')
+      // Neither a proof nor a redrive removes the mark, and a newer job does not skip the compensation.
+      const paid = { state: 'done', result: '"ch_1"', resultVersion: 1 } as const
+      assert.equal(await jobs.resolveEffect({ id: job.id, name: 'charge' }, paid, ACT), 'resolved')
+      assert.equal(await jobs.redrive(job.id, ACT), 'redriven')
+      assert.equal(await opened.transaction((tx) => jobs.endIn(tx, recordOf(job, randomUUID()), 'newer')), 'kept')
+      assert.deepEqual(await bench.claimDue(), [])
+      const next = present((await jobs.claimDue([COMPENSATING], 10)).claimed[0])
+      assert.deepEqual([next.version, next.payload], [COMPENSATING.version, job.payload])
+      assert.equal(await cancel(job.id), 'cancelling')
+      assert.equal((await find(job.id)).version, COMPENSATING.version)
+      const rejected = recordOf(job, next.token, { state: 'rejected', outcome: CANCELLED })
+      assert.equal(await jobs.complete(next.lease, rejected), 'stored')
+      assert.equal(await cancel(job.id), 'cancelled')
+    },
+    ['outbox'],
+  ),
   cancelCase(
     'I12: an operation that is cancelled or compensates is not replaced, and cannot succeed',
     async (bench) => {
       const { jobs, opened } = bench
-      const { repairs } = opened.store
-      for (const name of ['seen', REJECTION_STEP]) {
-        const job = jobOf()
-        const lease = await bench.claim(job)
-        await jobs.writeStep(lease, stepOf(name, { type: 'memo', resultVersion: REJECTION_VERSION }))
-        if (name === REJECTION_STEP) await jobs.release(lease, releaseOf())
-        else await bench.cancel(job.id)
+      for (const job of await compensating(bench)) {
         const success = recordOf(job, randomUUID())
         const rejection = { ...success, state: 'rejected' } as const
         assert.equal(await opened.transaction((tx) => jobs.endIn(tx, rejection, 'newer')), 'kept')
         assert.equal(await jobs.resolveOperation(success, ACT), 'decided')
-        if (repairs !== undefined) {
-          assert.equal(await repairs.resolveOperation(success, { ...ACT, despiteCalls: true, final: false }), 'decided')
-          assert.equal(await repairs.undo('operation.resolve', job.id), 'notFound')
-        }
         assert.equal((await bench.find(job.id)).state, 'processing')
         assert.equal(await jobs.resolveOperation({ ...rejection, notApplied: true }, ACT), 'resolved')
       }
     },
+  ),
+  cancelCase(
+    'I12: a repair cannot make an operation succeed that is cancelled or compensates',
+    async (bench) => {
+      const repairs = present(bench.opened.store.repairs)
+      for (const job of await compensating(bench)) {
+        const success = recordOf(job, randomUUID())
+        assert.equal(await repairs.resolveOperation(success, { ...ACT, despiteCalls: true, final: false }), 'decided')
+        assert.equal(await repairs.undo('operation.resolve', job.id), 'notFound')
+        assert.equal((await bench.find(job.id)).state, 'processing')
+      }
+    },
+    ['repairs'],
   ),
   cancelCase('a cancel gives a parked operation a fresh budget, and makes only a job due', async (bench) => {
     for (const kind of [KIND.kind, null]) {
@@ -184,20 +212,24 @@ export const jobCancelCases: readonly StoreCase[] = [
     })
     assert.deepEqual([await outcome(job.id), await outcome(own.id)], [CANCELLED, CANCELLED])
   }),
-  cancelCase('SC52: the cancel of a key reaches its running and its waiting run', async (bench) => {
-    const { jobs, cancel } = bench
-    if (jobs.latest === undefined) return
-    const job = jobOf()
-    await jobs.latest(job, 0)
-    await jobs.writeStep(present((await bench.claimDue())[0]), stepOf('seen', { type: 'memo' }))
-    assert.equal(await jobs.latest(again(job), 0), 'started')
-    assert.equal(await cancel(job.id, { withRuns: true }), 'cancelling')
-    const left = await jobs.list({ states: ['processing'], limit: 10 })
-    assert.deepEqual(
-      left.map(({ id, version }) => [id, version]),
-      [[job.id, COMPENSATING.version]],
-    )
-    assert.equal(await jobs.latest(again(job), 0), 'started')
-    assert.equal((await bench.claimDue()).length, 1)
-  }),
+  cancelCase(
+    'SC52: the cancel of a key reaches its running and its waiting run',
+    async (bench) => {
+      const { jobs, cancel } = bench
+      assert(jobs.latest !== undefined)
+      const job = jobOf()
+      await jobs.latest(job, 0)
+      await jobs.writeStep(present((await bench.claimDue())[0]), stepOf('seen', { type: 'memo' }))
+      assert.equal(await jobs.latest(again(job), 0), 'started')
+      assert.equal(await cancel(job.id, { withRuns: true }), 'cancelling')
+      const left = await jobs.list({ states: ['processing'], limit: 10 })
+      assert.deepEqual(
+        left.map(({ id, version }) => [id, version]),
+        [[job.id, COMPENSATING.version]],
+      )
+      assert.equal(await jobs.latest(again(job), 0), 'started')
+      assert.equal((await bench.claimDue()).length, 1)
+    },
+    ['jobs.latest'],
+  ),
 ]

@@ -25,7 +25,7 @@ import {
   still,
   withJobs,
 } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const CALLERS = 32
 
@@ -245,6 +245,7 @@ export const jobClaimCases: readonly StoreCase[] = [
   },
   {
     name: 'SC3, I5, T12: an owner from before the key expired changes nothing, even if its fence matches again',
+    requires: ['outbox'],
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -340,6 +341,7 @@ export const jobClaimCases: readonly StoreCase[] = [
   },
   {
     name: 'SC3, SC5, SC47, B23: after a takeover every write of the former owner is fenced',
+    requires: ['outbox'],
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -358,6 +360,7 @@ export const jobClaimCases: readonly StoreCase[] = [
   },
   {
     name: 'SC7, I5: an owner whose lease is over is refused even while it has no successor',
+    requires: ['outbox'],
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -369,6 +372,7 @@ export const jobClaimCases: readonly StoreCase[] = [
   },
   {
     name: 'B23, T12: token and fence are both compared: neither alone is an ownership',
+    requires: ['outbox'],
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {
@@ -385,6 +389,7 @@ export const jobClaimCases: readonly StoreCase[] = [
   },
   {
     name: 'I5: an owner that gave its operation back is fenced',
+    requires: ['outbox'],
     run: (harness) =>
       withJobs(harness, async (bench) => {
         for (const state of ['processing', 'unknown', 'parked'] as const) {

@@ -20,7 +20,7 @@ import {
   releaseOf,
   withJobs,
 } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -253,6 +253,7 @@ export const jobDueCases: readonly StoreCase[] = [
   },
   {
     name: 'I12: a worker takes over the job of a silent owner, once its lease is over and not before',
+    requires: ['outbox'],
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async (bench) => {

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { type EffectChange, LOOKS_REFUTED } from '../../../src/contracts/store/job.ts'
 import { ACT, effectOf, jobOf, present, recordOf, withJobs } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const HOUR_MS = 3_600_000
 const ATTEMPT: EffectChange = { to: 'attempt', attempt: 2, keyAgeMaxMs: null }

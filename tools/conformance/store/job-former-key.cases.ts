@@ -8,7 +8,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type EffectChange, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
 import { ACT, type JobBench, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const PAID = { state: 'done', result: '"paid with the first"', resultVersion: 1 } as const
 const NOT_APPLIED = { state: 'notApplied' } as const
@@ -41,10 +41,11 @@ async function audited({ opened }: JobBench): Promise<readonly string[]> {
 export const jobFormerKeyCases: readonly StoreCase[] = [
   {
     name: 'I11: an effect is found by its operation and name, and by each key that was sent for it',
+    requires: ['jobs.effect'],
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { jobs, step } = bench
-        if (jobs.effect === undefined) return
+        assert(jobs.effect !== undefined)
         const { lease, first, second } = await replaced(bench, true)
         const { requestHash } = present((await step(lease.id, 'charge')).effect)
         const effect = { id: lease.id, name: 'charge', requestHash }

@@ -20,7 +20,7 @@ import {
   releaseOf,
   withJobs,
 } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const HOUR_MS = 3_600_000
 const PAID = { state: 'done', result: '{"id":"ch_1"}', resultVersion: 2 } as const

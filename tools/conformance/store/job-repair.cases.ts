@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { ACT, type JobBench, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import { requiring, type StoreCase } from './suite.ts'
 
 const WRONG = { state: 'done', result: '"wrong"', resultVersion: 1 } as const
 const PAID = { ...WRONG, result: '"ch_1"' } as const
@@ -22,13 +22,13 @@ async function unknownJob({ jobs, claimWithEffect }: JobBench) {
   return { id: lease.id, call: { providerKey }, record: recordOf(jobOf({ id: lease.id }), randomUUID()) }
 }
 
-export const jobRepairCases: readonly StoreCase[] = [
+const cases: readonly StoreCase[] = [
   {
     name: 'I1: the outcome of an operator can be undone until a look-up returns it',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { repairs, operations } = bench.opened.store
-        if (repairs === undefined) return
+        assert(repairs !== undefined)
         const { id, record } = await unknownJob(bench)
         assert.equal(await repairs.resolveOperation(record, { ...WHOLE, despiteCalls: false }), 'openCall')
         assert.equal(await repairs.resolveOperation(record, WHOLE), 'resolved')
@@ -45,7 +45,7 @@ export const jobRepairCases: readonly StoreCase[] = [
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { repairs, jobs } = bench.opened.store
-        if (repairs === undefined) return
+        assert(repairs !== undefined)
         const acts = [
           [WRONG, false],
           [WRONG, true],
@@ -70,7 +70,7 @@ export const jobRepairCases: readonly StoreCase[] = [
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { repairs, jobs } = bench.opened.store
-        if (repairs === undefined) return
+        assert(repairs !== undefined)
         const { id, call } = await unknownJob(bench)
         await jobs.resolveEffect(call, WRONG, ACT)
         await jobs.resolveEffect(call, WRONG, ACT)
@@ -81,3 +81,5 @@ export const jobRepairCases: readonly StoreCase[] = [
       }),
   },
 ]
+
+export const jobRepairCases: readonly StoreCase[] = requiring(['repairs'], cases)

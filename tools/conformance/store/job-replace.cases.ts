@@ -21,7 +21,7 @@ import {
   stepOf,
   withJobs,
 } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const HOUR_MS = 3_600_000
 const BY = 'nightly@2026-11-30T02:30:00.000Z'
@@ -36,7 +36,6 @@ const rollback = new Error('rolled back by the case')
 
 type KnowsLatest<Tx> = JobReplacing<Tx> & Required<Pick<JobReplacing<Tx>, 'latest' | 'latestIn' | 'end'>>
 
-/** Stores of users may lack the three. */
 function knowsLatest<Tx>(jobs: JobReplacing<Tx>): jobs is KnowsLatest<Tx> {
   return jobs.latest !== undefined && jobs.latestIn !== undefined && jobs.end !== undefined
 }
@@ -44,9 +43,10 @@ function knowsLatest<Tx>(jobs: JobReplacing<Tx>): jobs is KnowsLatest<Tx> {
 export const jobReplaceCases: readonly StoreCase[] = [
   {
     name: 'SC52: after each start for one key the latest payload runs, one job at a time',
+    requires: ['jobs.latest', 'jobs.latestIn', 'jobs.end'],
     run: (harness) =>
       withJobs(harness, async ({ jobs, find }) => {
-        if (!knowsLatest(jobs)) return
+        assert(knowsLatest(jobs))
         const first = jobOf()
         const kinds = [1, 2].map((version) => ({ kind: String(first.kind), version, leaseMs: LEASE_MS, claimsMax: 5 }))
         const take = async () => (await jobs.claimDue(kinds, 10)).claimed
@@ -72,9 +72,10 @@ export const jobReplaceCases: readonly StoreCase[] = [
   },
   {
     name: 'SC52: a latest payload that is stored in a transaction counts when that commits',
+    requires: ['jobs.latest', 'jobs.latestIn', 'jobs.end'],
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, claim }) => {
-        if (!knowsLatest(jobs)) return
+        assert(knowsLatest(jobs))
         const job = jobOf()
         const lease = await claim(job)
         await assert.rejects(
@@ -193,6 +194,7 @@ export const jobReplaceCases: readonly StoreCase[] = [
   },
   {
     name: 'SC52, SC47, I5: an operation that is ended has its outcome, and its owner is fenced and stores nothing',
+    requires: ['outbox'],
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { opened, jobs, happened } = bench

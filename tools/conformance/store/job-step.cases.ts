@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { openStep } from '../../../src/contracts/store/open.ts'
 import { assertLost, effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { STEP } from './transaction-kinds.ts'
 
@@ -17,6 +17,7 @@ export const jobStepCases: readonly StoreCase[] = [
   ...transactionCases(STEP),
   {
     name: 'SC48: a step of a name that is there is not stored again, and its writes and messages are undone',
+    requires: ['outbox'],
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claim, runStep, messages }) => {
         const lease = await claim()
@@ -55,6 +56,7 @@ export const jobStepCases: readonly StoreCase[] = [
   },
   {
     name: 'SC7, I5: a step that began in time and ends after its lease is rolled back, with or without a successor',
+    requires: ['outbox'],
     needs: 'clock',
     run: (harness) =>
       withJobs(harness, async ({ jobs, opened, claim, expire, successor, runStep, messages }) => {

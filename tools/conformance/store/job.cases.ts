@@ -18,7 +18,7 @@ import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
 import { jobDigestCases } from './member-digests.cases.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 
 const cases: readonly StoreCase[] = [
   ...jobClaimCases,
@@ -37,4 +37,4 @@ const cases: readonly StoreCase[] = [
   ...jobDigestCases,
 ]
 
-export const jobCases: readonly StoreCase[] = requiring(['jobs'], cases)
+export const jobCases: readonly StoreCase[] = suite(['jobs'], cases)

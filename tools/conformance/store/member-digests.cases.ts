@@ -6,9 +6,10 @@
 
 import assert from 'node:assert/strict'
 import type { NewJob } from '../../../src/contracts/store/job.ts'
+import type { OpenStore } from './harness.ts'
 import { markOf, OPTIONS, waitingOf, withInbox } from './inbox-setup.ts'
 import { jobOf, recordOf, withJobs } from './job-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 function textOf(digests: Uint8Array | undefined): string {
   return Buffer.from(digests ?? []).toString()
@@ -18,13 +19,16 @@ function digested(text: string, job: NewJob = jobOf()): NewJob {
   return { ...job, fingerprint: { ...job.fingerprint, keyId: 'k1', memberDigests: Buffer.from(text) } }
 }
 
+async function storedDigests({ store }: OpenStore<unknown>, { id }: NewJob): Promise<string> {
+  return textOf((await store.operations.lookup(id))?.fingerprint.memberDigests)
+}
+
 export const jobDigestCases: readonly StoreCase[] = [
   {
     name: 'R04: the digests of members stay with a job that is claimed, enqueued, replaced or completed',
     run: (harness) =>
       withJobs(harness, async ({ opened, jobs, claim, find }) => {
-        const stored = async ({ id }: NewJob) =>
-          textOf((await opened.store.operations.lookup(id))?.fingerprint.memberDigests)
+        const stored = (job: NewJob) => storedDigests(opened, job)
         const [claimed, first, second, inner] = [digested('claimed'), digested('first'), jobOf(), digested('inner')]
         const lease = await claim(claimed)
         assert.equal(textOf((await find(claimed.id)).fingerprint.memberDigests), 'claimed')
@@ -39,11 +43,21 @@ export const jobDigestCases: readonly StoreCase[] = [
         ])
         assert.equal(await jobs.replace(digested('replaced', jobOf({ id: first.id })), 0), 'replaced')
         assert.equal(await stored(first), 'replaced')
-        if (jobs.latest === undefined) return
+      }),
+  },
+  {
+    name: 'R04: a latest payload brings its digests of members, and leaves those of a finished run',
+    requires: ['jobs.latest'],
+    run: (harness) =>
+      withJobs(harness, async ({ opened, jobs, claim }) => {
+        assert(jobs.latest !== undefined)
+        const [claimed, first] = [digested('claimed'), digested('first')]
+        await jobs.complete(await claim(claimed), recordOf(claimed, claimed.token))
+        await jobs.enqueue(first, 0)
         assert.equal(await jobs.latest(digested('latest', jobOf({ id: first.id })), 0), 'replaced')
-        assert.equal(await stored(first), 'latest')
+        assert.equal(await storedDigests(opened, first), 'latest')
         assert.equal(await jobs.latest(digested('behind', jobOf({ id: claimed.id })), 0), 'started')
-        assert.equal(await stored(claimed), 'claimed')
+        assert.equal(await storedDigests(opened, claimed), 'claimed')
       }),
   },
 ]
@@ -51,9 +65,10 @@ export const jobDigestCases: readonly StoreCase[] = [
 export const inboxDigestCases: readonly StoreCase[] = [
   {
     name: 'R33: the digests of members stay with a mark, alone and in a batch, and with a waiting row',
+    requires: ['inbox.firstContent'],
     run: (harness) =>
       withInbox(harness, async ({ inbox, apply, applyAll }) => {
-        if (inbox.firstContent === undefined) return
+        assert(inbox.firstContent !== undefined)
         const marks = 'abcdefg'.split('').map((text) => markOf(text, { memberDigests: Buffer.from(text) }))
         const runs = marks.map((mark) => ({ mark }))
         const lazy = { ...OPTIONS, marksFirst: false }

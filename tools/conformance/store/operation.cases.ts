@@ -16,8 +16,9 @@ import {
   type OperationTransaction,
 } from '../../../src/contracts/store/operation.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
+import { skip } from '../skip.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
-import type { StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 import { transactionCases } from './transaction.cases.ts'
 import { OPERATION, WITHOUT_KEY } from './transaction-kinds.ts'
 
@@ -80,7 +81,14 @@ async function verdictOn(opened: OpenStore<unknown>, attempt: Attempt, name: str
   return verdict
 }
 
-export const operationCases: readonly StoreCase[] = [
+async function askOnly({ store }: OpenStore<unknown>, attempt: Attempt): Promise<string> {
+  const operation = await openOperation(store.operations, attempt, OPTIONS)
+  const verdict = await operation.ask()
+  await operation.rollback()
+  return verdict
+}
+
+const cases: readonly StoreCase[] = [
   ...transactionCases(OPERATION),
   ...transactionCases(WITHOUT_KEY),
   {
@@ -182,7 +190,9 @@ export const operationCases: readonly StoreCase[] = [
         const attempt = attemptOn(randomUUID())
         await (await begun(opened, attempt, 'order')).commit(recordOf(attempt), [])
         await opened.advance(DAY_MS / 2)
-        const leftMs = (await recorded(opened, attempt.id))?.retentionLeftMs ?? DAY_MS / 2
+        const record = await recorded(opened, attempt.id)
+        assert(record !== undefined)
+        const leftMs = record.retentionLeftMs ?? skip('the records of the store lack "retentionLeftMs"')
         assert.ok(leftMs <= DAY_MS / 2 && leftMs > DAY_MS / 4, String(leftMs))
       }),
   },
@@ -216,19 +226,25 @@ export const operationCases: readonly StoreCase[] = [
         const attempt = attemptOn(randomUUID(), { amount: 1 })
         const first = await openOperation(operations, attempt, OPTIONS)
         assert.equal(await first.ask(), 'claimed')
-        const { exclusive = true, detectsOtherPayload = true } = opened.store.traits ?? {}
-        const verdicts = []
-        for (const payload of [{ amount: 1 }, { amount: 2 }]) {
-          const other = await openOperation(operations, attemptOn(attempt.id, payload), OPTIONS)
-          verdicts.push(await other.ask())
-          await other.rollback()
-        }
-        if (exclusive) assert.deepEqual(verdicts, ['busy', detectsOtherPayload ? 'otherPayload' : 'busy'])
+        // The verdicts of these rivals depend on traits, and have their own case. They must not disturb the first attempt.
+        for (const amount of [1, 2]) await askOnly(opened, attemptOn(attempt.id, { amount }))
         await opened.write(first.tx, 'order')
         assert.equal(await first.commit(recordOf(attempt), []), 'committed')
-        const late = await openOperation(operations, attemptOn(attempt.id, { amount: 1 }), OPTIONS)
-        assert.equal(await late.ask(), 'recorded')
-        await late.rollback()
+        assert.equal(await askOnly(opened, attemptOn(attempt.id, { amount: 1 })), 'recorded')
+      }),
+  },
+  {
+    name: 'I4: an attempt that has only asked for its verdict already keeps others out',
+    requires: ['exclusive'],
+    run: (harness) =>
+      withStore(harness, async (opened) => {
+        const attempt = attemptOn(randomUUID(), { amount: 1 })
+        const first = await openOperation(opened.store.operations, attempt, OPTIONS)
+        assert.equal(await first.ask(), 'claimed')
+        assert.equal(await askOnly(opened, attemptOn(attempt.id, { amount: 1 })), 'busy')
+        const refusal = opened.store.traits?.detectsOtherPayload === false ? 'busy' : 'otherPayload'
+        assert.equal(await askOnly(opened, attemptOn(attempt.id, { amount: 2 })), refusal)
+        await first.rollback()
       }),
   },
   {
@@ -340,3 +356,5 @@ export const operationCases: readonly StoreCase[] = [
       }),
   },
 ]
+
+export const operationCases: readonly StoreCase[] = suite([], cases)

@@ -19,7 +19,7 @@ import {
   SETTLED,
   withOutbox,
 } from './outbox-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 const seqsOf = (rows: readonly PendingRow[]): number[] => rows.map((row) => row.seq)
 

@@ -5,8 +5,9 @@
  */
 
 import assert from 'node:assert/strict'
+import { skip } from '../skip.ts'
 import { ACT, BYTES, invalid, LEASE_MS, present, rowOf, SETTLED, withOutbox } from './outbox-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 
 /** Holds a transaction open until it is let go. */
 function latch(): { readonly opened: Promise<void>; open(): void } {
@@ -129,12 +130,13 @@ export const outboxRowCases: readonly StoreCase[] = [
   },
   {
     name: 'B37, I8: a store that names its writers reads from a floor, and a redrive ends its era',
+    requires: ['outbox.writers'],
     run: (harness) =>
       withOutbox(harness, async ({ outbox, commit, own }) => {
         const lease = await own()
         const [first, second] = await commit([rowOf(), rowOf()])
-        const writers = await outbox.writers?.()
-        if (writers === undefined) return
+        assert(outbox.writers !== undefined)
+        const writers = (await outbox.writers()) ?? skip('the store cannot name its writers now')
         const readAbove = () => outbox.read(0, [], 10, BYTES, undefined, present(second).seq)
         const { rows, era } = await readAbove()
         assert.deepEqual([rows, era], [[second], writers.era])

@@ -7,8 +7,8 @@
 import { outboxLaneCases } from './outbox-lane.cases.ts'
 import { outboxParkedCases } from './outbox-parked.cases.ts'
 import { outboxRowCases } from './outbox-row.cases.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 
 const cases: readonly StoreCase[] = [...outboxLaneCases, ...outboxRowCases, ...outboxParkedCases]
 
-export const outboxCases: readonly StoreCase[] = requiring(['outbox'], cases)
+export const outboxCases: readonly StoreCase[] = suite(['outbox'], cases)

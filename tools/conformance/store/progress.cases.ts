@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ProgressIdentity } from '../../../src/contracts/store/progress.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 
 const line = (): ProgressIdentity => ({ id: randomUUID(), scope: '["conformance"]', name: 'orders' })
 
@@ -65,12 +65,13 @@ const cases: readonly StoreCase[] = [
     },
   },
   {
-    name: 'schedules, if the store has it, returns the lines of schedules and no others',
+    name: 'schedules returns the lines of schedules and no others',
+    requires: ['progress.schedules'],
     async run(harness) {
       const open = await harness.open()
       try {
         const { progress } = open.store
-        if (progress.schedules === undefined) return
+        assert(progress.schedules !== undefined)
         const scopes = ['["schedule","a"]', '["schedule","\u00e9","b"]', '["schedules","a"]', '["chunk","schedule"]']
         const identities = scopes.map((scope) => ({ ...line(), scope }))
         for (const identity of identities) await open.transaction((tx) => progress.advanceIn(tx, identity, 0, '7'))
@@ -102,4 +103,4 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
-export const progressCases: readonly StoreCase[] = requiring(['progress'], cases)
+export const progressCases: readonly StoreCase[] = suite(['progress'], cases)

@@ -16,7 +16,7 @@ import {
 } from '../../../src/contracts/store/operation.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
-import { requiring, type StoreCase } from './partial-harness.ts'
+import { type StoreCase, suite } from './suite.ts'
 
 const OPTIONS: OpenOptions = { gated: true, idleTimeoutMs: 30_000 }
 const DAY_MS = 24 * 3_600_000
@@ -182,4 +182,4 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
-export const retentionCases: readonly StoreCase[] = requiring(['purges'], cases)
+export const retentionCases: readonly StoreCase[] = suite(['purges'], cases)

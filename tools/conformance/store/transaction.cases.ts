@@ -6,21 +6,20 @@
 
 import assert from 'node:assert/strict'
 import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
-import type { PartialStore } from '../../../src/contracts/store/partial.ts'
 import { endByVerdict } from '../../../src/contracts/store/transaction.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import type { OpenStore } from './harness.ts'
 import { LEASE_MS } from './job-setup.ts'
 import { rowOf } from './outbox-setup.ts'
-import type { StoreCase } from './partial-harness.ts'
+import type { StoreCase } from './suite.ts'
 import type { Subject, TransactionKind } from './transaction-kinds.ts'
 
 interface Bench extends Subject {
   readonly opened: OpenStore<unknown>
-  /** So many messages, or none if the store has no outbox. */
+  /** So many messages, or none in the variant without an outbox. */
   readonly messages: (count: number, orderingKey?: string) => readonly OutboxRow[]
   readonly write: (transaction: { readonly tx: unknown }) => Promise<void>
-  /** Asserts the number of committed writes, and the outbox in order. */
+  /** Asserts the number of committed writes, and in the variant with an outbox its rows in order. */
   readonly assertKept: (writes: number, messages: readonly { readonly id: string }[]) => Promise<void>
 }
 
@@ -29,9 +28,12 @@ const LOOKS_MAX = 500
 
 export function transactionCases(kind: TransactionKind): StoreCase[] {
   const cases = [
-    caseOf(
+    ...variantsOf(
       kind,
-      'writes, record and messages commit together, and the messages keep their order (I6)',
+      {
+        withOutbox: 'writes, record and messages commit together, and the messages keep their order (I6)',
+        plain: 'writes and record commit together',
+      },
       async (bench) => {
         const messages = bench.messages(20, 'order-1')
         const transaction = await bench.open()
@@ -51,14 +53,20 @@ export function transactionCases(kind: TransactionKind): StoreCase[] {
       await bench.assertRecord(false)
       await transaction.rollback()
     }),
-    caseOf(kind, 'a work without statements commits, with or without messages (R09)', async (bench) => {
-      for (const messages of [[], bench.messages(1)]) {
+    ...variantsOf(
+      kind,
+      {
+        withOutbox: 'a work without statements commits its messages (R09)',
+        plain: 'a work without statements or messages commits (R09)',
+      },
+      async (bench) => {
+        const messages = bench.messages(1)
         const subject = await kind.subject(bench.opened.store)
         assert.equal(await (await subject.open()).commit(subject.record, messages), 'committed')
         await bench.assertKept(0, messages)
         await subject.assertRecord(true)
-      }
-    }),
+      },
+    ),
     ...(['rollback', 'abort'] as const).map((end) =>
       caseOf(kind, `${end} leaves nothing, and the work can run again`, async (bench) => {
         const first = await bench.open()
@@ -90,9 +98,12 @@ export function transactionCases(kind: TransactionKind): StoreCase[] {
   ]
   const { refusal } = kind
   if (refusal === undefined) return cases
-  const refused = caseOf(
+  const refused = variantsOf(
     kind,
-    `after ${refusal.after}, the first statement and the commit are refused`,
+    {
+      withOutbox: `after ${refusal.after}, the refused commit stores no message`,
+      plain: `after ${refusal.after}, the first statement and the commit are refused`,
+    },
     async (bench) => {
       if (refusal.after === 'the lease') await bench.opened.advance(LEASE_MS + 1)
       else assert.equal(await (await bench.open()).commit(bench.record, []), 'committed')
@@ -106,17 +117,33 @@ export function transactionCases(kind: TransactionKind): StoreCase[] {
       await bench.assertRecord(refusal.after === 'a commit')
     },
   )
-  return [...cases, { ...refused, needs: refusal.after === 'the lease' ? 'clock' : undefined }]
+  const needs = refusal.after === 'the lease' ? 'clock' : undefined
+  return [...cases, ...refused.map((each) => ({ ...each, needs }))]
 }
 
-function caseOf(kind: TransactionKind, claim: string, run: (bench: Bench) => Promise<void>): StoreCase {
+/** Two cases, so that a store without an outbox proves the one and skips the other. */
+function variantsOf(
+  kind: TransactionKind,
+  claims: { readonly withOutbox: string; readonly plain: string },
+  run: (bench: Bench) => Promise<void>,
+): StoreCase[] {
+  return [caseOf(kind, claims.withOutbox, run, true), caseOf(kind, claims.plain, run)]
+}
+
+function caseOf(
+  kind: TransactionKind,
+  claim: string,
+  run: (bench: Bench) => Promise<void>,
+  withOutbox = false,
+): StoreCase {
   return {
     name: `${kind.ids}: transaction of ${kind.name}: ${claim}`,
+    requires: withOutbox ? ['outbox'] : [],
     async run(harness) {
       const opened = await harness.open()
       try {
         const subject = await kind.subject(opened.store)
-        const { outbox, traits }: PartialStore<unknown> = opened.store
+        const { outbox, traits } = opened.store
         await run({
           ...subject,
           opened,
@@ -125,12 +152,11 @@ function caseOf(kind: TransactionKind, claim: string, run: (bench: Bench) => Pro
             if (traits?.asksFirst === true) await transaction.ask()
             return transaction
           },
-          messages: (count, orderingKey) =>
-            Array.from({ length: outbox === undefined ? 0 : count }, () => rowOf(orderingKey)),
+          messages: (count, orderingKey) => Array.from({ length: withOutbox ? count : 0 }, () => rowOf(orderingKey)),
           write: async ({ tx }) => await opened.write(tx, 'work'),
           async assertKept(writes, messages) {
             assert.equal(await opened.count('work'), writes)
-            const rows = (await outbox?.read(0, [], 100, 1_000_000))?.rows ?? []
+            const rows = withOutbox ? (await outbox.read(0, [], 100, 1_000_000)).rows : []
             assert.deepEqual(
               rows.map(({ id }) => id),
               messages.map(({ id }) => id),

@@ -30,7 +30,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
 
   const harness = rabbitHarness({ connect, payloadBytesMax: PAYLOAD_BYTES_MAX, block: (on) => node.memoryAlarm(on) })
   for (const each of brokerConformance.filter(({ needs }) => needs === 'block' || needs === 'size-limit')) {
-    test(`conformance: ${each.name}`, () => each.run(harness))
+    test(`conformance: ${each.name}`, () => each.run(harness, expect.unreachable))
   }
 
   test('B49 SC32 R29: SIGKILL of the node with 100 unconfirmed settles each once, and resent none is missing', async () => {

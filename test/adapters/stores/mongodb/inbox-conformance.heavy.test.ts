@@ -8,9 +8,13 @@ import { sharedMongo } from '../../../support/mongodb.ts'
 import { runConformance } from '../../../tools/conformance/run.ts'
 
 describe.skipIf(sharedMongo === undefined)('inbox and progress', () => {
-  runConformance([...inboxCases, ...inboxWaitingCases, ...progressCases], {
-    'a replica set': mongoHarness(sharedMongo),
-  })
+  runConformance(
+    [...inboxCases, ...inboxWaitingCases, ...progressCases],
+    {
+      'a replica set': mongoHarness(sharedMongo),
+    },
+    ['mongodb'],
+  )
 })
 
 describe.skipIf(sharedMongo === undefined)('listeners', () => batchTests(mongoHarness(sharedMongo)))

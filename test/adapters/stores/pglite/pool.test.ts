@@ -5,7 +5,7 @@ import { createOnce } from '../../../../src/index.ts'
 import { inboxCases } from '../../../../tools/conformance/store/inbox.cases.ts'
 import { outboxCases } from '../../../../tools/conformance/store/outbox.cases.ts'
 import { retentionCases } from '../../../../tools/conformance/store/retention.cases.ts'
-import { holds, pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
+import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
 
 const pool = pglitePool({ pipeline: true })
 const once = createOnce({ store: postgres(pool) })
@@ -71,5 +71,5 @@ const sample = [inboxCases, outboxCases, retentionCases].flatMap((cases) =>
 )
 
 test.each(sample)('embedded, a sample of the conformance cases: $name', async (one) => {
-  expect(await holds(one, pgliteHarness(pool))).toBe(true)
+  await one.run(pgliteHarness(pool), expect.unreachable)
 })

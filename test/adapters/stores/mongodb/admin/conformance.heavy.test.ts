@@ -7,5 +7,7 @@ import { sharedMongo } from '../../../../support/mongodb.ts'
 import { runConformance } from '../../../../tools/conformance/run.ts'
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
-  runConformance([...eraseCases, ...jobRepairCases, ...retentionCases], { 'replica set': mongoHarness(sharedMongo) })
+  runConformance([...eraseCases, ...jobRepairCases, ...retentionCases], { 'replica set': mongoHarness(sharedMongo) }, [
+    'mongodb',
+  ])
 })
