@@ -1,6 +1,6 @@
 /** The real code of 45c9c98 on one database with today's, as docs/operate/upgrading.md describes it. */
 import pg from 'pg'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, found, type Once, type Op, rejected, unprocessable, type WorkerEvent } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
@@ -25,7 +25,6 @@ let release: Release
 beforeAll(async () => {
   release = await codeOf('45c9c98')
 })
-afterAll(() => release.remove())
 
 /** A database that the old release has migrated. */
 async function deployment() {

@@ -1,17 +1,14 @@
 /** The steps of docs/operate/upgrading.md, with a process of an earlier release and one of today's code on one database and queue. */
-import { fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { once as eventOf } from 'node:events'
-import { resolve } from 'node:path'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { startRabbit } from '../../tools/services/rabbitmq.ts'
 import { createDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
-import type { Call } from '../support/processes/any-release.ts'
-import { type Sources, sourcesOf } from '../support/released-code.ts'
+import type { Shop } from '../support/processes/any-release.ts'
+import { startProgram } from '../support/processes/start.ts'
+import { COMMITS } from '../support/released-code.ts'
 
-const TODAY = { folder: resolve('.'), adapters: 'src/adapters' }
 const EFFECTS = ['order', 'charge', 'receipt', 'ship', 'invoice']
 const ORDERS_PER_STEP = 20
 
@@ -21,37 +18,20 @@ beforeAll(async () => {
 })
 afterAll(() => rabbit.stop())
 
-/** It takes one call at a time. */
-async function shopOf(name: string, { folder, adapters }: Omit<Sources, 'remove'>, env: Record<string, string>) {
-  const child = fork('test/support/processes/any-release.ts', {
-    execArgv: ['--import', 'tsx'],
-    env: { ...process.env, ...env, NAME: name, FOLDER: folder, ADAPTERS: adapters },
-  })
-  const exited = eventOf(child, 'exit')
-  const kill = async () => void (child.kill('SIGKILL') && (await exited))
-  onTestFinished(kill)
-  const answer = async (): Promise<unknown> => {
-    const ended = exited.then(() => Promise.reject(new Error(`the ${name} process has ended`)))
-    return (await Promise.race([eventOf(child, 'message'), ended]))[0].value
-  }
-  await answer()
-  return { kill, ask: (call: Call, n = 0) => child.send([call, n]) && answer() }
-}
-
-test.for(['5e9edd9', '45c9c98', 'bf01064', '2c29a7c'] as const)(
+test.for(COMMITS)(
   'an upgrade from %s and its rollback make each effect once, and both releases give the first outcome',
   async (commit) => {
-    const sources = sourcesOf(commit)
     const database = await createDatabase()
     const pool = new pg.Pool({ connectionString: database.url })
     onTestFinished(async () => {
-      sources.remove()
       await pool.end()
       await database.drop()
     })
     await pool.query('create table notes (what text, process text)')
     const env = { DATABASE_URL: database.url, AMQP_URL: rabbit.url, QUEUE: randomUUID() }
-    const [old, today] = await Promise.all([shopOf('old', sources, env), shopOf('today', TODAY, env)])
+    const shopOf = (NAME: 'old' | 'today') =>
+      startProgram<Shop>('any-release.ts', NAME === 'old' ? commit : 'today', { ...env, NAME })
+    const [old, today] = await Promise.all([shopOf('old'), shopOf('today')])
     const outcomes: unknown[] = []
     /** Sends each new order to all of these processes at once. */
     const order = async (...shops: (typeof old)[]) => {
@@ -75,7 +55,7 @@ test.for(['5e9edd9', '45c9c98', 'bf01064', '2c29a7c'] as const)(
     await old.ask('start')
     await order(old)
     const progress = { isMigrated: false }
-    const migration = Promise.resolve(today.ask('migrate')).finally(() => (progress.isMigrated = true))
+    const migration = today.ask('migrate').finally(() => (progress.isMigrated = true))
     do await order(old)
     while (!progress.isMigrated)
     await migration
@@ -100,7 +80,7 @@ test.for(['5e9edd9', '45c9c98', 'bf01064', '2c29a7c'] as const)(
     await order(today)
     await today.ask('hang', outcomes.length)
     await today.kill()
-    const restarted = await shopOf('old', sources, env)
+    const restarted = await shopOf('old')
     await restarted.ask('migrate')
     await restarted.ask('start')
     await order(restarted)

@@ -45,7 +45,7 @@ let pool: pg.Pool
 const stops: (() => Promise<unknown>)[] = []
 
 beforeAll(async () => {
-  release = await codeOf<Code>('45c9c98', ['adapters/frameworks/fetch/index.ts', 'adapters/webhooks/index.ts'])
+  release = await codeOf<Code>('45c9c98', ['fetch', 'webhooks'])
   database = await createDatabase()
   pool = new pg.Pool({ connectionString: database.url })
   await createOnce({ store: postgres(pool), quiet: true }).migrate()
@@ -55,7 +55,6 @@ afterAll(async () => {
   await Promise.all(stops.map((stop) => stop()))
   await pool.end()
   await database.drop()
-  release.remove()
 })
 
 /** An old and a new process with one scope. `then` ends each handler. */

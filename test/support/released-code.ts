@@ -1,46 +1,73 @@
-/** The code of an earlier release, from the history of git. It is typed as today's, which can do more. */
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { resolve } from 'node:path'
+/** The built package of an earlier release, from the history of git. It is typed as today's, which can do more. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { tsImport } from 'tsx/esm/api'
-import { writeSqlModules } from '../../scripts/build/sql-modules.ts'
+import { promisify } from 'node:util'
 import type { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { createOnce } from '../../src/index.ts'
 
-/** The folder of each one's adapters. bf01064 is the first commit with the version 0.2.0. */
-const ADAPTERS = { '5e9edd9': 'src', '45c9c98': 'src/adapters', bf01064: 'src/adapters', '2c29a7c': 'src/adapters' }
+const run = promisify(execFile)
+const CACHE = resolve('.tmp/released')
 
-export type Commit = keyof typeof ADAPTERS
+/** Releases 0.1.0, 0.2.0 and 0.3.0. bf01064 follows the release 45c9c98, and is the first commit with the version 0.2.0. */
+export const COMMITS = ['5e9edd9', '45c9c98', 'bf01064', '21815d9'] as const
+
+export type Commit = (typeof COMMITS)[number]
 
 export interface Release {
   readonly createOnce: typeof createOnce
   readonly postgres: typeof postgres
-  remove(): void
 }
 
-/** @param more - Further modules below `src`, whose exports have the type `More`. */
+/**
+ * Loads a release into this process.
+ *
+ * @param more - Further entry points, such as `webhooks`, whose exports have the type `More`.
+ */
 export async function codeOf<More = unknown>(commit: Commit, more: readonly string[] = []): Promise<Release & More> {
-  const { folder, adapters, remove } = sourcesOf(commit)
-  // One import, because each loads its own copy of the modules.
-  const doors = ['src/index.ts', `${adapters}/stores/postgres/index.ts`, ...more.map((door) => `src/${door}`)]
-  writeFileSync(`${folder}/both.ts`, doors.map((door) => `export * from './${door}'\n`).join(''))
-  const code = await tsImport(pathToFileURL(`${folder}/both.ts`).href, import.meta.url)
-  return { ...code, remove }
+  const project = await projectWith(commit)
+  const names = ['effectively-once', ...['postgres', ...more].map((door) => `effectively-once/${door}`)]
+  const doors = await Promise.all(names.map((name) => import(addressIn(project, name))))
+  return Object.assign({}, ...doors)
 }
 
-export interface Sources {
-  readonly folder: string
-  /** Relative to `folder`. */
-  readonly adapters: string
-  readonly remove: () => void
+/** A folder in which `effectively-once` is this release, and other packages are those of the repository. Later runs reuse it. */
+export async function projectWith(commit: Commit): Promise<string> {
+  const project = join(CACHE, commit)
+  if (existsSync(project)) return project
+  await mkdir(CACHE, { recursive: true })
+  const sources = await mkdtemp(`${project}-`)
+  try {
+    await rename(await build(commit, sources), project)
+  } catch (error) {
+    // Another test file may have finished the same build first.
+    if (!existsSync(project)) throw error
+  } finally {
+    await rm(sources, { recursive: true })
+  }
+  return project
 }
 
-export function sourcesOf(commit: Commit): Sources {
-  mkdirSync('.tmp', { recursive: true })
-  const folder = mkdtempSync(resolve('.tmp', commit))
-  const input = execFileSync('git', ['archive', commit, 'src', 'sql', 'package.json'], { maxBuffer: 2 ** 26 })
-  execFileSync('tar', ['-x', '-C', folder], { input })
-  writeSqlModules(folder)
-  return { folder, adapters: ADAPTERS[commit], remove: () => rmSync(folder, { recursive: true }) }
+/** The URL of the module that a project gets for a name such as `effectively-once/postgres`. */
+export function addressIn(project: string, specifier: string): string {
+  return pathToFileURL(createRequire(join(project, 'package.json')).resolve(specifier)).href
+}
+
+/** Runs the release's own build in the empty folder `cwd`, and returns a project that has the result installed. */
+async function build(commit: Commit, cwd: string): Promise<string> {
+  await run('git', ['archive', '--output', join(cwd, 'sources.tar'), commit, ':!test'])
+  await run('tar', ['-xf', 'sources.tar'], { cwd })
+  await symlink(resolve('node_modules'), join(cwd, 'node_modules'))
+  await run('npm', ['run', '--no-update-notifier', 'build'], { cwd })
+
+  const project = join(cwd, 'project')
+  const installed = join(project, 'node_modules/effectively-once')
+  await mkdir(installed, { recursive: true })
+  for (const part of ['package.json', 'dist', 'sql']) await rename(join(cwd, part), join(installed, part))
+  // Without a manifest of its own, the project would resolve the package's name to this repository.
+  await writeFile(join(project, 'package.json'), '{ "type": "module" }\n')
+  return project
 }

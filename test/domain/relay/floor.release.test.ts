@@ -26,10 +26,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
     old = release.createOnce({ store: release.postgres(bench.pool) })
   }, 600_000)
   afterEach(() => bench.reset())
-  afterAll(async () => {
-    await bench.close()
-    release.remove()
-  })
+  afterAll(() => bench.close())
 
   test('B37, I8: its open writer holds the floor', async () => {
     const lane = await floorOf(bench.store.outbox, () => bench.commit(ORDER))

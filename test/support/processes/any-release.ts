@@ -1,22 +1,17 @@
 /**
- * A shop on the code of any release, with a worker, a relay and a consumer. It answers each message of its parent, which names
- * one of `CALLS`. Each effect is a row of `notes`.
+ * A shop for ./start.ts that runs on every release, with a worker, a relay and a consumer. Each effect is a row of `notes`.
  *
- * Environment: DATABASE_URL, AMQP_URL, QUEUE, NAME (its mark on notes and outcomes), and FOLDER and ADAPTERS of ../released-code.ts.
+ * Environment: DATABASE_URL, AMQP_URL, QUEUE, and NAME (its mark on notes and outcomes).
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import amqp from 'amqplib'
 import pg from 'pg'
-import type * as Rabbit from '../../../src/adapters/brokers/rabbitmq/index.ts'
-import type * as Postgres from '../../../src/adapters/stores/postgres/index.ts'
-import type * as Core from '../../../src/index.ts'
+import { quorumQueue, rabbitmq, rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce, type Handler, type Op } from '../../../src/index.ts'
+import { answerCalls } from './calls.ts'
 
-const { DATABASE_URL, AMQP_URL = '', QUEUE = '', NAME, FOLDER, ADAPTERS } = process.env
-const load = (folder: string) => import(pathToFileURL(`${FOLDER}/${folder}/index.ts`).href)
-const { createOnce }: typeof Core = await load('src')
-const { postgres }: typeof Postgres = await load(`${ADAPTERS}/stores/postgres`)
-const { rabbitmq, rabbitmqQueue, quorumQueue }: typeof Rabbit = await load(`${ADAPTERS}/brokers/rabbitmq`)
+const { DATABASE_URL, AMQP_URL = '', QUEUE = '', NAME } = process.env
 
 /** Short, so that the other process soon takes over from a killed one. */
 const LEASE = { leaseMs: 3_000 }
@@ -24,7 +19,7 @@ const LEASE = { leaseMs: 3_000 }
 const once = createOnce({ store: postgres(new pg.Pool({ connectionString: DATABASE_URL })) })
 const note = async (tx: pg.PoolClient, what: string) =>
   void (await tx.query('insert into notes (what, process) values ($1, $2)', [what, NAME]))
-const step = (op: Core.Op<pg.PoolClient>, name: string, n: number) =>
+const step = (op: Op<pg.PoolClient>, name: string, n: number) =>
   op.transaction(name, ({ tx }) => note(tx, `${name}-${n}`))
 const shipping = once.define('ship', { ...LEASE, handler: (op, n: number) => step(op, 'ship', n) })
 
@@ -47,9 +42,14 @@ const place = (n: number) =>
     return NAME
   })
 
-export type Call = 'migrate' | 'start' | 'order' | 'hang'
+export interface Shop {
+  migrate(): Promise<unknown>
+  start(): Promise<void>
+  order(n: number): Promise<unknown>
+  hang(n: number): Promise<void>
+}
 
-const CALLS: Record<Call, (n: number) => Promise<unknown>> = {
+const CALLS: Shop = {
   migrate: () => once.migrate(),
   async start() {
     await once.check()
@@ -58,7 +58,7 @@ const CALLS: Record<Call, (n: number) => Promise<unknown>> = {
     await once.worker({ kinds: [shipping], pollMs: 100 }).start()
     await once.relay({ broker: rabbitmq(connect, { exchange: '', topology }), ...LEASE }).start()
     const source = rabbitmqQueue(connect, QUEUE, { topology })
-    const handle: Core.Handler<pg.PoolClient> = ({ tx, message }) => note(tx, `invoice-${Number(message.body)}`)
+    const handle: Handler<pg.PoolClient> = ({ tx, message }) => note(tx, `invoice-${Number(message.body)}`)
     await once.consumer({ name: 'billing', source, handle, ...LEASE }).start()
   },
   /** Returns the outcomes of the order and of its payment. */
@@ -81,6 +81,4 @@ async function retried<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-process.on('message', ([call, n]: [Call, number]) => void CALLS[call](n).then((value) => process.send?.({ value })))
-process.on('disconnect', () => process.exit())
-process.send?.({})
+answerCalls(CALLS)

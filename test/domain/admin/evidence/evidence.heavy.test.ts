@@ -71,7 +71,6 @@ test('an act that waits for the row is refused if the holder changes a step', as
 
 test('an earlier release never builds on an unchecked proof, and its calls get the default settleAfterMs', async () => {
   const release = await codeOf('45c9c98')
-  onTestFinished(() => release.remove())
   const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as Once<unknown>
   const place = on(pool)
   const begunThere = new Order(place)

@@ -1,0 +1,53 @@
+/** A real worker of release 0.3.0 and one of today's code, on one database. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import type { PayingWorker } from '../support/processes/paying-worker.ts'
+import { startProgram } from '../support/processes/start.ts'
+
+interface EmptyDatabase {
+  readonly url: string
+  advance(ms: number): Promise<void>
+}
+
+export function takeOverCases(open: () => Promise<EmptyDatabase>): void {
+  test.for(['0.3.0', 'today'])(
+    'if a worker of %s is killed during a call, the other release repeats only that call, with its key',
+    async (victim) => {
+      const [database, { url, calls }] = [await open(), await provider()]
+      const env = { DATABASE_URL: database.url, PROVIDER_URL: url }
+      const old = await startProgram<PayingWorker>('paying-worker.ts', '21815d9', env)
+      const today = await startProgram<PayingWorker>('paying-worker.ts', 'today', env)
+      await old.ask('migrate')
+      await today.ask('migrate')
+      expect(await old.ask('stack')).toContain('21815d9/node_modules/effectively-once/dist/')
+
+      const [killed, survivor] = victim === 'today' ? [today, old] : [old, today]
+      await survivor.ask('start', 'order-7')
+      await killed.ask('work')
+      await eventually('the charge has reached the provider', () => calls.length === 2)
+      await killed.kill()
+      await database.advance(600_000)
+      await survivor.ask('work')
+      await eventually('the job is finished', async () => (await survivor.ask('unfinished')) === 0)
+
+      expect(await survivor.ask('run', 'order-7')).toMatchObject({ replayed: true, value: ['call 1', 'call 3'] })
+      expect(calls.map(({ path }) => path)).toEqual(['/reserve', '/charge', '/charge'])
+      expect(calls[2]).toEqual(calls[1])
+    },
+  )
+}
+
+/** It never answers its second call. */
+async function provider() {
+  const calls: { path: unknown; key: unknown }[] = []
+  const server = createServer(({ url, headers }, response) => {
+    calls.push({ path: url, key: headers['idempotency-key'] })
+    if (calls.length !== 2) response.end(`call ${calls.length}`)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, calls }
+}
