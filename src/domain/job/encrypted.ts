@@ -73,7 +73,8 @@ export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | und
 }
 
 function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {
-  const ownOpen = jobs.openStep.bind(jobs)
+  // Not `bind`: a store that has `openGuarded` may lack this method.
+  const ownOpen: JobStore<Tx>['openStep'] = (lease, options) => jobs.openStep(lease, options)
   return {
     find: (id) => jobs.find(id),
     takeOver: (job) => jobs.takeOver(job),
