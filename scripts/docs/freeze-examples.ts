@@ -2,7 +2,7 @@
  * `npm run build && npx tsx scripts/docs/freeze-examples.ts`: keeps the documented programs and the surface of this commit.
  *
  * Run it at each release, on the released commit. The tests in test/released hold every later version to what it writes
- * into `test/released/COMMIT`. ./freeze-rows.ts does the same for stored data.
+ * into `test/released/COMMIT`. ./freeze-data.ts does the same for stored data.
  *
  * - `run`: the programs directly in examples/. `examples`: those of examples/frameworks.
  * - `projects`: the rest of examples/ without the zoo. `test`: the files of test/ that these import.

@@ -1,11 +1,13 @@
 /** The programs in examples/hosts, which run until they are stopped, on a real Kafka. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { Partitioners } from 'kafkajs'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { migratedDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
+import { versionsOf } from '../support/frozen/programs.ts'
 import { createTopic, kafkaClient, sharedKafka } from '../support/kafka.ts'
 
 const record = (id: string, orderId: string | null) => ({
@@ -21,10 +23,12 @@ const RECORDS = [
   { headers: { 'eo-id': 'b' }, value: '{"orderId":"o-2"}' },
 ]
 
-test.skipIf(sharedKafka === undefined).for(['kafkajs.ts', 'nestjs.ts'])(
-  'examples/hosts/%s applies a repeated record once, and bad ones do not stop the partition',
+const PROGRAMS = ['examples/hosts/kafkajs.ts', 'examples/hosts/nestjs.ts'].flatMap(versionsOf)
+
+test.skipIf(sharedKafka === undefined).for(PROGRAMS)(
+  '%s applies a repeated record once, and bad ones do not stop the partition',
   { timeout: 180_000 },
-  async (name) => {
+  async (file) => {
     const [database, topic] = await Promise.all([migratedDatabase(), createTopic()])
     const pool = new pg.Pool({ connectionString: database.url })
     await pool.query('create table invoices (order_id text not null)')
@@ -34,8 +38,8 @@ test.skipIf(sharedKafka === undefined).for(['kafkajs.ts', 'nestjs.ts'])(
     await producer.disconnect()
 
     const own = { DATABASE_URL: database.url, KAFKA_BROKERS: sharedKafka?.brokers.join(), TOPIC: topic }
-    const child = spawn(process.execPath, ['--import', 'tsx', `examples/hosts/${name}`], {
-      env: { ...process.env, ...own, TSX_TSCONFIG_PATH: 'examples/tsconfig.json' },
+    const child = spawn(process.execPath, ['--import', 'tsx', file], {
+      env: { ...process.env, ...own, TSX_TSCONFIG_PATH: join(file, '../../tsconfig.json') },
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     let errors = ''

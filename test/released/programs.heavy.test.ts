@@ -4,7 +4,7 @@
  * changed. `npm run check -- build released` compiles all of them.
  */
 import { execFile } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, inject, type TestContext, test, vi } from 'vitest'
@@ -14,19 +14,17 @@ import type { RabbitService } from '../../tools/services/rabbitmq.ts'
 import { type RedisService, startRedis } from '../../tools/services/redis.ts'
 import { createDatabase, migratedDatabase } from '../support/database.ts'
 import { needsBroker, runExample } from '../support/example.ts'
+import { changedIn, FROZEN, FURTHER_SERVER } from '../support/frozen/programs.ts'
 import { placesOneOrder } from '../support/http/order-example.ts'
 import { canStartNode } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
 import { startChosenRabbit } from '../support/services/versions.ts'
 
-const released = readdirSync('test/released').filter((name) => /^[0-9a-f]{7}$/.test(name))
 const hasBrokers = canStartNode && canStartRedis
 
-/** The files of a frozen folder, without those that examples/ still has word for word: the tests of the examples run these. */
-function changedIn(frozen: string, today: string): readonly string[] {
-  const textOf = (path: string) =>
-    existsSync(path) && statSync(path).isFile() ? readFileSync(path, 'utf8') : undefined
-  return readdirSync(frozen).filter((name) => textOf(`${frozen}/${name}`) !== textOf(`${today}/${name}`))
+function programsOf(commit: string): readonly string[] {
+  const folder = `test/released/${commit}/run`
+  return changedIn(folder, 'examples').filter((name) => !FURTHER_SERVER.test(readFileSync(`${folder}/${name}`, 'utf8')))
 }
 
 // Two programs use the processors while a third one waits.
@@ -44,16 +42,14 @@ async function ownDatabase({ onTestFinished }: TestContext, create = createDatab
 let rabbit: RabbitService | undefined
 beforeAll(async () => {
   if (hasBrokers) rabbit = await startChosenRabbit()
-  const programs = released.flatMap((commit) =>
-    changedIn(`test/released/${commit}/run`, 'examples').map((name) => `${commit}/run/${name}`),
-  )
+  const programs = FROZEN.flatMap((commit) => programsOf(commit).map((name) => `${commit}/run/${name}`))
   await rabbit?.addVhosts(
     programs.filter((path) => readFileSync(`test/released/${path}`, 'utf8').includes('AMQP_URL')).map(vhostOf),
   )
 })
 afterAll(() => rabbit?.stop())
 
-describe.each(released)('programs documented in %s', (commit) => {
+describe.each(FROZEN)('programs documented in %s', (commit) => {
   const folder = `test/released/${commit}`
   let redis: RedisService | undefined
   beforeAll(async () => {
@@ -61,7 +57,7 @@ describe.each(released)('programs documented in %s', (commit) => {
   })
   afterAll(() => redis?.stop())
 
-  test.concurrent.for(changedIn(`${folder}/run`, 'examples'))('%s still runs', async (name, context) => {
+  test.concurrent.for(programsOf(commit))('%s still runs', async (name, context) => {
     const code = readFileSync(`${folder}/run/${name}`, 'utf8')
     context.skip(needsBroker(code) && !hasBrokers, 'needs RabbitMQ and Redis')
     const printed = await runExample(`${folder}/run/${name}`, {

@@ -1,11 +1,9 @@
 /** The names that earlier releases had, from `test/released/COMMIT/surface`. A name may be deprecated, but not removed. */
-import { readdirSync } from 'node:fs'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { commandsOf, exportsOf, membersOf, type Names, readNames } from '../../scripts/docs/surface.ts'
 import { run } from '../../tools/cli/run.ts'
 import { command } from '../support/built.ts'
-
-const released = readdirSync('test/released').filter((name) => /^[0-9a-f]{7}$/.test(name))
+import { FROZEN } from '../support/frozen/programs.ts'
 
 /** In this process, because twenty processes would take seconds. */
 async function help(words: readonly string[]): Promise<string> {
@@ -27,7 +25,7 @@ describe.each([
     today = await read()
   })
 
-  test.each(released)('all of %s are still there', (commit) => {
+  test.each(FROZEN)('all of %s are still there', (commit) => {
     const gone = Object.entries(readNames(`test/released/${commit}/surface/${file}.txt`)).flatMap(([place, names]) =>
       place in today ? names.filter((name) => !today[place]?.includes(name)).map((name) => `${place}: ${name}`) : place,
     )

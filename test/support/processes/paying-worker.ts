@@ -42,6 +42,6 @@ answerCalls<PayingWorker>({
   work: () => once.worker({ kinds: [pay], pollMs: 100 }).start(),
   start: (key) => pay.start(jobOf(key)),
   run: (key) => pay.run(jobOf(key)),
-  unfinished: async () => (await once.admin.unfinished()).length,
+  unfinished: async () => (await once.admin.unfinished({ states: ['processing', 'unknown', 'parked'] })).length,
   stack: () => pay.start(jobOf('')).catch((error: Error) => error.stack),
 })

@@ -10,18 +10,21 @@ import { isRealNamespace } from '../../../support/azure/namespace.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { runExample } from '../../../support/example.ts'
+import { versionsOf } from '../../../support/frozen/programs.ts'
 import { programOf } from '../../../support/processes/program.ts'
 import { busScene } from '../../../support/scenes/service-bus.ts'
 import { expectOneTrace, ONE_TRACE } from '../../otel/through-broker.ts'
 
-test.skipIf(isRealNamespace)('the program of the Service Bus page prints its invoice, and ends', async (context) => {
+const EXAMPLES = versionsOf('examples/azure/service-bus.ts')
+
+test.skipIf(isRealNamespace).for(EXAMPLES)('%s prints its invoice, and ends', async (file, context) => {
   const { namespace } = await busScene(context)
   await namespace.admin.createTopic('shop')
   await namespace.admin.createSubscription('shop', 'billing', { requiresSession: true })
   const database = await migratedDatabase()
   context.onTestFinished(() => database.drop())
   const env = { DATABASE_URL: database.url, SERVICE_BUS: namespace.connectionString }
-  expect(await runExample('examples/azure/service-bus.ts', env)).toBe("[ { order_id: 'o-7' } ]")
+  expect(await runExample(file, env)).toBe("[ { order_id: 'o-7' } ]")
 })
 
 test('I8: after a kill between a commit and its acknowledgement, each event is applied once and in order', async (context) => {

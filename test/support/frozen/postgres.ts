@@ -1,37 +1,8 @@
-/**
- * `npx tsx scripts/docs/freeze-rows.ts BUILT PROGRAM FOLDER`: runs a program with the built package in the folder BUILT on an
- * empty database, and writes what it has stored to FOLDER/rows.sql. test/released/databases.test.ts loads that file.
- */
-import { execFileSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+/** The rows of a whole PostgreSQL database as SQL, which test/released/databases.test.ts loads. */
 import pg from 'pg'
-import { startPostgres } from '../../tools/services/postgres.ts'
 
-const [built, program, folder] = process.argv.slice(2)
-if (built === undefined || program === undefined || folder === undefined) throw new Error('give BUILT PROGRAM FOLDER')
-
-const project = mkdtempSync(join(tmpdir(), 'effectively-once-rows-'))
-mkdirSync(join(project, 'node_modules'))
-symlinkSync(resolve(built), join(project, 'node_modules/effectively-once'))
-symlinkSync(resolve('node_modules/pg'), join(project, 'node_modules/pg'))
-copyFileSync(program, join(project, 'write.mjs'))
-
-const server = await startPostgres({ forgetful: true })
-const client = new pg.Client({ connectionString: server.url })
-try {
-  const env = { ...process.env, DATABASE_URL: server.url }
-  execFileSync(process.execPath, ['write.mjs'], { cwd: project, env, stdio: 'inherit', timeout: 60_000 })
-  await client.connect()
-  writeFileSync(join(folder, 'rows.sql'), await dump(new Date().toISOString()))
-} finally {
-  await client.end()
-  await server.stop()
-  rmSync(project, { recursive: true })
-}
-
-async function dump(writtenAt: string): Promise<string> {
+export async function dumpPostgres(client: pg.Client): Promise<string> {
+  const writtenAt = new Date().toISOString()
   const { rows: tables } = await client.query<{ name: string; columns: string[]; types: string[] }>(
     `select table_name as name, array_agg(column_name::text order by ordinal_position) as columns,
        array_agg(udt_name::text order by ordinal_position) as types
@@ -67,7 +38,8 @@ function literalOf(name: string, type: string | undefined, writtenAt: string): s
     `case when ${condition} then ${text} else quote_nullable(${column}) end`
   if (type === 'timestamptz') {
     const ms = `round(extract(epoch from ${column} - '${writtenAt}') * 1000)`
-    return unless(`isfinite(${column})`, `'pg_temp.at(' || ${ms} || ')'`)
+    // The years 1900 and 1970 are states, which time does not move.
+    return unless(`isfinite(${column}) and ${column} > '1971-01-01'`, `'pg_temp.at(' || ${ms} || ')'`)
   }
   // With the id of the writer's cluster, a relay would take the loaded database for a copy.
   if (name === 'system_identifier') return unless(`${column} is not null`, `'(pg_control_system()).system_identifier'`)

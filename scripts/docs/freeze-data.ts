@@ -1,0 +1,70 @@
+/**
+ * `npx tsx scripts/docs/freeze-data.ts COMMIT`: runs the programs in `test/released/COMMIT/data` with the build of that commit,
+ * on an empty database of each store, and writes the stored data into that folder. A file that exists is kept.
+ */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { copyFileSync, existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { MongoClient } from 'mongodb'
+import pg from 'pg'
+import { openDatabase } from '../../test/support/azure/cosmos/account.ts'
+import { dumpCosmos } from '../../test/support/frozen/cosmos.ts'
+import { dumpMongo } from '../../test/support/frozen/mongodb.ts'
+import { dumpPostgres } from '../../test/support/frozen/postgres.ts'
+import { COMMITS, projectWith } from '../../test/support/released-code.ts'
+import { startMongo } from '../../test/support/services/mongodb.ts'
+import { startPostgres } from '../../tools/services/postgres.ts'
+
+const commit = COMMITS.find((one) => one === process.argv[2])
+if (commit === undefined) throw new Error('give one of COMMITS in test/support/released-code.ts')
+const folder = join('test/released', commit, 'data')
+const project = await projectWith(commit)
+
+const FILES = { 'rows.sql': onPostgres, 'mongodb.jsonl': onMongo, 'cosmos.jsonl': onCosmos }
+for (const [name, dump] of Object.entries(FILES)) {
+  if (!existsSync(join(folder, name))) writeFileSync(join(folder, name), await dump())
+}
+
+async function onPostgres(): Promise<string> {
+  const server = await startPostgres({ forgetful: true })
+  const client = new pg.Client({ connectionString: server.url })
+  try {
+    await run('write.mjs', server.url)
+    await client.connect()
+    return await dumpPostgres(client)
+  } finally {
+    await client.end()
+    await server.stop()
+  }
+}
+
+async function onMongo(): Promise<string> {
+  const server = await startMongo()
+  const client = new MongoClient(server.url)
+  try {
+    await run('write.mjs', server.url)
+    return await dumpMongo(client.db())
+  } finally {
+    await client.close()
+    await server.stop()
+  }
+}
+
+async function onCosmos(): Promise<string> {
+  const database = await openDatabase({}, 'shop')
+  try {
+    await run('write-cosmos.mjs', database.connectionString)
+    return dumpCosmos(database)
+  } finally {
+    await database.close()
+  }
+}
+
+async function run(program: string, DATABASE_URL: string): Promise<void> {
+  copyFileSync(join(folder, program), join(project, program))
+  const env = { ...process.env, DATABASE_URL }
+  const child = spawn(process.execPath, [program], { cwd: project, env, stdio: 'inherit', timeout: 600_000 })
+  const [code, signal] = await once(child, 'exit')
+  if (code !== 0) throw new Error(`${program} has ended with ${code ?? signal}`)
+}

@@ -1,0 +1,35 @@
+/** Messages that consumers of release 0.3.0 have kept, on all three stores. */
+import { expect, test } from 'vitest'
+import type { Handler } from '../../src/index.ts'
+import { brokerWith, duplicate, type Loaded, received } from './shop.ts'
+
+/** @param options - Those that the store needs for each consumer. */
+export function messageCases(loaded: () => Loaded, options: object = {}): void {
+  const idsFor = async (name: string, more: object = {}) =>
+    (await received(brokerWith(name), name, loaded().once, { ...options, ...more })).map(({ id }) => id)
+
+  test('the messages behind a failed one follow it in their order', async () => {
+    expect(await idsFor('ordered', { orderBy: true })).toEqual(['first', 'second', 'third'])
+  })
+
+  test('a message that had no handler goes to the new one', async () => {
+    expect(await idsFor('unhandled')).toEqual(['new type'])
+  })
+
+  test('`ifNewer` knows the stored version', async () => {
+    const answers: boolean[] = []
+    const handle: Handler<unknown> = async ({ ifNewer }) => {
+      answers.push(await ifNewer('order-7', 7), await ifNewer('order-7', 8))
+    }
+    await received(brokerWith('versions', duplicate()), 'versions', loaded().once, { ...options, handle })
+    expect(answers).toEqual([false, true])
+  })
+}
+
+/** For the stores whose documents have a limit. */
+export function piecesCase(loaded: () => Loaded, bytes: number, options: object = {}): void {
+  test('a message that waits in pieces arrives whole', async () => {
+    const messages = await received(brokerWith('large'), 'large', loaded().once, options)
+    expect(messages.map((message) => Buffer.alloc(bytes).equals(message.bytes))).toEqual([true])
+  })
+}

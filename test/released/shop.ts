@@ -1,0 +1,123 @@
+/** Today's side of the programs that wrote the frozen databases. The newest data/write.mjs has the names and values used here. */
+import { expect } from 'vitest'
+import type { Store } from '../../src/contracts/store/store.ts'
+import { createOnce, type Once, type Op, type ReceivedMessage } from '../../src/index.ts'
+import { memory, memoryBroker } from '../../tools/testing/index.ts'
+
+type Broker = ReturnType<typeof memoryBroker>
+type Message = Parameters<ReturnType<Broker['queue']>['push']>[0]
+
+/** A release's database, as if it had been written ten minutes ago. */
+export interface Loaded {
+  readonly store: Store<unknown>
+  readonly once: Once<unknown>
+  /** With `encryption` and `secrets`. */
+  readonly sealed: Once<unknown>
+  readonly writtenAt: Date
+  stop(): Promise<unknown>
+}
+
+export const AGE_MS = 600_000
+export const ACT = { actor: 'ann', reason: 'corrected' }
+export const PAID = { number: 17, charge: { id: 'ch_1' }, cents: 4200 }
+
+export function shopOn(storeOf: () => unknown, writtenAt: Date): Loaded {
+  const store = storeOf() as Store<unknown>
+  const once = createOnce({ store, quiet: true })
+  const sealed = createOnce({ store: storeOf() as Store<unknown>, encryption: keys(1), secrets: keys(2), quiet: true })
+  return { store, once, sealed, writtenAt, stop: () => Promise.all([once.stop(), sealed.stop()]) }
+}
+
+export const scope = (): string => 'shop'
+
+export function keys(byte: number): { current: string; keys: { a: Uint8Array } } {
+  return { current: 'a', keys: { a: new Uint8Array(32).fill(byte) } }
+}
+
+export function named(key: string): { scope: string[]; key: string } {
+  return { scope: ['shop', key], key: `key of ${key}` }
+}
+
+export function operation<Payload = null>(
+  key: string,
+  payload = null as Payload,
+): ReturnType<typeof named> & { payload: Payload } {
+  return { ...named(key), payload }
+}
+
+export function again(): never {
+  throw new Error('it was done again')
+}
+
+export function post(path: string, key: string): Request {
+  const headers = { 'content-type': 'application/json', 'idempotency-key': `"${key}"` }
+  return new Request(`http://shop.test${path}`, { method: 'POST', headers, body: '{"cents":4200}' })
+}
+
+export async function drained(part: Record<'start' | 'drain' | 'stop', () => Promise<unknown>>): Promise<void> {
+  await part.start()
+  await part.drain()
+  await part.stop()
+}
+
+/** The result of a half-done job, after a worker has finished it. */
+export async function continued(once: Once<unknown>, name: string, options: object = {}): Promise<unknown> {
+  let result: unknown
+  const handler = async (op: Op<unknown>, { cents }: { cents: number }) => {
+    const number = await op.memo('number', again)
+    result = {
+      number,
+      cents,
+      charge: await op.effect('charge', { request: { cents }, delivery: 'keyed', call: again }),
+    }
+  }
+  await drained(once.worker({ kinds: [once.define(name, { ...options, handler })] }))
+  return result
+}
+
+/** The message that each consumer has applied. */
+export function duplicate(): Message {
+  const content = { payload: '{"id":"applied"}', contentType: 'application/json', headers: {} }
+  return { id: 'applied', topic: 't', orderingKey: null, createdAtMs: Date.now(), ...content }
+}
+
+/** The bodies that a consumer handles after a duplicate has arrived and its quarantine was redriven, sorted. */
+export async function consumed(
+  once: Once<unknown>,
+  name: string,
+  options: object = { eager: true },
+): Promise<readonly unknown[]> {
+  const broker = brokerWith(name, duplicate())
+  const quarantined = async () =>
+    (await once.admin.quarantined()).inbox.filter(({ consumer }) => consumer === name).map(({ id }) => id)
+  await once.admin.redriveMessages({ inbox: await quarantined() }, ACT)
+  const messages = await received(broker, name, once, options)
+  expect(await quarantined()).toEqual([])
+  return messages.toSorted((one, other) => one.id.localeCompare(other.id)).map(({ body }) => body)
+}
+
+export async function received(
+  broker: Broker,
+  name: string,
+  once: Once<unknown> = createOnce<unknown>({ store: memory() }),
+  options: object = { eager: true },
+): Promise<ReceivedMessage[]> {
+  const messages: ReceivedMessage[] = []
+  await drained(
+    once.consumer({
+      name,
+      source: broker.source(name),
+      handle: ({ message }) => void messages.push(message),
+      ...options,
+    }),
+  )
+  return messages
+}
+
+/** A broker whose queue `name` has these messages. */
+export function brokerWith(name: string, ...messages: readonly Message[]): Broker {
+  const broker = memoryBroker()
+  const queue = broker.queue(name, { topics: [] })
+  for (const message of messages) queue.push(message)
+  return broker
+}
