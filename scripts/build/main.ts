@@ -66,6 +66,8 @@ async function bundle(entries: readonly Door[], programs: readonly string[], chu
     // A group without its dependencies needs this. The check `exports` notices if a door gains a name.
     preserveEntrySignatures: 'allow-extension',
     plugins: [migrations, shippedPage, ownErrors],
+    // This warning depends on how busy the machine is.
+    checks: { bundlerTimings: false },
     experimental: { attachDebugInfo: 'none' },
     transform: { define: { VERSION: JSON.stringify(manifest().version) } },
   })

@@ -52,7 +52,9 @@ function isOwn({ type, callee, arguments: [message] = [] }: Node): boolean {
   return callee?.name === 'TypeError' || callee?.name === 'RangeError'
 }
 
-function nodesOf(value: unknown): readonly Node[] {
-  if (typeof value !== 'object' || value === null) return []
-  return [value as Node, ...Object.values(value).flatMap(nodesOf)]
+function nodesOf(value: unknown, found: Node[] = []): readonly Node[] {
+  if (typeof value !== 'object' || value === null) return found
+  found.push(value as Node)
+  for (const child of Object.values(value)) nodesOf(child, found)
+  return found
 }
