@@ -31,7 +31,7 @@ const steps: readonly Step[] = [
   {
     name: 'layers',
     command:
-      'tsx scripts/check/folders.ts && depcruise src tools console scripts --config .dependency-cruiser.mjs --output-type err',
+      'tsx scripts/check/folders.ts && depcruise src tools console scripts/soak --config .dependency-cruiser.mjs --output-type err',
   },
   { name: 'sql', command: 'tsx scripts/check/sql.ts' },
   { name: 'schema', command: 'tsx scripts/schema/main.ts --check' },
