@@ -206,8 +206,10 @@ class Link3 implements Link {
 
   #next(): void {
     while (this.#lostBy === undefined && !this.#isFull) {
-      const query = this.#queued.shift()
-      if (query === undefined) break
+      const query = this.#queued[0]
+      // Early releases of 3.4 would fail the query in flight instead of this one, and then mix up the answers.
+      if (query === undefined || (!this.#isIdle && query.args.includes(undefined))) break
+      this.#queued.shift()
       if (query.cancelled) continue
       this.#isIdle = false
       this.#isFull = !this.#connection.execute(query)

@@ -34,8 +34,7 @@ export interface Turns {
 type Act<T> = (session: MongoSession) => Promise<T>
 
 interface Cursor {
-  /** The callback of `map`. */
-  readonly transform?: unknown
+  map(transform: unknown): unknown
   toArray?(): Promise<unknown>
   rewind(): void
 }
@@ -169,6 +168,13 @@ export class Handle {
     ) as Cursor
     const toArray = made.toArray?.bind(made)
     if (toArray === undefined) return made
+    // The callback of `map` can hide a changed result from the journal, and each driver keeps it in another private member.
+    let isMapped = false
+    const map = made.map.bind(made)
+    made.map = (transform) => {
+      isMapped = true
+      return map(transform)
+    }
     let isRead = false
     const read = async () => {
       if (isRead) made.rewind()
@@ -181,7 +187,7 @@ export class Handle {
     }
     made.toArray = () => {
       made.toArray = toArray
-      return made.transform == null ? this.#inOrder(() => this.#repeating(call, read, copy)) : this.call(toArray)
+      return isMapped ? this.call(toArray) : this.#inOrder(() => this.#repeating(call, read, copy))
     }
     return made
   }

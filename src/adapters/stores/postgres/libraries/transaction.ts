@@ -9,6 +9,7 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { hasMethod, memberOf } from '../connection/members.ts'
 import { notOpen } from './not-open.ts'
@@ -49,11 +50,15 @@ function heldBy(tx: unknown): Held | undefined {
 }
 
 function onClient(held: Held): Queries {
+  // With Drizzle on a pg without `getTransactionStatus`, only the server knows that the transaction has ended.
+  const explain = (error: unknown): never => {
+    throw sqlState(error) === '25P01' ? notOpen(held.library, error) : error
+  }
   return {
     async query(statement) {
       const client = held.isOpen() ? await held.client() : undefined
       if (!held.isOpen()) throw notOpen(held.library)
-      if (hasMethod(client, 'escapeIdentifier')) return await (client as PgClient).query(statement)
+      if (hasMethod(client, 'escapeIdentifier')) return await (client as PgClient).query(statement).catch(explain)
       throw new OnceError('NOT_A_TRANSACTION', `This transaction of ${held.library} does not use the driver pg`, {
         hint: 'Connect the library through node-postgres. For postgres.js, use the store of effectively-once/postgres-js.',
       })

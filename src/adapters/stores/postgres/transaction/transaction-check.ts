@@ -30,7 +30,10 @@ export async function requireTransaction(
   if (status === 'T') return
   if (status === 'E') throw failed()
   try {
-    await tx.query({ text: `lock table ${place.schema}.operation in row exclusive mode` })
+    // The mark lets it run under our own role if the work has set another (./user-handle.ts).
+    await tx.query({
+      text: `/* effectively-once:transaction.check */ lock table ${place.schema}.operation in row exclusive mode`,
+    })
   } catch (error) {
     if (sqlState(error) === '25P01') {
       throw new OnceError('NOT_A_TRANSACTION', 'No transaction is open on the given client', { cause: error })
