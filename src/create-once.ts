@@ -43,6 +43,7 @@ import { type EncryptionKeys, type KeyRing, keyRing } from './encryption/key-rin
 import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerprint/stored.ts'
 import type { LiveOnce } from './live-once.ts'
 import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
+import { reportChangedLibrariesTo } from './shared/changed-libraries.ts'
 import { copyOf, EventStream } from './shared/events/stream.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { failureOf } from './shared/listener.ts'
@@ -228,6 +229,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
   }
   lendEngine(once, engine)
   reportOlderVersions(engine.reporter)
+  reportChangedLibrariesTo(engine.reporter)
   return onceOn(once, engine.parts)
 }
 

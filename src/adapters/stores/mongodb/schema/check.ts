@@ -9,6 +9,7 @@ import { classify, codeOf } from '../connection/classify.ts'
 import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
 import { placeOf } from '../connection/errors.ts'
 import { type Document, VERSIONS } from '../driver.ts'
+import { withSessionCheck } from '../transaction/session-check.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
 
 /** Raise it with each new collection or index. */
@@ -66,7 +67,9 @@ export async function readDeployment(
   const db = await database.connected()
   if (db.client === undefined) throw new TypeError(`This Mongoose is too old: ${VERSIONS}`)
   const place = placeOf(db.databaseName)
-  const hello = await database.answer('connecting', () => db.command({ hello: 1 }, { readPreference: 'primary' }))
+  const hello = await database.answer('connecting', () =>
+    withSessionCheck(db, (session) => db.command({ hello: 1 }, { readPreference: 'primary', session })),
+  )
   const isSharded = hello['msg'] === 'isdbgrid'
   if (!isSharded && hello['setName'] === undefined) {
     throw new OnceError('SCHEMA_MISSING', `${place} is a standalone server, which has no transactions`, {

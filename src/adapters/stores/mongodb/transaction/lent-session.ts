@@ -20,7 +20,7 @@ export interface Lender {
 }
 
 /** Members of the driver's session that its types hide. */
-interface Internals {
+export interface Internals {
   readonly serverSession?: { readonly isDirty?: boolean }
   readonly client?: { readonly options?: { readonly metadata?: { readonly driver?: { readonly version?: string } } } }
   unpin?(options?: object): void

@@ -13,14 +13,11 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import { nextTurn } from '../../../../shared/timer.ts'
 import { failureOf } from '../connection/classify.ts'
-import { type MongooseConnection, type MongoSession, VERSIONS } from '../driver.ts'
+import type { MongooseConnection, MongoSession } from '../driver.ts'
 import { BUILDERS, CALLS, type Call, type Method, withSession } from './bound-collection.ts'
 import { type Handle, handleBehind } from './handle.ts'
+import { type Classes, checkMongoose } from './mongoose-check.ts'
 import { beforeSave, type MongooseDocument } from './mongoose-documents.ts'
-
-interface Classes extends Record<'Collection' | 'Connection' | 'Model', { readonly prototype: object }> {
-  readonly version: string
-}
 
 interface MongooseCollection {
   readonly conn: MongooseConnection
@@ -45,7 +42,7 @@ const joinedClasses = /* @__PURE__ */ processWide('joined mongoose', () => new W
  * that the code starts there join it too. Elsewhere, in `outside` and on other clients, Mongoose works as before.
  *
  * @returns `mongoose.connection`, which may connect later.
- * @throws {TypeError} `mongoose` is not Mongoose's default export, or is older than version 7.
+ * @throws {TypeError} `mongoose` is not Mongoose's default export, is older than version 7, or has collections that cannot join.
  * @example
  * const store = mongodb(joinMongoose(mongoose))
  */
@@ -54,7 +51,7 @@ export function joinMongoose<C extends MongooseConnection>(mongoose: { readonly 
   if (Collection === undefined || Connection === undefined || Model === undefined) {
     throw new TypeError("joinMongoose() takes the default export of 'mongoose'")
   }
-  if (Number.parseInt(String(version), 10) < 7) throw new TypeError(`Mongoose ${version} is too old: ${VERSIONS}`)
+  checkMongoose({ Collection, Connection, Model, version: String(version) })
   if (joinedClasses.has(Collection.prototype)) return mongoose.connection
   joinedClasses.add(Collection.prototype)
   joinCollections(Collection.prototype)

@@ -7,9 +7,11 @@
 import { hasMethod, memberOf } from '../connection/members.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { builtOnBluebird, Lender, refuseOtherDatabase } from './lender.ts'
+import { startTrial } from './trial.ts'
 
 export interface Knex {
   raw?(text: string): object
+  transaction(work: () => Promise<void>): Promise<void>
   readonly client: {
     readonly connectionSettings?: { readonly database?: string; readonly types?: object }
     readonly searchPath?: string | readonly string[]
@@ -26,6 +28,13 @@ export function joinKnex(knex: Knex, plain: PlainPool): void {
   if (hasMethod(knex.raw?.(''), 'spread')) throw builtOnBluebird('Knex 0.20.11')
   refuseOtherDatabase('Knex', knex.client.connectionSettings ?? {}, plain)
   lendToKnex(knex, plain)
+  // A query builder has a `client` too, and joins the instance that made it.
+  if (knex.raw === undefined) return
+  startTrial(
+    'Knex',
+    () => knex.raw?.('select 1'),
+    () => knex.transaction(async () => {}),
+  )
 }
 
 /** @param types - Used while the settings have none: they are missing until a function for them was first called. */

@@ -12,6 +12,7 @@ import { currentTransaction } from '../guarded/current.ts'
 import { watchLate } from '../guarded/late.ts'
 import { lentClient } from '../guarded/lent-client.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
+import { failInTrial } from './trial.ts'
 
 export class Lender {
   readonly #plain: PlainPool
@@ -25,6 +26,7 @@ export class Lender {
 
   /** @param own - Takes a connection from the library's pool. A new socket must not keep the context of a work. */
   async connect<T>(own: () => Promise<T>): Promise<T | PgClient> {
+    failInTrial()
     const current = currentTransaction(this.#plain)
     if (current === undefined) return await withoutWork(own)
     if (current.isOver) {

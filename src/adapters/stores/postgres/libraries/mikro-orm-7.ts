@@ -5,11 +5,13 @@
  */
 
 import { handled } from '../../../../shared/forgotten.ts'
+import { microtask } from '../../../../shared/timer.ts'
 import { answered } from '../connection/call.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { hasMethod } from '../connection/members.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { Lender, refuseOtherDatabase } from './lender.ts'
+import { startTrial } from './trial.ts'
 
 interface Pool {
   readonly options: { readonly types?: object }
@@ -19,6 +21,7 @@ interface Pool {
 interface Connection {
   getConnectionOptions(): { readonly database?: string }
   createKyselyDialect(options?: { onPoolCreated?(pool: Pool): unknown }): unknown
+  getClient(): { connection(): { execute(work: () => Promise<void>): Promise<void> } }
   getNativeClient(): Promise<Pool>
   ensureConnection(): Promise<void>
 }
@@ -54,20 +57,32 @@ export function joinMikroOrm7({ config, driver }: MikroOrm7, plain: PlainPool): 
 }
 
 function forEachPool(connection: Connection, join: (pool: Pool) => void): void {
+  // `getClient` would make a pool, so the trial waits until MikroORM has one.
+  const tryPool = () =>
+    startTrial('MikroORM', () =>
+      connection
+        .getClient()
+        .connection()
+        .execute(async () => {}),
+    )
   const create = connection.createKyselyDialect.bind(connection)
   // `connect()` and `reconnect()` make a new pool.
-  connection.createKyselyDialect = (options) =>
-    create({
+  connection.createKyselyDialect = (options) => {
+    const dialect = create({
       ...options,
       onPoolCreated(pool) {
         join(pool)
         return options?.onPoolCreated?.(pool)
       },
     })
+    // The second step lets MikroORM take a promised dialect first.
+    void handled(Promise.resolve(dialect).then(() => microtask(tryPool)))
+    return dialect
+  }
   // Only this method shows a pool that exists already. It must not connect, and rejects if there is none.
   const ensure = connection.ensureConnection.bind(connection)
   connection.ensureConnection = () => Promise.resolve()
-  void handled(connection.getNativeClient().then(join))
+  void handled(connection.getNativeClient().then(join).then(tryPool))
   connection.ensureConnection = ensure
 }
 

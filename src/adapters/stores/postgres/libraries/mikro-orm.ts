@@ -8,9 +8,11 @@ import { hasMethod } from '../connection/members.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { isKnex, type Knex, lendToKnex } from './knex.ts'
 import { refuseOtherDatabase } from './lender.ts'
+import { startTrial } from './trial.ts'
 
 interface Connection {
   getKnex(): Knex
+  transactional(work: () => Promise<void>): Promise<void>
   getConnectionOptions(): { readonly database?: string; readonly types?: object }
 }
 
@@ -37,4 +39,10 @@ export function joinMikroOrm({ driver }: MikroOrm, plain: PlainPool): void {
     // The application may hold the present instance already.
     connection.getKnex()
   }
+  // Its `execute` would connect, and log the failure.
+  startTrial(
+    'MikroORM',
+    () => driver.connection.getKnex().raw?.('select 1'),
+    () => driver.connection.transactional(async () => {}),
+  )
 }

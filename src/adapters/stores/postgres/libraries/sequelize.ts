@@ -8,10 +8,13 @@ import { hasMethod, memberOf } from '../connection/members.ts'
 import type { Borrower } from '../guarded/borrower.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { builtOnBluebird, Lender, refuseOtherDatabase } from './lender.ts'
+import { startTrial } from './trial.ts'
 
 interface Sequelize {
   readonly config: { readonly database?: string; readonly keepDefaultTimezone?: boolean }
   readonly options: { readonly timezone: string }
+  query(text: string, options: object): Promise<unknown>
+  transaction(work: () => Promise<void>): Promise<void>
   runHooks(name: string, ...args: unknown[]): Promise<void>
   readonly connectionManager: {
     readonly nameOidMap: { readonly text?: object }
@@ -52,6 +55,11 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
     return connection
   }
   manager.releaseConnection = (connection) => (lender.hasLent(connection) ? connection.release() : release(connection))
+  startTrial(
+    'Sequelize',
+    () => sequelize.query('select 1', { transaction: null, retry: { max: 1 } }),
+    () => sequelize.transaction(async () => {}),
+  )
   // Early releases of version 6 lack this method.
   if (!hasMethod(manager, 'destroyConnection')) return
   const destroy = manager.destroyConnection.bind(manager)

@@ -7,10 +7,12 @@
 import { hasMethod, memberOf } from '../connection/members.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { Lender, refuseOtherDatabase } from './lender.ts'
+import { startTrial } from './trial.ts'
 
 type Obtain = () => Promise<readonly [connection: object, release: (error?: Error) => void]>
 
 interface DataSource {
+  createQueryRunner(): { connect(): Promise<unknown>; release(): Promise<void> }
   readonly options: { readonly extra?: { readonly types?: object } }
   readonly driver: { readonly database?: string; obtainMasterConnection: Obtain; obtainSlaveConnection: Obtain }
 }
@@ -19,7 +21,8 @@ export function isDataSource(value: unknown): value is DataSource {
   return hasMethod(value, 'driver', 'obtainMasterConnection') && memberOf(value, 'options', 'type') === 'postgres'
 }
 
-export function joinTypeOrm({ driver, options }: DataSource, plain: PlainPool): void {
+export function joinTypeOrm(source: DataSource, plain: PlainPool): void {
+  const { driver, options } = source
   refuseOtherDatabase('TypeORM', { database: driver.database }, plain)
   const lender = new Lender(plain, () => ({ types: options.extra?.types }))
   // A replica would not show the writes of the work.
@@ -30,4 +33,12 @@ export function joinTypeOrm({ driver, options }: DataSource, plain: PlainPool): 
       return lender.hasLent(obtained) ? [obtained, (error) => obtained.release(error)] : obtained
     }
   }
+  startTrial('TypeORM', async () => {
+    const runner = source.createQueryRunner()
+    // Before `initialize()` a runner that bypasses the two methods fails, and that must count too.
+    await runner.connect().then(
+      () => runner.release(),
+      () => {},
+    )
+  })
 }

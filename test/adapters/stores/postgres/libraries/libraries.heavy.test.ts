@@ -11,6 +11,7 @@ import { libraries, NAMES } from './library.ts'
 import { onPoolCases } from './on-pool.cases.ts'
 import { prismaCases } from './prisma.cases.ts'
 import { failed, newOperation, pool, run, url, written } from './stage.ts'
+import { trialCases } from './trial.cases.ts'
 
 // ./mikro-orm.heavy.test.ts runs these cases for MikroORM.
 describe.each(NAMES.filter((name) => name !== 'MikroORM'))('%s', async (name) => {
@@ -35,6 +36,7 @@ test("a tenant that Knex leaves on a connection stays in its work, and never rea
   expect(answers.map(({ rows }) => rows[0].tenant).join('')).toBe('')
 })
 describe('joinPool', joinCases)
+describe('the check at the start', trialCases)
 describe('a Prisma client', prismaCases)
 
 describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () => {
